@@ -115,7 +115,7 @@ ROUTES = "", "status", "events", "timeline", "checks", "lvs", "explain?group=age
 PUBLIC = """base bgp-socket brick ca cert cert-key certificate config data database device directory disk for group host hosts key
     key-prefix lease ldirectord mount path persistence-engine plug pool program programs query replication-ca runs-in server-name service
     state type user users""".split()
-FREE_TEXT = "text|texts|line|string|command|mirror_command|path|file|url|own_url|endpoints|headers|environment|sip_uri"
+FREE_TEXT = "text|string_list|line|string|command|mirror_command|path|file|url|allocated_url|endpoints|headers|environment|sip_uri"
 
 
 def plant(text, version="a"):
@@ -142,8 +142,8 @@ def test_every_setting_that_accepts_text_is_planted_or_public():
     """If this fails for a new setting, plant a secret in that setting, or add it to PUBLIC."""
     patterns = ("/config/schema/*.[ch]", "/config/resource_section.h", "/resource/types/*/settings.c")
     tables = "".join(read(path) for pattern in patterns for path in glob.glob(SOURCE + pattern))
-    rows = re.findall(r'(?:"([a-z0-9 ]+)",\s*)?"([a-z-]+)",[\s\\]*&?type_(?:%s)\b' % FREE_TEXT, tables)
-    rows += [("", name) for name in re.findall(r'HOOK_WORD\(section, "([a-z-]+)"', tables)]
+    rows = re.findall(r'(?:"([a-z0-9 ]+)",\s*)?"([a-z-]+)",[\s\\]*&?value_type_(?:%s)\b' % FREE_TEXT, tables)
+    rows += [("", name) for name in re.findall(r'HOOK_SETTING\(section, "([a-z-]+)"', tables)]
     assert ("check radius", "secret") in rows and ("", "on-up") in rows, "the format of the tables has changed"
     planted = r'\b%s = (\{?"[^"]*@[a-z3]+@|@[a-z3]+@|DIR/[a-z]+\.secret)'
     text = GROUPS + EXTRA + ETCD + GLUSTER

@@ -33,8 +33,8 @@ def event_codes() -> set[str]:
 
 
 def test_every_event_kind_is_documented() -> None:
-    kinds = set(table(source("cluster/cluster.c"), "NOTE_").values()) - {"trace"}
-    for argument in re.findall(r"\bcore_tell\(\s*[\w>-]+,([^,]+),", source("daemon/core/**/*.c")):
+    kinds = set(table(source("cluster/cluster.c"), "EVENT_").values()) - {"trace"}
+    for argument in re.findall(r"\bcore_log_event\(\s*[\w>-]+,([^,]+),", source("daemon/core/**/*.c")):
         kinds |= set(re.findall(r'"([^"]+)"', argument))
     types = re.findall(r'struct resource_type \w+ = \{\s*\.name = "(\w+)"', source("resource/types/*/settings.c"))
     assert types
@@ -53,7 +53,7 @@ def test_every_code_is_named_used_and_documented() -> None:
 
 def test_every_code_of_an_event_is_documented_as_one() -> None:
     names = table(source("cluster/reason_code.c"), "CODE_")
-    arguments = re.findall(r"\b(?:note|core_tell)\(\s*[\w>-]+,[^,]+,([^,]+),", source("cluster/**/*.c", "daemon/core/**/*.c"))
+    arguments = re.findall(r"\b(?:cluster_log|core_log_event)\(\s*[\w>-]+,[^,]+,([^,]+),", source("cluster/**/*.c", "daemon/core/**/*.c"))
     used = {names[code] for code in enumerators(" ".join(arguments), "CODE_")}
     assert len(used) > 50 and used <= event_codes()
 
@@ -67,7 +67,7 @@ def test_every_error_code_is_named_and_documented() -> None:
 def test_every_metric_is_documented_with_its_type() -> None:
     text = source("tools/web/metrics.c")
     metrics = dict(re.findall(r'"(\w+)",\s*"(gauge|counter|summary|histogram)"', text))
-    metrics.update((name, "gauge") for name in re.findall(r'\b(?:single\(to|print_states\(.*?\)),\s*"(\w+)"', text))
+    metrics.update((name, "gauge") for name in re.findall(r'\b(?:print_gauge\(\s*to|print_states\(.*?\)),\s*"(\w+)"', text))
     assert dict(re.findall(r"(?m)^\| `haven_(\w+)` \| (\w+) \|", section("Metrics"))) == metrics
 
 
