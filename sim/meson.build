@@ -7,9 +7,10 @@ sim_sources = files(
   'scenarios/restart_cost.c', 'scenarios/runner.c', 'scenarios/safety_rules.c', 'scenarios/slow_actions.c', 'scenarios/strong_arbiter.c',
   'scenarios/tuning.c', 'scenarios/weak_arbiter.c', 'scenarios/witness.c', 'schedule/faults.c', 'schedule/jitter.c',
   'schedule/jitter_traces.c', 'schedule/outage_bound.c', 'schedule/schedule.c', 'schedule/short_disturbances.c', 'world/arbiter_model.c',
-  'world/database.c', 'world/disk_arbiter.c', 'world/etcd_arbiter.c', 'world/event_queue.c', 'world/faults.c', 'world/fence.c',
-  'world/fence_arbiter.c', 'world/invariants.c', 'world/lock.c', 'world/machine.c', 'world/membership.c', 'world/migration.c',
-  'world/network.c', 'world/replica_invariants.c', 'world/supervisor.c', 'world/timeline.c', 'world/witness.c', 'world/world.c')
+  'world/database.c', 'world/database_invariants.c', 'world/disk_arbiter.c', 'world/etcd_arbiter.c', 'world/event_queue.c',
+  'world/faults.c', 'world/fence.c', 'world/fence_arbiter.c', 'world/invariants.c', 'world/lock.c', 'world/machine.c', 'world/membership.c',
+  'world/migration.c', 'world/network.c', 'world/replica_invariants.c', 'world/supervisor.c', 'world/timeline.c', 'world/witness.c',
+  'world/world.c')
 
 # The brain as it is, and as fast as it goes: hours of virtual time are looked for. Sanitizers look at the ways through the code,
 # and their build has the brain's libraries already.

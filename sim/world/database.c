@@ -1,6 +1,8 @@
-/* Simulates replicating database engines, and checks that no acknowledged write is lost (I6). */
+/* Simulates replicating database engines and haven-data. database_invariants.c checks that no acknowledged
+ * write is lost (I6). */
 #include "world/database.h"
 
+#include "world/database_internal.h"
 #include "world/replica_invariants.h"
 #include "world/timeline.h"
 
@@ -8,92 +10,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define REPORTS_MAX           32
-#define RESPONSIVE_WINDOW_US  150000 /* a replica counts as responding for this long after a confirmation */
-#define REPORT_INTERVAL_US    200000 /* interval at which an unchanged report is repeated */
-#define SYNC_SET_HISTORY_SIZE 16
-#define JOIN_LAG_MAX          4 /* a joining replica is waited for once it lags by at most this many writes */
-
-struct data_marker {
-        bool exists;
-        struct epoch epoch;
-        uint32_t serial;
-};
-
-struct database_report {
-        struct primary_report replicas;
-        enum replica_data_state state;
-        struct timeline_position position;
-        bool is_primary;
-        struct epoch epoch;
-        uint64_t incarnation; /* `incarnation` of the core that receives the report */
-};
-
-/* The database files on a node's disk. */
-struct database_files {
-        bool exists;
-        struct timeline_position position;
-        struct data_marker marker;
-};
-
-struct sim_database {
-        struct sim_database_group *all; /* all engines of the group */
-        uint8_t node;
-        struct database_files data, backup;
-        bool has_backup;
-        struct data_marker
-                recorded_marker; /* the marker that the node records separately from the data (K7) */
-        /* The replication position that the node has recorded. It detects a restored backup whose marker is
-         * still current. */
-        struct timeline_position recorded_position;
-        struct version upstream_version; /* newest version by which the replica chose a primary (K8) */
-        /* The state of the database process. */
-        bool is_primary;
-        struct epoch epoch,
-                ended_epoch; /* `ended_epoch`: the last epoch that ended, which is never resumed (K5) */
-        uint64_t awaited;
-        uint32_t began[WORLD_NODES_MAX];
-        struct timeline_position confirmed[WORLD_NODES_MAX];
-        uint32_t session_of[WORLD_NODES_MAX];
-        int64_t heard[WORLD_NODES_MAX];
-        uint32_t acknowledged;
-        uint32_t session;  /* connection counter; confirmations of earlier connections are ignored */
-        int64_t probed_at; /* time at which haven-data has first inspected the data */
-        uint64_t probe_incarnation;
-        int64_t busy_until; /* end of the current startup or rollback */
-        /* The core's instructions: as requested (`wants`), in transit (`sent`), and in effect (`applied`). */
-        bool wants_primary, sent_primary, applied_primary;
-        struct epoch wanted_epoch, sent_epoch, applied_epoch;
-        struct replication_instructions sent, applied;
-        int64_t arrives_at;
-        uint64_t sent_incarnation, applied_incarnation;
-        bool start_reported;
-        /* Reports to the core. */
-        struct database_report report[REPORTS_MAX];
-        uint32_t report_next;
-        int64_t report_at, report_arrives;
-};
-
-/* The synchronous set in one version of the replicated state. */
-struct sync_set_version {
-        struct version version;
-        uint64_t nodes;
-};
-
-struct sim_database_group {
-        uint8_t group;
-        struct sim_database database[WORLD_NODES_MAX];
-        struct timeline_tree history;
-        bool any_acked;                      /* some write has been acknowledged */
-        struct timeline_position last_acked; /* the last acknowledged write */
-        struct epoch newest;                 /* newest epoch in which an engine was the primary */
-        bool loss_accepted;                  /* an operator has accepted a loss of writes */
-        struct sync_set_version
-                set[SYNC_SET_HISTORY_SIZE]; /* ring buffer of the sets in recent versions, from any node */
-        uint32_t set_count;
-        struct sync_set_version committed_set;      /* the set in the newest committed version */
-        bool cut[WORLD_NODES_MAX][WORLD_NODES_MAX]; /* replication between two nodes is cut */
-};
+#define RESPONSIVE_WINDOW_US 150000 /* a replica counts as responding for this long after a confirmation */
+#define REPORT_INTERVAL_US   200000 /* interval at which an unchanged report is repeated */
+#define JOIN_LAG_MAX         4 /* a joining replica is waited for once it lags by at most this many writes */
 
 static struct sim_database *get_database(const struct world *w, uint8_t group, uint8_t node)
 {
@@ -120,7 +39,7 @@ static uint64_t node_bit(uint8_t node)
         return 1ULL << node;
 }
 
-static enum replica_data_state probe_data_state(const struct sim_database *e)
+enum replica_data_state sim_db_probe_data_state(const struct sim_database *e)
 {
         const struct data_marker *mark = &e->data.marker, *memory = &e->recorded_marker;
 
@@ -134,8 +53,6 @@ static enum replica_data_state probe_data_state(const struct sim_database *e)
                        : REPLICA_DATA_STALE;
 }
 
-/* --- Checks of I6 --- */
-
 static void trace_database(const struct world *w, const struct sim_database *e, const char *what)
 {
         if (w->config.trace)
@@ -144,97 +61,6 @@ static void trace_database(const struct world *w, const struct sim_database *e, 
                         (double)w->now / 1000, world_node_name(w, e->node), e->all->group, what,
                         e->data.position.timeline, e->data.position.offset, e->epoch.term, e->epoch.n,
                         (unsigned long long)e->awaited);
-}
-
-static void check_promotion(struct world *w, const struct sim_database *e)
-{
-        struct sim_database_group *all = e->all;
-
-        world_check_promotion(w, e->node,
-                              all->loss_accepted && e->applied.initial_data == INITIAL_DATA_CHOSEN);
-        /* An engine that hung until a newer primary took over is harmless, as no replica confirms its
-         * writes. */
-        if (epoch_compare(e->epoch, all->newest) < 0)
-                return;
-        all->newest = e->epoch;
-        if (all->loss_accepted && e->applied.initial_data == INITIAL_DATA_CHOSEN) {
-                all->last_acked = e->data.position;
-                all->loss_accepted = false;
-                /* forget the committed set, whose version may rank above later ones */
-                all->committed_set = (struct sync_set_version){0};
-        } else if (all->any_acked && !timeline_contains(&all->history, e->data.position, all->last_acked)) {
-                world_record_node_violation(w, VIOLATION_LOST_WRITE,
-                                            "an acknowledged write is not where the group is", e->node,
-                                            NODE_NONE);
-        }
-}
-
-/* Checks that every member of the committed synchronous set has all acknowledged writes, so that a failover
- * would be safe at any moment. Data that was restored or replaced is exempt (K7). */
-static void check_sync_set(struct world *w, const struct sim_database_group *all)
-{
-        for (uint64_t left = all->any_acked && !all->loss_accepted ? all->committed_set.nodes : 0; left;
-             left &= left - 1) {
-                uint8_t node = (uint8_t)__builtin_ctzll(left);
-                const struct sim_database *e = &all->database[node];
-                if (probe_data_state(e) == REPLICA_DATA_MARKED &&
-                    !timeline_contains(&all->history, e->data.position, all->last_acked))
-                        world_record_node_violation(w, VIOLATION_LOST_WRITE,
-                                                    "a copy counts that lacks an acknowledged write", node,
-                                                    NODE_NONE);
-        }
-}
-
-static void record_sync_set(struct world *w, struct sim_database_group *all, const struct document *d,
-                            struct version committed)
-{
-        const struct assignment *a = document_find_group_const(d, world_group_id(all->group));
-        struct sync_set_version newest = {d->version,
-                                          a && a->initial_data == INITIAL_DATA_MARKED ? a->sync_set : 0};
-
-        if (!version_equal(
-                    all->set[(all->set_count + SYNC_SET_HISTORY_SIZE - 1) % SYNC_SET_HISTORY_SIZE].version,
-                    d->version))
-                all->set[all->set_count++ % SYNC_SET_HISTORY_SIZE] = newest;
-        for (uint32_t i = 0;
-             i < SYNC_SET_HISTORY_SIZE && version_compare(committed, all->committed_set.version) > 0; i++)
-                if (version_equal(all->set[i].version, committed)) {
-                        all->committed_set = all->set[i];
-                        check_sync_set(w, all);
-                }
-}
-
-void sim_db_record_sync_sets(struct world *w, const struct document *d, struct version committed)
-{
-        for (uint8_t g = 0; g < w->config.replicated; g++)
-                record_sync_set(w, &w->databases[g], d, committed);
-}
-
-static void acknowledge_write(struct world *w, struct sim_database *e, uint32_t at)
-{
-        struct sim_database_group *all = e->all;
-        struct timeline_position write = {e->data.position.timeline, at};
-
-        e->acknowledged = at;
-        world_record_acked_write(w, all->group);
-        world_check_strict_write(w, e->node, e->awaited);
-        if (all->any_acked && timeline_contains(&all->history, all->last_acked, write))
-                return;
-        if (all->any_acked && !timeline_contains(&all->history, write, all->last_acked) &&
-            !all->loss_accepted)
-                world_record_node_violation(w, VIOLATION_LOST_WRITE, "a write is acknowledged beside another",
-                                            e->node, NODE_NONE);
-        for (uint8_t i = 0; i < w->config.nodes; i++) {
-                const struct sim_database *other = &all->database[i];
-                if (other != e && other->is_primary && epoch_compare(other->epoch, e->epoch) > 0 &&
-                    !timeline_contains(&all->history, other->data.position, write))
-                        world_record_node_violation(w, VIOLATION_LOST_WRITE,
-                                                    "a former owner acknowledges what its successor lacks",
-                                                    e->node, i);
-        }
-        all->any_acked = true;
-        all->last_acked = write;
-        check_sync_set(w, all);
 }
 
 /* --- The primary --- */
@@ -285,7 +111,7 @@ static void simulate_writes(struct world *w, struct sim_database *e)
                 kept = theirs < kept ? theirs : kept;
         }
         if (kept > e->acknowledged && (e->awaited || !e->applied.strict))
-                acknowledge_write(w, e, kept);
+                sim_db_acknowledge_write(w, e, kept);
 }
 
 static void stop_primary(struct world *w, struct sim_database *e, const char *why)
@@ -309,7 +135,8 @@ static void write_marker(struct sim_database *e)
 static bool promote_to_primary(struct world *w, struct sim_database *e)
 {
         if (epoch_compare(e->applied_epoch, e->ended_epoch) <= 0 ||
-            (e->applied.initial_data == INITIAL_DATA_MARKED && probe_data_state(e) != REPLICA_DATA_MARKED))
+            (e->applied.initial_data == INITIAL_DATA_MARKED &&
+             sim_db_probe_data_state(e) != REPLICA_DATA_MARKED))
                 return false;
         if (!e->data.exists && e->applied.initial_data == INITIAL_DATA_EMPTY && e->recorded_marker.exists)
                 return false;
@@ -322,7 +149,7 @@ static bool promote_to_primary(struct world *w, struct sim_database *e)
         update_awaited_replicas(w, e); /* before the first write (K4) */
         e->epoch = e->applied_epoch;
         e->acknowledged = e->data.position.offset;
-        check_promotion(w, e);
+        sim_db_check_promotion(w, e);
         timeline_fork(&e->all->history, &e->data.position);
         e->is_primary = true;
         trace_database(w, e, "leads");
@@ -399,8 +226,9 @@ static void replicate_from_primary(struct world *w, struct sim_database *e, uint
                         trace_database(w, e, "takes back what only it has");
                 /* A valid marker stays valid after the rollback, because no acknowledged write is
                  * discarded. */
-                struct data_marker mark =
-                        probe_data_state(e) == REPLICA_DATA_MARKED ? e->data.marker : (struct data_marker){0};
+                struct data_marker mark = sim_db_probe_data_state(e) == REPLICA_DATA_MARKED
+                                                  ? e->data.marker
+                                                  : (struct data_marker){0};
                 e->data = (struct database_files){.exists = true, .position = both, .marker = mark};
                 if (mark.exists)
                         e->recorded_position = both;
@@ -473,7 +301,7 @@ static void apply_instructions(struct world *w, const struct machine *m, struct 
                 stop_primary(w, e, "is told to follow");
         if (e->applied.may_mark && e->data.exists && (e->is_primary || !e->applied_primary)) {
                 write_marker(e);
-                check_sync_set(w, e->all);
+                sim_db_check_sync_set(w, e->all);
         }
 }
 
@@ -486,7 +314,7 @@ static bool reports_equal(const struct primary_report *a, const struct primary_r
 static void send_report(struct world *w, const struct machine *m, struct sim_database *e)
 {
         struct database_report *was = &e->report[(e->report_next + REPORTS_MAX - 1) % REPORTS_MAX];
-        struct database_report r = {.state = probe_data_state(e),
+        struct database_report r = {.state = sim_db_probe_data_state(e),
                                     .position = e->data.position,
                                     .is_primary = e->is_primary,
                                     .epoch = e->epoch};
@@ -570,7 +398,7 @@ void sim_db_on_tick(struct world *w, const struct sim_event *h)
         } else if (!e->applied_primary && e->applied.upstream != NODE_NONE && e->applied.revision) {
                 replicate_from_primary(w, e, e->applied.upstream);
         }
-        if (probe_data_state(e) == REPLICA_DATA_MARKED)
+        if (sim_db_probe_data_state(e) == REPLICA_DATA_MARKED)
                 e->recorded_position = e->data.position;
         send_report(w, m, e);
 }

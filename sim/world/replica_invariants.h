@@ -1,5 +1,5 @@
 /* Checks the invariants of asynchronous replicas, replicas that are never promoted, and strict mode.
- * database.c calls these functions. */
+ * database.c and database_invariants.c call these functions. */
 #pragma once
 
 #include "world/world_internal.h"

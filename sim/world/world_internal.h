@@ -1,19 +1,20 @@
 /* The internal data structures of a simulated world. Only the files world*.c use this header; all other code
  * uses world.h.
  *
- *     world.c             creation, destruction and the event loop
- *     event_queue.c      random numbers, clocks, and the queue of future events (the agenda)
- *     machine.c     one node: its core, its disk and its groups
- *     supervisor.c  the supervisor, which releases groups when the lease ends
- *     network.c     packets: duplicates, delays, receive windows and replays
- *     arbiter_model.c     the arbiters, with one model per type (arbiter_model.h)
- *     lock.c        programs that take a lock
- *     database.c      databases, with one copy of the data on each node
- *     timeline.c     the writes that these copies have in common
- *     migration.c   a guest that is migrated live
- *     fence.c       fence devices and watchdogs
- *     faults.c      other faults, and operator commands
- *     invariants.c       the real holders of each group, the invariants, and queries
+ *     world.c                creation, destruction and the event loop
+ *     event_queue.c          random numbers, clocks, and the queue of future events (the agenda)
+ *     machine.c              one node: its core, its disk and its groups
+ *     supervisor.c           the supervisor, which releases groups when the lease ends
+ *     network.c              packets: duplicates, delays, receive windows and replays
+ *     arbiter_model.c        the arbiters, with one model per type (arbiter_model.h)
+ *     lock.c                 programs that take a lock
+ *     database.c             databases, with one copy of the data on each node
+ *     database_invariants.c  checks that these copies lose no acknowledged write
+ *     timeline.c             the writes that these copies have in common
+ *     migration.c            a guest that is migrated live
+ *     fence.c                fence devices and watchdogs
+ *     faults.c               other faults, and operator commands
+ *     invariants.c           the real holders of each group, the invariants, and queries
  *
  * The wall clock is not simulated. src/cluster never receives it, so a step of the wall clock would have no
  * effect. The boot clock of each node runs at its own rate. */

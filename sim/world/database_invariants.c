@@ -1,0 +1,93 @@
+/* Checks that the simulated databases (database.c) lose no acknowledged write (I6). The checks run at each
+ * promotion, at each acknowledgment, and when a synchronous set is committed. */
+#include "world/database_internal.h"
+#include "world/replica_invariants.h"
+
+void sim_db_check_promotion(struct world *w, const struct sim_database *e)
+{
+        struct sim_database_group *all = e->all;
+
+        world_check_promotion(w, e->node,
+                              all->loss_accepted && e->applied.initial_data == INITIAL_DATA_CHOSEN);
+        /* An engine that hung until a newer primary took over is harmless, as no replica confirms its
+         * writes. */
+        if (epoch_compare(e->epoch, all->newest) < 0)
+                return;
+        all->newest = e->epoch;
+        if (all->loss_accepted && e->applied.initial_data == INITIAL_DATA_CHOSEN) {
+                all->last_acked = e->data.position;
+                all->loss_accepted = false;
+                /* forget the committed set, whose version may rank above later ones */
+                all->committed_set = (struct sync_set_version){0};
+        } else if (all->any_acked && !timeline_contains(&all->history, e->data.position, all->last_acked)) {
+                world_record_node_violation(w, VIOLATION_LOST_WRITE,
+                                            "an acknowledged write is not where the group is", e->node,
+                                            NODE_NONE);
+        }
+}
+
+void sim_db_check_sync_set(struct world *w, const struct sim_database_group *all)
+{
+        for (uint64_t left = all->any_acked && !all->loss_accepted ? all->committed_set.nodes : 0; left;
+             left &= left - 1) {
+                uint8_t node = (uint8_t)__builtin_ctzll(left);
+                const struct sim_database *e = &all->database[node];
+                if (sim_db_probe_data_state(e) == REPLICA_DATA_MARKED &&
+                    !timeline_contains(&all->history, e->data.position, all->last_acked))
+                        world_record_node_violation(w, VIOLATION_LOST_WRITE,
+                                                    "a copy counts that lacks an acknowledged write", node,
+                                                    NODE_NONE);
+        }
+}
+
+static void record_sync_set(struct world *w, struct sim_database_group *all, const struct document *d,
+                            struct version committed)
+{
+        const struct assignment *a = document_find_group_const(d, world_group_id(all->group));
+        struct sync_set_version newest = {d->version,
+                                          a && a->initial_data == INITIAL_DATA_MARKED ? a->sync_set : 0};
+
+        if (!version_equal(
+                    all->set[(all->set_count + SYNC_SET_HISTORY_SIZE - 1) % SYNC_SET_HISTORY_SIZE].version,
+                    d->version))
+                all->set[all->set_count++ % SYNC_SET_HISTORY_SIZE] = newest;
+        for (uint32_t i = 0;
+             i < SYNC_SET_HISTORY_SIZE && version_compare(committed, all->committed_set.version) > 0; i++)
+                if (version_equal(all->set[i].version, committed)) {
+                        all->committed_set = all->set[i];
+                        sim_db_check_sync_set(w, all);
+                }
+}
+
+void sim_db_record_sync_sets(struct world *w, const struct document *d, struct version committed)
+{
+        for (uint8_t g = 0; g < w->config.replicated; g++)
+                record_sync_set(w, &w->databases[g], d, committed);
+}
+
+void sim_db_acknowledge_write(struct world *w, struct sim_database *e, uint32_t at)
+{
+        struct sim_database_group *all = e->all;
+        struct timeline_position write = {e->data.position.timeline, at};
+
+        e->acknowledged = at;
+        world_record_acked_write(w, all->group);
+        world_check_strict_write(w, e->node, e->awaited);
+        if (all->any_acked && timeline_contains(&all->history, all->last_acked, write))
+                return;
+        if (all->any_acked && !timeline_contains(&all->history, write, all->last_acked) &&
+            !all->loss_accepted)
+                world_record_node_violation(w, VIOLATION_LOST_WRITE, "a write is acknowledged beside another",
+                                            e->node, NODE_NONE);
+        for (uint8_t i = 0; i < w->config.nodes; i++) {
+                const struct sim_database *other = &all->database[i];
+                if (other != e && other->is_primary && epoch_compare(other->epoch, e->epoch) > 0 &&
+                    !timeline_contains(&all->history, other->data.position, write))
+                        world_record_node_violation(w, VIOLATION_LOST_WRITE,
+                                                    "a former owner acknowledges what its successor lacks",
+                                                    e->node, i);
+        }
+        all->any_acked = true;
+        all->last_acked = write;
+        sim_db_check_sync_set(w, all);
+}
