@@ -164,7 +164,7 @@ struct document {
         uint8_t group_count;
         struct assignment group[DOCUMENT_GROUPS_MAX];
         /* Size of the fields in `unknown_fields`, which this release does not know and passes on unchanged. Only
-         * document.c uses them. */
+         * document*.c use them. */
         uint16_t unknown_size;
         uint8_t unknown_fields[DOCUMENT_UNKNOWN_BYTES_MAX];
 };

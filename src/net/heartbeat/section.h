@@ -24,7 +24,7 @@ enum packet_section_tag {
         SECTION_COMMAND,
         SECTION_COMMAND_RESULT, /* id u32, error i8 */
         SECTION_GROUP_REPORTS,  /* per group: group u32, state u8 with flags (packet.c), epoch, [sealed] */
-        SECTION_DOCUMENT,       /* the replicated state, as cluster/document.c encodes it */
+        SECTION_DOCUMENT,       /* the replicated state, as document_encode() writes it */
         SECTION_WATCHDOG,       /* watchdog u64; absent: not armed */
         SECTION_NODE_IDS,       /* from_id u32, to_id u32: text_hash() of the node names */
         SECTION_PIGGYBACK, /* piggybacked data (src/daemon/core/status/gather_events.c); not part of the message */

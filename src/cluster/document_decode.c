@@ -1,0 +1,323 @@
+/* Decodes and validates the replicated state. document_internal.h describes the format. A value that is
+ * out of range fails the reader, as missing data does. */
+#include "cluster/document_internal.h"
+#include "cluster/message.h"
+#include "cluster/timing/timing.h"
+#include "cluster/version.h"
+
+#include <errno.h>
+#include <string.h>
+
+static void fail_unless(struct reader *r, bool good)
+{
+        if (!good)
+                r->failed = true;
+}
+
+static struct version get_version(struct reader *r)
+{
+        struct version v = version_get(r);
+
+        fail_unless(r, v.author < DOCUMENT_NODES_MAX || v.author == NODE_NONE);
+        return v;
+}
+
+static struct epoch get_epoch(struct reader *r)
+{
+        struct epoch e;
+
+        e.term = reader_get_u32(r);
+        e.n = reader_get_u32(r);
+        return e;
+}
+
+static uint8_t get_node(struct reader *r)
+{
+        uint8_t node = reader_get_u8(r);
+
+        fail_unless(r, node < DOCUMENT_NODES_MAX);
+        return node;
+}
+
+static uint8_t get_node_or_none(struct reader *r)
+{
+        uint8_t node = reader_get_u8(r);
+
+        fail_unless(r, node < DOCUMENT_NODES_MAX || node == NODE_NONE);
+        return node;
+}
+
+static span get_duration(struct reader *r)
+{
+        uint64_t left = reader_get_u64(r);
+
+        fail_unless(r, left <= (uint64_t)SPAN_FOREVER.us);
+        return span_us(r->failed ? 0 : (int64_t)left);
+}
+
+/* Returns the tag of the next field, which must be higher than `before`. Returns 0 at the end or on an
+ * error. */
+static uint8_t get_field(struct reader *r, uint8_t before, struct reader *ret_content)
+{
+        if (r->failed || reader_remaining(r) == 0)
+                return 0;
+        uint8_t tag = reader_get_u8(r);
+        reader_get_part(r, ret_content);
+        fail_unless(r, tag > before);
+        return r->failed ? 0 : tag;
+}
+
+/* Fails the reader unless the content of a known field was read exactly to its end. */
+static void close_field(struct reader *r, const struct reader *content)
+{
+        fail_unless(r, !content->failed && reader_remaining(content) == 0);
+}
+
+/* Saves the rest of the input, starting with the first unknown field at `from`. That field, whose tag is
+ * `tag`, has already been read. */
+static void save_unknown_fields(struct document *d, enum field_scope place, uint32_t id, struct reader *r,
+                                uint8_t tag, const uint8_t *from)
+{
+        struct reader content;
+        struct state_writer w;
+
+        while ((tag = get_field(r, tag, &content)) != 0)
+                ;
+        if (r->failed)
+                return;
+        writer_init(&w, d->unknown_fields + d->unknown_size, sizeof(d->unknown_fields) - d->unknown_size);
+        writer_put_u8(&w, (uint8_t)place);
+        writer_put_u32(&w, id);
+        uint8_t *kept = writer_begin_part(&w);
+        writer_put_bytes(&w, from, (size_t)(r->end - from));
+        writer_end_part(&w, kept);
+        fail_unless(r, !w.failed);
+        if (!w.failed)
+                d->unknown_size = (uint16_t)(w.at - d->unknown_fields);
+}
+
+static void get_unconfirmed_stops(struct reader *r, struct assignment *a)
+{
+        fail_unless(r, reader_remaining(r) > 0);
+        while (!r->failed && reader_remaining(r) > 0) {
+                if (a->unconfirmed_count == UNCONFIRMED_STOPS_MAX) {
+                        r->failed = true;
+                        return;
+                }
+                struct unconfirmed_stop *debt = &a->unconfirmed[a->unconfirmed_count++];
+                debt->node = get_node(r);
+                debt->boot = reader_get_u64(r);
+                debt->epoch = get_epoch(r);
+        }
+}
+
+static void get_lock_name(struct reader *r, struct assignment *a)
+{
+        size_t n = reader_remaining(r);
+        const uint8_t *name = reader_get_bytes(r, n);
+
+        fail_unless(r, n > 1 && n < sizeof(a->lock) && name[0] == LOCK_NAME_PREFIX && !memchr(name, 0, n));
+        if (!r->failed)
+                memcpy(a->lock, name, n); /* The buffer is already zeroed, which terminates the name. */
+}
+
+static void get_group_field(enum group_field tag, struct reader *r, struct assignment *a)
+{
+        switch (tag) {
+        case GROUP_FIELD_DISABLED: a->admin = GROUP_DISABLED; break;
+        case GROUP_FIELD_FROM:
+                a->from = get_node(r);
+                a->from_epoch = get_epoch(r);
+                break;
+        case GROUP_FIELD_MOVE_TARGET: a->move_target = get_node(r); break;
+        case GROUP_FIELD_FAILED:
+                a->failed = reader_get_u64(r);
+                fail_unless(r, a->failed != 0);
+                break;
+        case GROUP_FIELD_UNCONFIRMED_STOPS: get_unconfirmed_stops(r, a); break;
+        case GROUP_FIELD_RUN_MODE:
+                a->run_mode = reader_get_u8(r);
+                fail_unless(r, a->run_mode != GROUP_SINGLE_OWNER && a->run_mode < GROUP_RUN_MODE_COUNT);
+                break;
+        case GROUP_FIELD_SYNC_SET:
+                a->sync_set = reader_get_u64(r);
+                a->serial = reader_get_u32(r);
+                a->initial_data = reader_get_u8(r);
+                fail_unless(r, (a->sync_set || a->serial) && a->initial_data < INITIAL_DATA_COUNT);
+                break;
+        case GROUP_FIELD_LOCK: get_lock_name(r, a); break;
+        case GROUP_FIELD_MAINTENANCE:
+                a->maintenance = (struct maintenance){.on = true, .remaining = get_duration(r)};
+                a->maintenance.resource = reader_get_u32(r);
+                break;
+        case GROUP_FIELD_MIGRATION:
+                a->migration.source = get_node(r);
+                a->migration.target = get_node(r);
+                a->migration.source_epoch = get_epoch(r);
+                a->migration.epoch = get_epoch(r);
+                fail_unless(r, !epoch_is_none(a->migration.epoch));
+                break;
+        case GROUP_FIELD_COUNT: break;
+        }
+}
+
+static void get_group(struct reader *r, struct document *d)
+{
+        struct assignment *a = &d->group[d->group_count];
+        struct reader content;
+        uint8_t tag = 0;
+
+        *a = (struct assignment){.group = reader_get_u32(r), .from = NODE_NONE, .move_target = NODE_NONE};
+        a->owner = get_node_or_none(r);
+        a->owner_boot = reader_get_u64(r);
+        a->epoch = get_epoch(r);
+        /* A group that is listed twice could have two owners. */
+        fail_unless(r, !document_find_group_const(d, a->group));
+        d->group_count++;
+        const uint8_t *at = r->at;
+        while ((tag = get_field(r, tag, &content)) != 0 && tag < GROUP_FIELD_COUNT) {
+                get_group_field((enum group_field)tag, &content, a);
+                close_field(r, &content);
+                at = r->at;
+        }
+        if (tag)
+                save_unknown_fields(d, FIELD_SCOPE_GROUP, a->group, r, tag, at);
+}
+
+static void get_node_field(enum node_field tag, struct reader *r, struct member *m)
+{
+        switch (tag) {
+        case NODE_FIELD_STANDBY:
+                m->standby = true;
+                m->standby_left = get_duration(r);
+                break;
+        case NODE_FIELD_WATCHDOG:
+                m->watchdog = get_duration(r);
+                fail_unless(r, m->watchdog.us != 0);
+                break;
+        case NODE_FIELD_FENCING: m->fencing = true; break;
+        case NODE_FIELD_FENCED:
+                m->fenced = reader_get_u64(r);
+                fail_unless(r, m->fenced != 0);
+                break;
+        case NODE_FIELD_NAME:
+                m->name = reader_get_u32(r);
+                fail_unless(r, m->name != 0);
+                break;
+        case NODE_FIELD_MAINTENANCE:
+                m->maintenance = (struct maintenance){.on = true, .remaining = get_duration(r)};
+                break;
+        case NODE_FIELD_DETACHED: m->detached = true; break;
+        case NODE_FIELD_COUNT: break;
+        }
+}
+
+static void get_node_entry(struct reader *r, struct document *d)
+{
+        struct member *m = &d->member[d->member_count];
+        struct reader content;
+        uint8_t tag = 0;
+
+        m->boot = reader_get_u64(r);
+        const uint8_t *at = r->at;
+        while ((tag = get_field(r, tag, &content)) != 0 && tag < NODE_FIELD_COUNT) {
+                get_node_field((enum node_field)tag, &content, m);
+                close_field(r, &content);
+                at = r->at;
+        }
+        if (tag)
+                save_unknown_fields(d, FIELD_SCOPE_NODE, d->member_count, r, tag, at);
+        d->member_count++;
+}
+
+/* Reads a sequence of parts. An empty list is invalid, because the field would have been omitted. */
+static void get_list(struct reader *r, struct document *d, const uint8_t *count, uint8_t max,
+                     void (*get)(struct reader *, struct document *))
+{
+        struct reader entry;
+
+        fail_unless(r, reader_remaining(r) > 0);
+        while (!r->failed && reader_remaining(r) > 0) {
+                reader_get_part(r, &entry);
+                fail_unless(r, *count < max);
+                if (r->failed)
+                        return;
+                get(&entry, d);
+                close_field(r, &entry);
+        }
+}
+
+static void get_timing(struct reader *r, struct document_timing *t)
+{
+        t->heartbeat = get_duration(r);
+        t->dead = get_duration(r);
+        t->lease_dead = get_duration(r);
+        fail_unless(r, !r->failed && timing_is_feasible(t->heartbeat, t->dead, t->lease_dead));
+}
+
+/* Reads the real heartbeat interval from DOCUMENT_FIELD_RETRANSMIT_TIMING, but only if that field matches DOCUMENT_FIELD_TIMING. A
+ * leader with an older release may have changed DOCUMENT_FIELD_TIMING, and passed on the outdated DOCUMENT_FIELD_RETRANSMIT_TIMING
+ * as an unknown field. */
+static void get_retransmit_timing(struct reader *r, struct document_timing *t)
+{
+        struct document_timing seldom;
+
+        get_timing(r, &seldom);
+        if (!r->failed && document_needs_retransmission(&seldom) && seldom.dead.us == t->dead.us &&
+            seldom.lease_dead.us == t->lease_dead.us &&
+            document_legacy_heartbeat(&seldom).us == t->heartbeat.us)
+                t->heartbeat = seldom.heartbeat;
+}
+
+static void get_voters(struct reader *r, struct document *d)
+{
+        uint64_t members = d->member_count == 64 ? UINT64_MAX : (1ULL << d->member_count) - 1;
+
+        d->voters = reader_get_u64(r);
+        d->old_voters = reader_get_u64(r);
+        fail_unless(r, d->voters != 0 && ((d->voters | d->old_voters) & ~members) == 0);
+}
+
+static void get_document_field(enum document_field tag, struct reader *r, struct document *d)
+{
+        switch (tag) {
+        case DOCUMENT_FIELD_MAINTENANCE:
+                d->maintenance = true;
+                d->maintenance_left = get_duration(r);
+                break;
+        case DOCUMENT_FIELD_NODES:
+                get_list(r, d, &d->member_count, DOCUMENT_NODES_MAX, get_node_entry);
+                break;
+        case DOCUMENT_FIELD_GROUPS: get_list(r, d, &d->group_count, DOCUMENT_GROUPS_MAX, get_group); break;
+        case DOCUMENT_FIELD_TIMING: get_timing(r, &d->timing); break;
+        case DOCUMENT_FIELD_VOTERS: get_voters(r, d); break;
+        case DOCUMENT_FIELD_RETRANSMIT_TIMING: get_retransmit_timing(r, &d->timing); break;
+        case DOCUMENT_FIELD_AUTO_TUNING: d->auto_tuning = true; break;
+        case DOCUMENT_FIELD_COUNT: break;
+        }
+}
+
+int document_decode(const uint8_t *bytes, size_t n, struct document *ret_document)
+{
+        struct document d = {0};
+        struct reader r, content;
+        uint8_t tag = 0;
+
+        reader_init(&r, bytes, n);
+        fail_unless(&r, reader_get_u8(&r) == FORMAT_VERSION);
+        d.feature_level = reader_get_u8(&r);
+        d.members = reader_get_u32(&r);
+        d.version = get_version(&r);
+        const uint8_t *at = r.at;
+        while ((tag = get_field(&r, tag, &content)) != 0 && tag < DOCUMENT_FIELD_COUNT) {
+                get_document_field((enum document_field)tag, &content, &d);
+                close_field(&r, &content);
+                at = r.at;
+        }
+        if (tag)
+                save_unknown_fields(&d, FIELD_SCOPE_DOCUMENT, 0, &r, tag, at);
+        if (r.failed)
+                return -EBADMSG;
+        *ret_document = d;
+        return 0;
+}

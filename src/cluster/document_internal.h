@@ -1,0 +1,74 @@
+/* The binary format of the replicated state, shared by document.c, document_encode.c and
+ * document_decode.c. */
+#pragma once
+
+#include "base/bytes.h"
+#include "cluster/document.h"
+
+/* The encoding is big-endian. A fixed header is followed by fields (base/bytes.h), each with a tag and a length.
+ * The encoding is canonical, so equal documents have equal bytes: tags are in ascending order, and fields
+ * that have their default value are omitted.
+ *
+ *   document  format u8 (1), feature_level u8, members u32, version, fields of enum document_field
+ *   node      a length-prefixed part: boot u64, fields of enum node_field
+ *   group     a part: group u32, owner u8, owner_boot u64, epoch, fields of enum group_field
+ *   version   term u32, author u8, n u32
+ *   epoch     term u32, n u32
+ *   left      u64, remaining microseconds; 0: until an operator ends it
+ *
+ * To add a field, append it to its enum, and handle it in put_..._fields() and get_..._field(). Older
+ * releases keep an unknown field in place and pass it on (docs/rules.md, rule 27). A known field must have
+ * exactly the content that is listed below. If ignoring a field would be unsafe, it is written only after the
+ * document's feature level has reached that of the release that introduced it. */
+#define FORMAT_VERSION 1
+
+enum document_field {
+        DOCUMENT_FIELD_MAINTENANCE = 1,   /* left */
+        DOCUMENT_FIELD_NODES,             /* node, node, ... */
+        DOCUMENT_FIELD_GROUPS,            /* group, group, ... */
+        DOCUMENT_FIELD_TIMING,            /* heartbeat u64, dead u64, lease_dead u64, microseconds */
+        DOCUMENT_FIELD_VOTERS,            /* voters u64, before u64 */
+        DOCUMENT_FIELD_RETRANSMIT_TIMING, /* as DOCUMENT_FIELD_TIMING; see document_needs_retransmission() */
+        DOCUMENT_FIELD_AUTO_TUNING,       /* no content */
+        DOCUMENT_FIELD_COUNT
+};
+
+enum node_field {
+        NODE_FIELD_STANDBY = 1, /* left */
+        NODE_FIELD_WATCHDOG,    /* watchdog u64, microseconds */
+        NODE_FIELD_FENCING,     /* no content */
+        NODE_FIELD_FENCED,      /* fenced u64 */
+        NODE_FIELD_NAME,        /* name u32 */
+        NODE_FIELD_MAINTENANCE, /* left; from level 4 on */
+        NODE_FIELD_DETACHED,    /* no content; from level 6 on */
+        NODE_FIELD_COUNT
+};
+
+enum group_field {
+        GROUP_FIELD_DISABLED = 1,      /* no content */
+        GROUP_FIELD_FROM,              /* from u8, from_epoch */
+        GROUP_FIELD_MOVE_TARGET,       /* wanted u8 */
+        GROUP_FIELD_FAILED,            /* failed u64 */
+        GROUP_FIELD_UNCONFIRMED_STOPS, /* node u8, boot u64, epoch; repeated for each debt */
+        GROUP_FIELD_RUN_MODE,          /* spread u8, not GROUP_SINGLE_OWNER */
+        GROUP_FIELD_SYNC_SET,          /* current u64, serial u32, begin u8, not all 0; from level 2 on */
+        GROUP_FIELD_LOCK,              /* the lock's name, 2 to 31 bytes; from level 3 on */
+        GROUP_FIELD_MAINTENANCE,       /* left, resource u32; from level 4 on */
+        GROUP_FIELD_MIGRATION,         /* source u8, target u8, source_epoch, epoch; from level 5 on */
+        GROUP_FIELD_COUNT
+};
+
+/* `unknown_fields` holds the fields that this release does not know. Each entry consists of place u8, id
+ * u32 (the group's ID or the node's index), and a part with the fields as they were received. */
+enum field_scope { FIELD_SCOPE_DOCUMENT, FIELD_SCOPE_NODE, FIELD_SCOPE_GROUP };
+
+/* Finds an entry of `unknown_fields`, and returns its content, its start and its end. If there is no such
+ * entry, the content is empty and both pointers are the end of `unknown_fields`. */
+void document_find_unknown_fields(const struct document *d, enum field_scope place, uint32_t id,
+                                  struct reader *ret_content, const uint8_t **ret_at,
+                                  const uint8_t **ret_next);
+
+/* Returns whether heartbeats are so infrequent that lost messages must be retransmitted (timing/timing.h).
+ * Older releases cannot retransmit, so DOCUMENT_FIELD_TIMING then gives them a shorter interval, and
+ * DOCUMENT_FIELD_RETRANSMIT_TIMING has the real one. */
+bool document_needs_retransmission(const struct document_timing *t);
