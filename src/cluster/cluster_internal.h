@@ -438,21 +438,22 @@ struct group_report cluster_group_report(const struct cluster *c, uint8_t node, 
 /* placement/leader_decisions.c */
 void leader_make_decisions(struct cluster *c);
 uint64_t leader_groups_on_node(const struct cluster *c, uint8_t node);
+/* Begins a new version of the replicated state, at most once per step, and returns it. */
+struct document *document_edit(struct cluster *c);
+struct epoch leader_next_epoch(struct cluster *c);
+/* Assigns a lock to `to` (or NODE_NONE). A move waits for the holder's release or the end of its lease. */
+void leader_assign_lock(struct cluster *c, uint8_t g, uint8_t to, enum placement_reason why);
 /* consensus/member_state.c */
 void leader_update_members(struct cluster *c);
 /* Tries to raise the feature level to `level`. Returns false if a node is offline or does not support it. */
 bool leader_require_feature_level(struct cluster *c, uint8_t level);
-/* Begins a new version of the replicated state, at most once per step, and returns it (placement/leader_decisions.c). */
-struct document *document_edit(struct cluster *c);
 struct group_report ownership_build_report(const struct cluster *c, uint8_t group);
-struct epoch leader_next_epoch(struct cluster *c);
+/* placement/assignment.c */
 /* Returns the group's entry in the replicated state, adding it if necessary, or NULL if it cannot be
  * added. */
 const struct assignment *leader_find_or_add_group(struct cluster *c, uint8_t g);
 /* Updates the group's debts, failures and moves. Returns false if it must not be placed in this step. */
 bool leader_reconcile_group(struct cluster *c, uint8_t g, const struct assignment *a);
-/* Assigns a lock to `to` (or NODE_NONE). A move waits for the holder's release or the end of its lease. */
-void leader_assign_lock(struct cluster *c, uint8_t g, uint8_t to, enum placement_reason why);
 /* Begins a switchover of the group, which must have an owner. */
 void leader_begin_switchover(struct cluster *c, uint8_t g, uint8_t to, enum placement_reason why);
 void leader_record_failure(struct cluster *c, uint8_t g, uint8_t node, const char *what);

@@ -6,9 +6,9 @@ cluster_sources = files(
   'freeze/handback.c', 'freeze/park.c', 'freeze/prediction.c', 'groups/detach.c', 'groups/everywhere.c', 'groups/failure_policy.c',
   'groups/instances.c', 'groups/lock.c', 'groups/maintenance.c', 'groups/migration.c', 'groups/migration_leader.c', 'groups/ownership.c',
   'groups/ownership_adopt.c', 'groups/ownership_event.c', 'groups/reports.c', 'groups/restart_with.c', 'groups/start_order.c',
-  'groups/unconfigured.c', 'placement/early_probe.c', 'placement/eligibility.c', 'placement/failover_delay.c', 'placement/flapping.c',
-  'placement/leader_decisions.c', 'placement/placement.c', 'placement/what_if.c', 'replication/replication.c', 'replication/status_text.c',
-  'replication/sync_set.c', 'status/explain.c', 'status/queries.c', 'status/quorum_status.c', 'timing/delay_stats.c', 'timing/pauses.c',
-  'timing/restart_cost.c', 'timing/timing.c', 'timing/tuning.c')
+  'groups/unconfigured.c', 'placement/assignment.c', 'placement/early_probe.c', 'placement/eligibility.c', 'placement/failover_delay.c',
+  'placement/flapping.c', 'placement/leader_decisions.c', 'placement/placement.c', 'placement/what_if.c', 'replication/replication.c',
+  'replication/status_text.c', 'replication/sync_set.c', 'status/explain.c', 'status/queries.c', 'status/quorum_status.c',
+  'timing/delay_stats.c', 'timing/pauses.c', 'timing/restart_cost.c', 'timing/timing.c', 'timing/tuning.c')
 cluster_lib = static_library('cluster', cluster_sources, include_directories: inc, dependencies: base, c_args: optimize_sanitized)
 cluster = declare_dependency(link_with: cluster_lib, include_directories: inc, dependencies: base)

@@ -14,6 +14,7 @@ TA = "src/cluster/groups/ownership_adopt.c"
 S = "src/cluster/consensus/send.c"
 H = "src/cluster/consensus/receive.c"
 G = "src/cluster/placement/leader_decisions.c"
+GA = "src/cluster/placement/assignment.c"
 C = "src/cluster/cluster.c"
 F = "src/cluster/consensus/fencing.c"
 A = "src/cluster/arbiter/arbiter.c"
@@ -186,9 +187,9 @@ REMOVALS = [
      "c->ownership[i] : ownership_initial_state(c, &settings->group[j]);", "c->ownership[i] : (struct group_ownership){0};", "reload-is-the-first-to-name-the-group"),
     ("who waits for itself to let go gets ready", 16, T,
      "a->from != NODE_NONE && !is_self(c, a->from)) {", "a->from != NODE_NONE) {", "waits-for-nobody-but-itself"),
-    ("taking notes no debt", 14, G,
+    ("taking notes no debt", 14, GA,
      "        add_unconfirmed_stop(c, a, a->owner, a->owner_boot, a->epoch);\n", "", "frozen-owner-then-second-owner-releases"),
-    ("a debt is paid by whoever answers", 14, G,
+    ("a debt is paid by whoever answers", 14, GA,
      "const char *how = peer_has_released(c, d.node, g, d.boot, d.epoch)",
      "const char *how = peer_has_released(c, a->owner, g, d.boot, d.epoch)",
      "frozen-owner-then-second-owner-releases"),
@@ -204,12 +205,12 @@ REMOVALS = [
      "        return !is_self(c, node) && has_exclusive_data(c, group) && is_in_node_list(group, node) &&\n"
      "               !c->peer[node].status.left &&",
      "        return false &&", "data-given-away-unheard-in-a-split"),
-    ("two moves at a time", 16, G,
+    ("two moves at a time", 16, GA,
      "                if (now->from != NODE_NONE)\n                        return; /* rule 16: one switchover at a time */\n", "",
      "data-moved-on-while-its-owner-is-frozen"),
     ("a group is ready before its database is", 16, T,
      "(is_warming(c, g) || migration_delays_target(c, g))", "!t->warm_ready", "copies-target-declines"),
-    ("a declined switchover is not canceled", 16, G,
+    ("a declined switchover is not canceled", 16, GA,
      "        if (is_switchover_declined(c, g, a)) {", "        if (false && is_switchover_declined(c, g, a)) {", "copies-target-declines"),
     ("a node told to release what it never held says nothing", 17, T,
      "        if (a->from != NODE_NONE && is_self(c, a->from))\n                ownership_seal_epoch(t, a->from_epoch);\n", "", "released-then-rebooted-same-epoch"),
@@ -319,7 +320,7 @@ REMOVALS = [
      "w->renewed = r->quiet ? now : r->renewed;", "w->renewed = r->renewed;", "etcd-renews-quietly"),
     ("a key that is not there votes at once", 6, "src/cluster/arbiter/cas_arbiter.c",
      "        asked.may_readmit &= ", "        asked.may_readmit |= ", "etcd-loses-state"),
-    ("weak healing: the owner from before lets go too", 25, G,
+    ("weak healing: the owner from before lets go too", 25, GA,
      "        if (a->unconfirmed_count && arbiter_active_type(c) == CLUSTER_ARBITER_WEAK &&\n"
      "            resolve_split_brain(c, g, a))\n"
      "                return false;\n", "", "split-heals-owner-from-before-keeps"),
@@ -327,9 +328,9 @@ REMOVALS = [
      "                        unconfigured_add_group(c, was);\n", "", "group-stays-out-of-the-file"),
     ("each loss of a node does not lengthen its wait", "I5", "src/cluster/placement/eligibility.c",
      "        if (p->flaps > 1)\n", "        if (false)\n", "comes-and-goes-waits-longer-each-time"),
-    ("weak healing, before the healed document is committed", 25, G,
+    ("weak healing, before the healed document is committed", 25, GA,
      "                        (void)resolve_split_brain(c, g, a);\n", "                        ;\n", "split-heals-as-a-core-starts"),
-    ("weak healing, at any time", 25, G,
+    ("weak healing, at any time", 25, GA,
      ["        if (a->unconfirmed_count && arbiter_active_type(c) == CLUSTER_ARBITER_WEAK &&\n"
       "            resolve_split_brain(c, g, a))\n"
       "                return false;\n", "                        (void)resolve_split_brain(c, g, a);\n"],

@@ -160,8 +160,9 @@ static void fill_lease_grant(struct cluster *c, instant now, uint8_t to, struct 
 }
 
 /* Returns whether the replicated state must be withheld from the node. After a network partition with a weak
- * arbiter, the node may still run a group for which it has a debt. resolve_split_brain() in placement/leader_decisions.c is about to return that
- * group to the node, and the current version would make the node stop it. */
+ * arbiter, the node may still run a group for which it has a debt. resolve_split_brain() in
+ * placement/assignment.c is about to return that group to the node, and the current version would make the
+ * node stop it. */
 static bool must_withhold_document(const struct cluster *c, uint8_t to)
 {
         if (arbiter_active_type(c) != CLUSTER_ARBITER_WEAK)
