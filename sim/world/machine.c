@@ -328,7 +328,7 @@ void machine_report_eligibility(struct world *w, struct machine *m, uint8_t g)
                                                                       : "all is there"});
 }
 
-/* Carries out an action on the lock, as src/daemon/core/control/locks.c does. */
+/* Carries out an action on the lock, as src/daemon/core/control/lock_ownership.c does. */
 static void run_lock_action(struct world *w, struct machine *m, const struct cluster_action *a)
 {
         struct sim_group_state *h = &m->held[WORLD_LOCK_INDEX];

@@ -668,7 +668,7 @@ void core_stop_group_after_commands(struct core *core, int group);
 /* Freezes the group, unless a command of `haven run` is entitled to time for exiting. */
 void core_try_freeze_group(struct core *core, int group, struct epoch epoch);
 
-/* control/locks.c */
+/* control/locks.c, control/lock_ownership.c */
 int core_locks_open(struct core *core);
 void core_locks_close(struct core *core);
 /* Recreates the lock socket if it has been deleted. */

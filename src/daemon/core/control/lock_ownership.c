@@ -1,0 +1,256 @@
+/* Tracks the cluster locks that this node holds. Grants, adopts and releases them as the cluster state
+ * machine requests, and revokes a lock that its holder does not release in time. locks.c handles the
+ * connections to the programs. */
+#include "api/library/run_commands.h"
+#include "base/duration.h"
+#include "base/text.h"
+#include "daemon/core/control/locks_internal.h"
+#include "daemon/core/control/run_cgroup.h"
+#include "resource/engine/exec/cgroup.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define POLL_INTERVAL_MS 10
+#define RECLAIM_TIMEOUT  span_s(5)  /* time for a holder to reconnect after a restart of haven-core */
+#define LOG_INTERVAL_MIN span_s(60) /* minimum interval between journal entries for one lock */
+
+static struct shared_group *get_shared_lock(struct lock_server *l, uint32_t id)
+{
+        return shared_group_find_or_add(l->core->inherited.shared, id);
+}
+
+struct local_lock *core_locks_find_held(struct lock_server *l, uint32_t id)
+{
+        for (size_t i = 0; i < ARRAY_SIZE(l->held); i++)
+                if (l->held[i].id == id)
+                        return &l->held[i];
+        return NULL;
+}
+
+bool core_lock_is_revoked(const struct core *core, uint32_t id)
+{
+        const struct local_lock *h = core_locks_find_held(core->locks, id);
+
+        return h && h->revoked;
+}
+
+/* --- Events --- */
+
+static void log_lock_acquired(struct lock_server *l, struct local_lock *h)
+{
+        instant now = instant_now();
+        size_t oldest = 0;
+        char text[160];
+
+        for (size_t i = 0; i < ARRAY_SIZE(l->last_logged); i++) {
+                if (l->last_logged[i].id == h->id) {
+                        oldest = i;
+                        break;
+                }
+                if (instant_before(l->last_logged[i].at, l->last_logged[oldest].at))
+                        oldest = i;
+        }
+        h->logged = l->last_logged[oldest].id != h->id ||
+                    instant_reached(now, instant_add(l->last_logged[oldest].at, LOG_INTERVAL_MIN));
+        if (!h->logged)
+                return;
+        l->last_logged[oldest].id = h->id;
+        l->last_logged[oldest].at = now;
+        snprintf(text, sizeof(text), "acquired on this node by %s", h->client->description);
+        core_log_event(l->core, "lock", CODE_LOCK_ACQUIRED, h->name + 1, 0, text);
+}
+
+static void log_lock_released(struct lock_server *l, const struct local_lock *h)
+{
+        char text[160], span_text[SPAN_TEXT_SIZE];
+        span length = span_between(h->acquired_at, instant_now());
+
+        if (!h->logged && !h->revoked)
+                return;
+        snprintf(text, sizeof(text), "%s after %s", h->revoked ? "revoked" : "released",
+                 duration_format(length, span_text));
+        core_log_event(l->core, "lock", h->revoked ? CODE_LOCK_REVOKED : CODE_LOCK_RELEASED, h->name + 1, 0,
+                       text);
+}
+
+void core_locks_post_event(struct lock_server *l, const struct local_lock *h, enum cluster_event_type kind)
+{
+        core_dispatch_event(l->core, &(struct cluster_event){.type = kind, .lock = h->id, .epoch = h->epoch});
+}
+
+/* --- Releasing locks --- */
+
+static void lock_cgroup_path(const struct lock_server *l, const struct local_lock *h,
+                             char path[static CGROUP_PATH_SIZE])
+{
+        run_commands_cgroup_path(l->core->inherited.shared->cgroup_root, h->name, path);
+}
+
+/* Revokes the lock, because its holder has not released it in time or might have gone. The caller then kills
+ * the program if it is in haven's cgroup. Any other program learns of the revocation from the status file. It
+ * may trust the lease that it last read there, so the lock stays unavailable to others until that lease ends
+ * (`free_at`). */
+static void revoke_lock(struct lock_server *l, struct local_lock *h)
+{
+        struct lock_client *c = h->client;
+
+        h->revoked = true;
+        h->free_at = shared_state_lease_end(l->core->inherited.shared);
+        core_status_file_write(l->core);
+        h->client = NULL;
+        if (c)
+                core_locks_reject_client(c, API_ERROR_LOCK_LOST, "the lock was revoked");
+}
+
+/* Performs one step of the release. Returns true when no program can be using the lock any more. */
+static bool try_release_lock(struct lock_server *l, struct local_lock *h)
+{
+        instant now = instant_now();
+        char path[CGROUP_PATH_SIZE];
+
+        if (!h->revoked && (h->client || h->unclaimed) &&
+            (instant_reached(now, h->deadline) ||
+             instant_reached(now, shared_state_lease_end(l->core->inherited.shared))))
+                revoke_lock(l, h);
+        if (!h->revoked && h->client)
+                return false;
+        lock_cgroup_path(l, h, path);
+        if (liveness_cgroup_is_populated(path)) {
+                resource_cgroup_kill(path);
+                return false;
+        }
+        run_cgroup_remove(l->core->inherited.shared->cgroup_root, h->name);
+        return !h->revoked || instant_reached(now, h->free_at);
+}
+
+static void on_poll_timer(uv_timer_t *timer)
+{
+        struct lock_server *l = timer->data;
+        bool more = false;
+
+        for (size_t i = 0; i < ARRAY_SIZE(l->held); i++) {
+                struct local_lock *h = &l->held[i];
+                if (h->id && h->stopping && try_release_lock(l, h)) {
+                        struct local_lock over = *h;
+                        log_lock_released(l, h);
+                        *h = (struct local_lock){0};
+                        shared_group_mark_free(get_shared_lock(l, over.id));
+                        core_locks_post_event(l, &over, CLUSTER_EV_STOPPED);
+                } else if (h->id && h->unclaimed && !h->stopping &&
+                           instant_reached(instant_now(), h->deadline)) {
+                        h->deadline = INSTANT_NEVER;
+                        core_locks_post_event(l, h, CLUSTER_EV_EPOCH_ENDED);
+                }
+        }
+        for (size_t i = 0; i < ARRAY_SIZE(l->held); i++)
+                more |= l->held[i].id && (l->held[i].stopping || l->held[i].unclaimed);
+        if (!more)
+                uv_timer_stop(timer);
+}
+
+/* Schedules on_poll_timer(). It is not called directly because its events can lead back here, which would re-enter
+ * it. */
+static void start_poll_timer(struct lock_server *l)
+{
+        uv_timer_start(&l->timer, on_poll_timer, 0, POLL_INTERVAL_MS);
+}
+
+/* --- Actions of the state machine --- */
+
+/* Initializes the lock's entry, replacing any earlier one. Returns NULL if the table is full. */
+static struct local_lock *init_lock_entry(struct lock_server *l, const struct cluster_action *a)
+{
+        struct local_lock *h = core_locks_find_held(l, a->lock);
+
+        if (!h)
+                h = core_locks_find_held(l, 0);
+        if (h)
+                *h = (struct local_lock){.id = a->lock,
+                                         .epoch = a->epoch,
+                                         .acquired_at = instant_now(),
+                                         .deadline = INSTANT_NEVER};
+        if (h)
+                text_copy(h->name, sizeof(h->name),
+                          cluster_get_shared_state(l->core->cluster)->ownership[a->group].lock);
+        return h;
+}
+
+static void grant_lock(struct lock_server *l, const struct cluster_action *a)
+{
+        struct shared_state *ledger = l->core->inherited.shared;
+        struct shared_group *g = get_shared_lock(l, a->lock);
+        struct local_lock *h = init_lock_entry(l, a);
+
+        if (!h)
+                abort(); /* The table has an entry for every possible lock. */
+        for (h->client = l->first; h->client && strcmp(h->client->name, h->name) != 0;)
+                h->client = h->client->next;
+        ledger->exclusive_data[g - ledger->group] = 0;
+        if (!h->client || !shared_group_mark_held(ledger, g, a->epoch)) {
+                h->client = NULL; /* The client has gone, or the lock cannot be held in this epoch. */
+                core_locks_post_event(l, h, CLUSTER_EV_EPOCH_ENDED);
+                return;
+        }
+        core_locks_send_granted(h->client, a->epoch);
+        log_lock_acquired(l, h);
+        core_locks_post_event(l, h, CLUSTER_EV_STARTED);
+}
+
+static void adopt_lock(struct lock_server *l, const struct cluster_action *a)
+{
+        struct local_lock *h = init_lock_entry(l, a);
+
+        if (!h)
+                abort();
+        h->unclaimed = true;
+        h->deadline = instant_add(instant_now(), RECLAIM_TIMEOUT);
+        core_locks_post_event(l, h, CLUSTER_EV_STARTED);
+        start_poll_timer(l);
+}
+
+static void begin_lock_release(struct lock_server *l, const struct cluster_action *a)
+{
+        struct local_lock *h = core_locks_find_held(l, a->lock);
+
+        if (!h) { /* The previous haven-core began the release; the program may still be running. */
+                h = init_lock_entry(l, a);
+                if (!h)
+                        abort();
+                h->unclaimed = true;
+        }
+        if (h->stopping)
+                return;
+        h->stopping = true;
+        h->deadline = instant_now();
+        if (h->client) {
+                h->deadline = instant_add(h->deadline, span_add(h->client->grace, span_s(1)));
+                core_locks_send_state(h->client, "leaving", "node", NULL);
+        }
+        start_poll_timer(l);
+}
+
+void core_locks_execute_action(struct core *core, const struct cluster_action *a)
+{
+        switch (a->type) {
+        case ACTION_WARM: /* A lock has no part that could be started in advance. */
+                core_dispatch_event(core, &(struct cluster_event){.type = CLUSTER_EV_WARMED,
+                                                                  .lock = a->lock,
+                                                                  .epoch = a->epoch});
+                break;
+        case ACTION_START: grant_lock(core->locks, a); break;
+        case ACTION_ADOPT: adopt_lock(core->locks, a); break;
+        case ACTION_STOP: begin_lock_release(core->locks, a); break;
+        case ACTION_ANNOUNCE:
+        case ACTION_PROBE_ADDRESSES:
+        case ACTION_CANCEL_PROBE:
+        case ACTION_MIGRATE_PREPARE:
+        case ACTION_MIGRATE_TO:
+        case ACTION_MIGRATE_ABORT:
+        case ACTION_MIGRATE_FROM:
+        case ACTION_FREEZE:
+        case ACTION_STOP_LATER:
+        case ACTION_FENCE: break;
+        }
+}

@@ -1,0 +1,65 @@
+/* The state of the lock server, shared by locks.c (client connections) and lock_ownership.c (held locks). */
+#pragma once
+
+#include "daemon/core/core.h"
+
+#define REQUEST_LINE_MAX 256 /* maximum length of a request */
+
+struct lock_client {
+        uv_pipe_t pipe;
+        struct lock_server *locks;
+        struct lock_client *next;
+        char name[DOCUMENT_NAME_SIZE]; /* lock name with LOCK_NAME_PREFIX; "" before the request */
+        pid_t pid;
+        uid_t uid;
+        struct run_cgroup_move *move;        /* move into a cgroup that is in progress, or NULL */
+        char description[64];                /* the program's name and PID, for messages */
+        char reported_holder[NAME_SIZE + 1]; /* holder last reported to the client; "?": none yet */
+        span grace;
+        size_t used;
+        char input[REQUEST_LINE_MAX];
+};
+
+/* A lock that this node holds or is releasing. */
+struct local_lock {
+        uint32_t id; /* 0: unused entry */
+        char name[DOCUMENT_NAME_SIZE];
+        struct epoch epoch;
+        struct lock_client *client; /* the holder; NULL if it has gone or has not reconnected */
+        bool unclaimed;             /* a holder from the previous haven-core may still be running */
+        bool stopping;
+        bool revoked;     /* revoked: the status file does not list the lock */
+        instant deadline; /* deadline for the holder to release (if `stopping`) or reconnect (if `unclaimed`) */
+        instant free_at; /* with `revoked`: when the program must have noticed the revocation */
+        instant acquired_at;
+        bool logged;
+};
+
+struct lock_server {
+        struct core *core;
+        uv_pipe_t *server; /* freed by its close callback */
+        uv_timer_t timer;
+        bool closing;
+        int error; /* last logged error of the socket, or 0 */
+        size_t client_count;
+        struct lock_client *first; /* clients in the order of their connection */
+        struct local_lock held[CLUSTER_LOCKS_MAX];
+        struct {
+                uint32_t id;
+                instant at;
+        } last_logged[CLUSTER_LOCKS_MAX]; /* when each lock's acquisition was last logged */
+};
+
+/* locks.c */
+/* Sends the state of its lock to the client. The member `key` is omitted if `value` is NULL. */
+void core_locks_send_state(struct lock_client *c, const char *state, const char *key, const char *value);
+/* Notifies the client that it holds the lock, with the token for epoch `e`. */
+void core_locks_send_granted(struct lock_client *c, struct epoch e);
+/* Sends an error and closes the connection, which releases the client's lock. */
+void core_locks_reject_client(struct lock_client *c, enum api_error code, const char *why);
+
+/* lock_ownership.c */
+/* Returns the entry of the lock, or NULL if there is none. An `id` of 0 finds an unused entry. */
+struct local_lock *core_locks_find_held(struct lock_server *l, uint32_t id);
+/* Passes an event about the lock's current epoch to the cluster state machine. */
+void core_locks_post_event(struct lock_server *l, const struct local_lock *h, enum cluster_event_type kind);
