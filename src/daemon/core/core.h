@@ -318,7 +318,7 @@ void core_notify_update(struct core *core);
  * Returns false if there is nothing to wait for; `left` is then not called. */
 bool core_notify_shutdown(struct core *core, void (*left)(struct core *core));
 
-/* monitoring/watch.c */
+/* monitoring/watch.c, monitoring/watch_state.c */
 int core_watch_open(struct core *core);
 void core_watch_close(struct core *core);
 /* Applies a reload. Watches that still exist keep their state. Returns 0 or -ENOMEM. */

@@ -1,20 +1,15 @@
-/* Runs the `watch` sections in haven-core. The results of the checks on this node determine the states of the
- * watched services, and changes of state cause notifications (src/monitor/watch). The replicated alert state, which
- * is attached to heartbeats, carries both to the other nodes. */
+/* Runs the `watch` sections in haven-core. The results of the checks on this node determine the states of
+ * the watched services, and changes of state cause notifications (src/monitor/watch). The replicated alert
+ * state carries both to the other nodes (watch_state.c). */
 #include "daemon/core/monitoring/watch.h"
 
-#include "base/bytes.h"
 #include "base/duration.h"
-#include "base/file.h"
 #include "base/log.h"
 #include "base/text.h"
 
 #include <errno.h>
 #include <sodium.h>
-#include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
-#include <sys/stat.h>
 #include <time.h>
 
 #define TICK_MS             1000
@@ -28,7 +23,6 @@
  * arrived. */
 #define HANDOVER_DELAY_MAX      span_s(5)
 #define SILENCE_UPDATE_INTERVAL span_s(60)
-#define ALERT_STATE_FILE_MAX    (16 * 1024 * 1024)
 #define FILE_NAME               "watch"
 
 struct watch_time monitoring_now(void)
@@ -45,11 +39,6 @@ struct watch_time monitoring_now(void)
         return t;
 }
 
-static uint32_t wall_clock_seconds(void)
-{
-        return (uint32_t)time(NULL);
-}
-
 static void on_evaluation_timer(uv_timer_t *timer);
 
 static void arm_evaluation_timer(struct monitoring *w, int64_t ms)
@@ -60,8 +49,7 @@ static void arm_evaluation_timer(struct monitoring *w, int64_t ms)
         uv_timer_start(&w->step, on_evaluation_timer, (uint64_t)ms, 0);
 }
 
-/* Schedules an evaluation of the notifications after a change. */
-static void schedule_evaluation(struct monitoring *w)
+void monitoring_schedule_evaluation(struct monitoring *w)
 {
         arm_evaluation_timer(w, EVALUATION_DELAY_MS);
 }
@@ -125,206 +113,6 @@ static const struct watch_check_id *find_check_id(const struct monitoring *w, ui
                         high = middle;
         }
         return low < w->id_count && w->id[low].id == id ? &w->id[low] : NULL;
-}
-
-static int find_service_by_key(const struct monitoring *w, uint64_t key)
-{
-        for (size_t i = 0; i < watches_target_count(w->watches); i++)
-                if (w->key[i] == key)
-                        return (int)i;
-        return -ENOENT;
-}
-
-/* --- The replicated alert state --- */
-
-static void schedule_save(struct monitoring *w)
-{
-        file_saver_mark_dirty(w->saver);
-}
-
-static void publish_service_state(struct monitoring *w, size_t i)
-{
-        uint8_t bytes[WATCH_RECORD_MAX];
-        size_t n = watch_encode_target(w->watches, i, bytes);
-
-        if (n == 0)
-                alert_state_erase(w->alert_state, w->key[i], wall_clock_seconds());
-        else if (alert_state_put(w->alert_state, w->key[i], ALERT_RECORD_TARGET, bytes, n,
-                                 wall_clock_seconds()) == -ENOSPC)
-                log_warning(
-                        "watch: too many monitored services are down to report them all to the other nodes; run 'haven checks' on this node for the complete list");
-}
-
-/* Publishes how many services of a watch that runs on this node are in each state. The record consists of the
- * node's name (text), and the counts for up, down and unknown (u16 each). */
-static void publish_watch_summary(struct monitoring *w, int watch)
-{
-        const struct config_watch *c = &w->core->config->watch[watch];
-        uint16_t count[3] = {0};
-        uint8_t bytes[NAME_SIZE + 8];
-        struct state_writer out;
-
-        for (size_t i = 0; i < watches_target_count(w->watches); i++)
-                if (watches_get_target(w->watches, i)->watch == watch)
-                        /* The modulo maps WATCH_TARGET_UNCHECKABLE (cannot be checked) to WATCH_TARGET_UNKNOWN. */
-                        count[watches_get_target(w->watches, i)->state % WATCH_TARGET_UNCHECKABLE]++;
-        writer_init(&out, bytes, sizeof(bytes));
-        writer_put_text(&out, w->core->config->node[w->core->self].name);
-        writer_put_u16(&out, count[WATCH_TARGET_UP]);
-        writer_put_u16(&out, count[WATCH_TARGET_DOWN]);
-        writer_put_u16(&out, count[WATCH_TARGET_UNKNOWN]);
-        alert_state_put(w->alert_state, alert_state_key(ALERT_RECORD_WATCH_SUMMARY, c->name),
-                        ALERT_RECORD_WATCH_SUMMARY, bytes, (size_t)(out.at - bytes), wall_clock_seconds());
-}
-
-bool monitoring_get_watch_summary(const struct monitoring *w, int watch, struct watch_summary *ret_summary)
-{
-        const struct alert_record *r =
-                alert_state_get(w->alert_state, alert_state_key(ALERT_RECORD_WATCH_SUMMARY,
-                                                                w->core->config->watch[watch].name));
-        struct reader in;
-
-        if (!r)
-                return false;
-        reader_init(&in, r->bytes, r->size);
-        reader_get_text(&in, ret_summary->node, sizeof(ret_summary->node));
-        ret_summary->up = reader_get_u16(&in);
-        ret_summary->down = reader_get_u16(&in);
-        ret_summary->unknown = reader_get_u16(&in);
-        return !in.failed;
-}
-
-static void publish_changed_services(struct monitoring *w)
-{
-        uint32_t before = alert_state_sequence(w->alert_state);
-        bool any[WATCHES_MAX] = {false};
-
-        for (size_t i = 0; i < watches_target_count(w->watches); i++) {
-                int watch = watches_get_target(w->watches, i)->watch;
-                if (!watches_is_run_locally(w->watches, watch) ||
-                    !watches_test_and_clear_changed(w->watches, i))
-                        continue;
-                publish_service_state(w, i);
-                any[watch] = true;
-        }
-        for (int i = 0; i < (int)w->core->config->watch_count; i++)
-                if (any[i])
-                        publish_watch_summary(w, i);
-        if (alert_state_sequence(w->alert_state) != before)
-                schedule_save(w);
-}
-
-static uint64_t suppression_key(enum watch_suppression_type kind, const char *about)
-{
-        char name[WATCH_TARGET_NAME_SIZE + 8];
-
-        snprintf(name, sizeof(name), "%d %s", kind, about);
-        return alert_state_key(ALERT_RECORD_SUPPRESSION, name);
-}
-
-int monitoring_add_suppression(struct monitoring *w, const struct watch_suppression *mark)
-{
-        struct watch_time time = monitoring_now();
-        uint8_t bytes[WATCH_RECORD_MAX];
-        int error = watches_add_suppression(w->watches, mark);
-
-        if (!error)
-                error = alert_state_put(w->alert_state, suppression_key(mark->type, mark->about),
-                                        ALERT_RECORD_SUPPRESSION, bytes,
-                                        watch_encode_suppression(mark, &time, bytes), wall_clock_seconds());
-        schedule_save(w);
-        schedule_evaluation(w);
-        return error == -EALREADY ? 0 : error;
-}
-
-void monitoring_remove_suppression(struct monitoring *w, enum watch_suppression_type kind, const char *about)
-{
-        alert_state_erase(w->alert_state, suppression_key(kind, about), wall_clock_seconds());
-        watches_remove_suppression(w->watches, kind, about);
-        schedule_save(w);
-        schedule_evaluation(w);
-}
-
-/* Applies a record that sets or removes a mark (an acknowledgment, a silence or a disabled check). `ago` is
- * the time since the record was written. */
-static void apply_suppression_record(struct monitoring *w, const struct alert_record *r, span ago)
-{
-        struct watch_time time = monitoring_now();
-        struct watch_suppression m;
-
-        if (!r->erased) {
-                if (watch_decode_suppression(r->bytes, r->size, ago, &time, &m) == 0)
-                        watches_add_suppression(w->watches, &m);
-                return;
-        }
-        for (size_t i = 0; i < watches_suppression_count(w->watches); i++) {
-                m = *watches_get_suppression(w->watches, i);
-                if (suppression_key(m.type, m.about) == r->key) {
-                        watches_remove_suppression(w->watches, m.type, m.about);
-                        return;
-                }
-        }
-}
-
-static void apply_service_record(struct monitoring *w, const struct alert_record *r)
-{
-        struct watch_time time = monitoring_now();
-        int i = r->erased ? find_service_by_key(w, r->key)
-                          : watch_apply_target_record(w->watches, r->bytes, r->size, &time);
-
-        if (i >= 0 && r->erased)
-                watch_reset_target(w->watches, (size_t)i, &time);
-        if (i == -EBUSY)
-                i = find_service_by_key(w, r->key);
-        /* If this node runs the watch, the record is from another node that believed that it ran the watch
-         * too. This node's results are newer, so publish them again to replace that record. */
-        if (i >= 0 && watches_is_run_locally(w->watches, watches_get_target(w->watches, (size_t)i)->watch))
-                watches_mark_changed(w->watches, (size_t)i);
-}
-
-static void on_alert_state_record(void *user, const struct alert_record *r)
-{
-        struct monitoring *w = user;
-
-        switch ((enum alert_record_type)r->type) {
-        case ALERT_RECORD_TARGET: apply_service_record(w, r); break;
-        case ALERT_RECORD_SUPPRESSION: apply_suppression_record(w, r, SPAN_ZERO); break;
-        case ALERT_RECORD_WATCH_SUMMARY:
-        case ALERT_RECORD_NOTIFICATION:
-        case ALERT_RECORD_LAST_TRAP:
-        case ALERT_RECORD_DELIVERY_HISTORY:
-        case ALERT_RECORD_GROUP_PLACEMENT:
-        case ALERT_RECORD_MAINTENANCE_REASON:
-        case ALERT_RECORD_FAILOVER_TEST: break;
-        case ALERT_RECORD_PROBLEM:
-        case ALERT_RECORD_CHECK_RESULT:
-        case ALERT_RECORD_SHARED_NOTE: return; /* These records cause no notifications. */
-        }
-        schedule_evaluation(w);
-}
-
-size_t core_alert_state_write(void *user, int node, uint8_t *bytes, size_t size)
-{
-        struct core *core = user;
-
-        return core->monitoring ? alert_state_encode_update(core->monitoring->alert_state, node, bytes, size)
-                                : 0;
-}
-
-void core_alert_state_read(void *user, int node, const uint8_t *bytes, size_t n)
-{
-        struct core *core = user;
-        struct monitoring *w = core->monitoring;
-
-        if (!w)
-                return;
-        uint32_t before = alert_state_sequence(w->alert_state);
-        if (alert_state_merge_update(w->alert_state, node, bytes, n, on_alert_state_record, w) < 0)
-                log_debug(
-                        "watch: received invalid alert state (check failures and acknowledgments) from node %s",
-                        core->config->node[node].name);
-        if (alert_state_sequence(w->alert_state) != before)
-                schedule_save(w);
 }
 
 /* --- Deciding on notifications --- */
@@ -402,7 +190,7 @@ static void update_silence_times(struct monitoring *w, instant now)
                 any = true;
         }
         if (any)
-                schedule_save(w);
+                monitoring_schedule_save(w);
 }
 
 static void on_evaluation_timer(uv_timer_t *timer)
@@ -410,9 +198,9 @@ static void on_evaluation_timer(uv_timer_t *timer)
         struct monitoring *w = timer->data;
         struct watch_time time = monitoring_now();
 
-        publish_changed_services(w); /* Publish a failure before any notification about it. */
+        monitoring_publish_changed_services(w); /* Publish a failure before any notification about it. */
         instant next = watches_send_due_notifications(w->watches, &time, on_notification, w);
-        publish_changed_services(w);
+        monitoring_publish_changed_services(w);
         expire_suppressions(w);
         alert_queue_deliver_due(w->alert_queue);
         if (next.us != INSTANT_NEVER.us)
@@ -440,7 +228,7 @@ void core_watch_on_check_result(struct core *core, uint32_t id, const struct che
                               failures, result->text, &time);
         monitoring_record_trap(w, k, result);
         if (t->state == WATCH_TARGET_DOWN && watches_is_threshold_reached(w->watches, k->watched))
-                schedule_evaluation(w);
+                monitoring_schedule_evaluation(w);
         if (t->state == before)
                 return;
         text_format(text, sizeof(text), "%s@%s: %s", c->service[t->service].name, c->host[t->host], t->text);
@@ -450,7 +238,7 @@ void core_watch_on_check_result(struct core *core, uint32_t id, const struct che
                 core_log_event(core, "watch-unknown", CODE_WATCH_UNKNOWN, c->name, 0, text);
         else if (before == WATCH_TARGET_DOWN || before == WATCH_TARGET_UNCHECKABLE)
                 core_log_event(core, "watch-up", CODE_WATCH_RECOVERED, c->name, 0, text);
-        schedule_evaluation(w);
+        monitoring_schedule_evaluation(w);
 }
 
 /* --- Which node runs a watch --- */
@@ -543,7 +331,7 @@ void core_watch_update(struct core *core)
                          here ? "now runs on this node" : "no longer runs on this node");
                 watches_set_run_locally(w->watches, i, here, &time);
                 start_or_stop_checks(w, i, here);
-                schedule_evaluation(w);
+                monitoring_schedule_evaluation(w);
         }
         update_silence_times(w, now);
         alert_queue_set_role(w->alert_queue, current_delivery_role(w, now));
@@ -576,36 +364,7 @@ static void on_delivery_error(void *user, const char *alert, const char *text)
 
 static void on_alert_queue_change(void *user)
 {
-        schedule_save(user);
-}
-
-/* Returns the time since the file was written, by the wall clock. */
-static span get_file_age(const char *path)
-{
-        struct stat st;
-        int64_t us = stat(path, &st) == 0 ? monitoring_now().wall_us - st.st_mtim.tv_sec * 1000000LL : 0;
-
-        return span_max(span_us(us), SPAN_ZERO);
-}
-
-static void load_alert_state(struct monitoring *w, const char *path)
-{
-        uint8_t *bytes = malloc(ALERT_STATE_FILE_MAX);
-        ssize_t n = bytes ? file_read(path, bytes, ALERT_STATE_FILE_MAX) : -ENOMEM;
-        const struct alert_record *r;
-        span ago = get_file_age(path);
-
-        if (n >= 0 && alert_state_decode(w->alert_state, bytes, (size_t)n) < 0)
-                log_error("%s is damaged; the recorded check failures and undelivered alerts are lost", path);
-        else if (n < 0 && n != -ENOENT)
-                log_error("cannot read %s: %s", path, strerror((int)-n));
-        free(bytes);
-        for (uint64_t from = 0; (r = alert_state_next(w->alert_state, ALERT_RECORD_TARGET, from));
-             from = r->key + 1)
-                apply_service_record(w, r);
-        for (uint64_t from = 0; (r = alert_state_next(w->alert_state, ALERT_RECORD_SUPPRESSION, from));
-             from = r->key + 1)
-                apply_suppression_record(w, r, ago);
+        monitoring_schedule_save(user);
 }
 
 int core_watch_open(struct core *core)
@@ -640,7 +399,7 @@ int core_watch_open(struct core *core)
                                         &w->alert_queue);
         if (error)
                 return error;
-        load_alert_state(w, path);
+        monitoring_load_alert_state(w, path);
         uv_timer_start(&w->tick, on_tick, TICK_MS, TICK_MS);
         return 0;
 }
@@ -669,7 +428,7 @@ int core_watch_reload(struct core *core)
                 if (watches_is_run_locally(w->watches, i))
                         start_or_stop_checks(w, i, true);
         core_watch_update(core);
-        schedule_evaluation(w);
+        monitoring_schedule_evaluation(w);
         return error;
 }
 

@@ -48,6 +48,16 @@ struct monitoring {
 };
 
 struct watch_time monitoring_now(void);
+/* Schedules an evaluation of the notifications after a change. */
+void monitoring_schedule_evaluation(struct monitoring *w);
+/* Schedules a write of the replicated alert state to disk. This function and the next four are defined in
+ * watch_state.c. */
+void monitoring_schedule_save(struct monitoring *w);
+/* Loads the saved alert state and applies it to the watches. Logs an error if the file is damaged or
+ * unreadable. */
+void monitoring_load_alert_state(struct monitoring *w, const char *path);
+/* Writes the changed states of the services that this node checks to the replicated alert state. */
+void monitoring_publish_changed_services(struct monitoring *w);
 /* Sets a mark (an acknowledgment, a silence or a disabled check) for all nodes. Returns 0 or a negative
  * errno. */
 int monitoring_add_suppression(struct monitoring *w, const struct watch_suppression *mark);

@@ -1,0 +1,248 @@
+/* Keeps the watches (watch.c) and the replicated alert state consistent. Publishes this node's service
+ * states and suppressions, and applies the records that arrive with heartbeats or are loaded from disk. */
+#include "daemon/core/monitoring/watch.h"
+
+#include "base/bytes.h"
+#include "base/file.h"
+#include "base/log.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <time.h>
+
+#define ALERT_STATE_FILE_MAX (16 * 1024 * 1024)
+
+static uint32_t wall_clock_seconds(void)
+{
+        return (uint32_t)time(NULL);
+}
+
+static int find_service_by_key(const struct monitoring *w, uint64_t key)
+{
+        for (size_t i = 0; i < watches_target_count(w->watches); i++)
+                if (w->key[i] == key)
+                        return (int)i;
+        return -ENOENT;
+}
+
+void monitoring_schedule_save(struct monitoring *w)
+{
+        file_saver_mark_dirty(w->saver);
+}
+
+static void publish_service_state(struct monitoring *w, size_t i)
+{
+        uint8_t bytes[WATCH_RECORD_MAX];
+        size_t n = watch_encode_target(w->watches, i, bytes);
+
+        if (n == 0)
+                alert_state_erase(w->alert_state, w->key[i], wall_clock_seconds());
+        else if (alert_state_put(w->alert_state, w->key[i], ALERT_RECORD_TARGET, bytes, n,
+                                 wall_clock_seconds()) == -ENOSPC)
+                log_warning(
+                        "watch: too many monitored services are down to report them all to the other nodes; run 'haven checks' on this node for the complete list");
+}
+
+/* Publishes how many services of a watch that runs on this node are in each state. The record consists of the
+ * node's name (text), and the counts for up, down and unknown (u16 each). */
+static void publish_watch_summary(struct monitoring *w, int watch)
+{
+        const struct config_watch *c = &w->core->config->watch[watch];
+        uint16_t count[3] = {0};
+        uint8_t bytes[NAME_SIZE + 8];
+        struct state_writer out;
+
+        for (size_t i = 0; i < watches_target_count(w->watches); i++)
+                if (watches_get_target(w->watches, i)->watch == watch)
+                        /* The modulo maps WATCH_TARGET_UNCHECKABLE (cannot be checked) to WATCH_TARGET_UNKNOWN. */
+                        count[watches_get_target(w->watches, i)->state % WATCH_TARGET_UNCHECKABLE]++;
+        writer_init(&out, bytes, sizeof(bytes));
+        writer_put_text(&out, w->core->config->node[w->core->self].name);
+        writer_put_u16(&out, count[WATCH_TARGET_UP]);
+        writer_put_u16(&out, count[WATCH_TARGET_DOWN]);
+        writer_put_u16(&out, count[WATCH_TARGET_UNKNOWN]);
+        alert_state_put(w->alert_state, alert_state_key(ALERT_RECORD_WATCH_SUMMARY, c->name),
+                        ALERT_RECORD_WATCH_SUMMARY, bytes, (size_t)(out.at - bytes), wall_clock_seconds());
+}
+
+bool monitoring_get_watch_summary(const struct monitoring *w, int watch, struct watch_summary *ret_summary)
+{
+        const struct alert_record *r =
+                alert_state_get(w->alert_state, alert_state_key(ALERT_RECORD_WATCH_SUMMARY,
+                                                                w->core->config->watch[watch].name));
+        struct reader in;
+
+        if (!r)
+                return false;
+        reader_init(&in, r->bytes, r->size);
+        reader_get_text(&in, ret_summary->node, sizeof(ret_summary->node));
+        ret_summary->up = reader_get_u16(&in);
+        ret_summary->down = reader_get_u16(&in);
+        ret_summary->unknown = reader_get_u16(&in);
+        return !in.failed;
+}
+
+void monitoring_publish_changed_services(struct monitoring *w)
+{
+        uint32_t before = alert_state_sequence(w->alert_state);
+        bool any[WATCHES_MAX] = {false};
+
+        for (size_t i = 0; i < watches_target_count(w->watches); i++) {
+                int watch = watches_get_target(w->watches, i)->watch;
+                if (!watches_is_run_locally(w->watches, watch) ||
+                    !watches_test_and_clear_changed(w->watches, i))
+                        continue;
+                publish_service_state(w, i);
+                any[watch] = true;
+        }
+        for (int i = 0; i < (int)w->core->config->watch_count; i++)
+                if (any[i])
+                        publish_watch_summary(w, i);
+        if (alert_state_sequence(w->alert_state) != before)
+                monitoring_schedule_save(w);
+}
+
+static uint64_t suppression_key(enum watch_suppression_type kind, const char *about)
+{
+        char name[WATCH_TARGET_NAME_SIZE + 8];
+
+        snprintf(name, sizeof(name), "%d %s", kind, about);
+        return alert_state_key(ALERT_RECORD_SUPPRESSION, name);
+}
+
+int monitoring_add_suppression(struct monitoring *w, const struct watch_suppression *mark)
+{
+        struct watch_time time = monitoring_now();
+        uint8_t bytes[WATCH_RECORD_MAX];
+        int error = watches_add_suppression(w->watches, mark);
+
+        if (!error)
+                error = alert_state_put(w->alert_state, suppression_key(mark->type, mark->about),
+                                        ALERT_RECORD_SUPPRESSION, bytes,
+                                        watch_encode_suppression(mark, &time, bytes), wall_clock_seconds());
+        monitoring_schedule_save(w);
+        monitoring_schedule_evaluation(w);
+        return error == -EALREADY ? 0 : error;
+}
+
+void monitoring_remove_suppression(struct monitoring *w, enum watch_suppression_type kind, const char *about)
+{
+        alert_state_erase(w->alert_state, suppression_key(kind, about), wall_clock_seconds());
+        watches_remove_suppression(w->watches, kind, about);
+        monitoring_schedule_save(w);
+        monitoring_schedule_evaluation(w);
+}
+
+/* Applies a record that sets or removes a mark (an acknowledgment, a silence or a disabled check). `ago` is
+ * the time since the record was written. */
+static void apply_suppression_record(struct monitoring *w, const struct alert_record *r, span ago)
+{
+        struct watch_time time = monitoring_now();
+        struct watch_suppression m;
+
+        if (!r->erased) {
+                if (watch_decode_suppression(r->bytes, r->size, ago, &time, &m) == 0)
+                        watches_add_suppression(w->watches, &m);
+                return;
+        }
+        for (size_t i = 0; i < watches_suppression_count(w->watches); i++) {
+                m = *watches_get_suppression(w->watches, i);
+                if (suppression_key(m.type, m.about) == r->key) {
+                        watches_remove_suppression(w->watches, m.type, m.about);
+                        return;
+                }
+        }
+}
+
+static void apply_service_record(struct monitoring *w, const struct alert_record *r)
+{
+        struct watch_time time = monitoring_now();
+        int i = r->erased ? find_service_by_key(w, r->key)
+                          : watch_apply_target_record(w->watches, r->bytes, r->size, &time);
+
+        if (i >= 0 && r->erased)
+                watch_reset_target(w->watches, (size_t)i, &time);
+        if (i == -EBUSY)
+                i = find_service_by_key(w, r->key);
+        /* If this node runs the watch, the record is from another node that believed that it ran the watch
+         * too. This node's results are newer, so publish them again to replace that record. */
+        if (i >= 0 && watches_is_run_locally(w->watches, watches_get_target(w->watches, (size_t)i)->watch))
+                watches_mark_changed(w->watches, (size_t)i);
+}
+
+static void on_alert_state_record(void *user, const struct alert_record *r)
+{
+        struct monitoring *w = user;
+
+        switch ((enum alert_record_type)r->type) {
+        case ALERT_RECORD_TARGET: apply_service_record(w, r); break;
+        case ALERT_RECORD_SUPPRESSION: apply_suppression_record(w, r, SPAN_ZERO); break;
+        case ALERT_RECORD_WATCH_SUMMARY:
+        case ALERT_RECORD_NOTIFICATION:
+        case ALERT_RECORD_LAST_TRAP:
+        case ALERT_RECORD_DELIVERY_HISTORY:
+        case ALERT_RECORD_GROUP_PLACEMENT:
+        case ALERT_RECORD_MAINTENANCE_REASON:
+        case ALERT_RECORD_FAILOVER_TEST: break;
+        case ALERT_RECORD_PROBLEM:
+        case ALERT_RECORD_CHECK_RESULT:
+        case ALERT_RECORD_SHARED_NOTE: return; /* These records cause no notifications. */
+        }
+        monitoring_schedule_evaluation(w);
+}
+
+size_t core_alert_state_write(void *user, int node, uint8_t *bytes, size_t size)
+{
+        struct core *core = user;
+
+        return core->monitoring ? alert_state_encode_update(core->monitoring->alert_state, node, bytes, size)
+                                : 0;
+}
+
+void core_alert_state_read(void *user, int node, const uint8_t *bytes, size_t n)
+{
+        struct core *core = user;
+        struct monitoring *w = core->monitoring;
+
+        if (!w)
+                return;
+        uint32_t before = alert_state_sequence(w->alert_state);
+        if (alert_state_merge_update(w->alert_state, node, bytes, n, on_alert_state_record, w) < 0)
+                log_debug(
+                        "watch: received invalid alert state (check failures and acknowledgments) from node %s",
+                        core->config->node[node].name);
+        if (alert_state_sequence(w->alert_state) != before)
+                monitoring_schedule_save(w);
+}
+
+/* Returns the time since the file was written, by the wall clock. */
+static span get_file_age(const char *path)
+{
+        struct stat st;
+        int64_t us = stat(path, &st) == 0 ? monitoring_now().wall_us - st.st_mtim.tv_sec * 1000000LL : 0;
+
+        return span_max(span_us(us), SPAN_ZERO);
+}
+
+void monitoring_load_alert_state(struct monitoring *w, const char *path)
+{
+        uint8_t *bytes = malloc(ALERT_STATE_FILE_MAX);
+        ssize_t n = bytes ? file_read(path, bytes, ALERT_STATE_FILE_MAX) : -ENOMEM;
+        const struct alert_record *r;
+        span ago = get_file_age(path);
+
+        if (n >= 0 && alert_state_decode(w->alert_state, bytes, (size_t)n) < 0)
+                log_error("%s is damaged; the recorded check failures and undelivered alerts are lost", path);
+        else if (n < 0 && n != -ENOENT)
+                log_error("cannot read %s: %s", path, strerror((int)-n));
+        free(bytes);
+        for (uint64_t from = 0; (r = alert_state_next(w->alert_state, ALERT_RECORD_TARGET, from));
+             from = r->key + 1)
+                apply_service_record(w, r);
+        for (uint64_t from = 0; (r = alert_state_next(w->alert_state, ALERT_RECORD_SUPPRESSION, from));
+             from = r->key + 1)
+                apply_suppression_record(w, r, ago);
+}
