@@ -3,7 +3,6 @@
 #include "scenarios/scenario.h"
 
 #include "world/arbiter_model.h"
-#include "world/renamed_variant.h"
 
 #include "cluster/groups/detach.h"
 

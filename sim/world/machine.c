@@ -3,7 +3,6 @@
 #include "world/arbiter_model.h"
 #include "world/database.h"
 #include "world/migration.h"
-#include "world/renamed_variant.h"
 
 #include "base/text.h"
 #include "cluster/groups/detach.h"

@@ -257,6 +257,8 @@ bool world_has_voters(const struct world *w, uint64_t nodes);
 #define VARIANT_PLAIN_REPLICAS    64 /* without `asynchronous`, `never_promoted` and `strict` */
 #define VARIANT_TOGGLE_EVERYWHERE 32 /* inverts the `everywhere` setting of the last group */
 #define VARIANT_COUNT             64
+/* The random schedules do not use this flag. */
+#define VARIANT_GROUP_RENAMED 128 /* group0 has another name, but the same resources */
 struct timing world_variant_timing(const struct world_config *c, uint32_t file);
 /* Returns whether the timing of configuration `file` is fully in effect on all running nodes. */
 bool world_has_timing(const struct world *w, uint32_t file);
