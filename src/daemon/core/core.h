@@ -313,6 +313,10 @@ void core_update_read_sources(struct core *core);
 /* Runs the `notify` program of each group for which this node's role has changed since the last call of that
  * program. */
 void core_notify_update(struct core *core);
+/* Schedules another call of the group's `notify` program with the role MASTER, if this node already has that
+ * role. This is needed after a split brain: another node may have run the group meanwhile, and its `notify`
+ * program may have pointed external systems at that node. */
+void core_notify_repeat_master(struct core *core, int group);
 /* Runs the `notify` programs for the last time before this node leaves the cluster. Returns true if a program
  * is running. In that case `left` is called when all programs have exited, or after 5 s at the latest.
  * Returns false if there is nothing to wait for; `left` is then not called. */

@@ -4,12 +4,11 @@
  * Starting and stopping a group never waits for the program. At most one call runs at a time for each group,
  * and the last call always reports the current role. A role that begins and ends while a call is running is
  * not reported. */
-#include "daemon/core/group/notify.h"
+#include "daemon/core/core.h"
 
 #include "base/child/child.h"
 #include "base/child/environment.h"
 #include "base/log.h"
-#include "daemon/core/core.h"
 
 #include <signal.h>
 #include <stdio.h>
