@@ -9,6 +9,19 @@
 #include <stdlib.h>
 #include <string.h>
 
+void config_print_settings(const char *section, const char *kind, const struct setting_target *from,
+                           const char *indent, FILE *to)
+{
+        const struct config_setting *w;
+
+        for (size_t i = 0; (w = schema_next_setting(section, kind, &i));) {
+                char *text = config_format_setting(w, from);
+                if (text && strcmp(text, "{}") != 0 && strcmp(text, "\"\"") != 0 && text[0] != '\0')
+                        fprintf(to, "%s%s = %s\n", indent, w->name, text);
+                free(text);
+        }
+}
+
 static void print_checks(const struct config *c, const struct config_check *check, size_t count, FILE *to)
 {
         for (size_t i = 0; i < count; i++) {

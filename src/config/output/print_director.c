@@ -1,21 +1,7 @@
-/* Prints the settings of any section, and the pools and virtual services of a director, in canonical form. */
+/* Prints a director, with its pools and virtual services, in canonical form. */
 #include "config/output/print_internal.h"
 
-#include <stdlib.h>
 #include <string.h>
-
-void config_print_settings(const char *section, const char *kind, const struct setting_target *from,
-                           const char *indent, FILE *to)
-{
-        const struct config_setting *w;
-
-        for (size_t i = 0; (w = schema_next_setting(section, kind, &i));) {
-                char *text = config_format_setting(w, from);
-                if (text && strcmp(text, "{}") != 0 && strcmp(text, "\"\"") != 0 && text[0] != '\0')
-                        fprintf(to, "%s%s = %s\n", indent, w->name, text);
-                free(text);
-        }
-}
 
 void config_print_pool(const struct config *c, const struct config_pool *p, FILE *to)
 {
