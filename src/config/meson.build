@@ -21,7 +21,7 @@ config_lib = static_library(
   'validate/resource/drbd.c', 'validate/resource/filesystem.c', 'validate/resource/gluster.c', 'validate/resource/mirror.c',
   'validate/resource/mount_points.c', 'validate/resource/replica_settings.c', 'validate/resource/replication.c',
   'validate/resource/runs_in.c', 'value/access_list.c', 'value/address.c', 'value/director.c', 'value/group.c', 'value/link.c',
-  'value/mail.c', 'value/network.c', 'value/period.c', 'value/watch.c',
+  'value/mail.c', 'value/network.c', 'value/period.c', 'value/quorum.c', 'value/watch.c',
   include_directories: inc,
   c_args: [optimize_sanitized, curl.version().version_compare('<7.87') or curl.version().version_compare('>=8.6') ? ['-DCURL_BEGINS_TLS_IN_LDAP'] : []],
   dependencies: [base, cluster, config_check])

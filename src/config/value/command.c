@@ -1,4 +1,5 @@
-/* The value types for commands and for lists of NAME=VALUE pairs. */
+/* The value types for running a program: commands, lists of NAME=VALUE pairs, and signals. */
+#include "base/text.h"
 #include "config/parser/argv.h"
 #include "config/schema/schema.h"
 
@@ -83,3 +84,28 @@ static void format_environment(const struct config_setting *w, const struct sett
 
 const struct value_type value_type_environment = {"settings", parse_environment, format_environment,
                                                   free_command};
+
+static int parse_signal(const struct config_setting *w, const struct setting_target *to, const char *text,
+                        char *why, size_t size)
+{
+        const char *name = strncmp(text, "SIG", 3) == 0 ? text + 3 : text;
+
+        for (int i = 1; i < 32; i++) {
+                const char *known = sigabbrev_np(i);
+                if (known && strcmp(known, name) == 0) {
+                        text_copy(SETTING_FIELD(char, w, to),
+                                  sizeof(((struct config_process_resource *)0)->stop_signal), name);
+                        return 0;
+                }
+        }
+        snprintf(why, size, "is not a valid signal; use a name such as TERM, INT or QUIT");
+        return -EINVAL;
+}
+
+static void format_signal(const struct config_setting *w, const struct setting_target *from,
+                          struct value_strings *to)
+{
+        value_strings_add(to, "%s", SETTING_FIELD(char, w, from));
+}
+
+const struct value_type value_type_signal = {"a signal", parse_signal, format_signal};

@@ -1,15 +1,9 @@
-/* The value types for lists of nodes and groups, and for other settings of groups, resources, fence devices
- * and the arbiter. */
+/* The value types for the settings of a group: lists of nodes and groups, preferences, replication lag,
+ * the failback policy and the restart limit. */
 #include "config/schema/schema.h"
-
-#include "base/text.h"
-#include "config/fence_agents.h"
-#include "config/strict.h"
-#include "config/value/url.h"
 
 #include <ctype.h>
 #include <errno.h>
-#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -102,22 +96,6 @@ static int parse_groups(const struct config_setting *w, const struct setting_tar
         }
         return config_list_add_unique(SETTING_FIELD(char **, w, to), text, SIZE_MAX, why, size);
 }
-
-static int parse_endpoints(const struct config_setting *w, const struct setting_target *to, const char *text,
-                           char *why, size_t size)
-{
-        const char *host = strstr(text, "://");
-
-        if ((strncmp(text, "http://", 7) != 0 && strncmp(text, "https://", 8) != 0) || !host[3]) {
-                snprintf(why, size, "is not a valid endpoint; write, for example, https://10.0.0.9:2379");
-                return -EINVAL;
-        }
-        if (config_is_strict() && !url_host_is_valid(host + 3, why, size))
-                return -EINVAL;
-        return config_list_add(SETTING_FIELD(char **, w, to), text, SIZE_MAX, why, size);
-}
-
-const struct value_type value_type_endpoints = {"endpoints", parse_endpoints, config_list_format};
 
 const struct value_type value_type_groups = {"groups", parse_groups, config_list_format};
 
@@ -228,57 +206,3 @@ static void format_restart_limit(const struct config_setting *w, const struct se
 }
 
 const struct value_type value_type_restart_limit = {"a rate", parse_restart_limit, format_restart_limit};
-
-static int parse_signal(const struct config_setting *w, const struct setting_target *to, const char *text,
-                        char *why, size_t size)
-{
-        const char *name = strncmp(text, "SIG", 3) == 0 ? text + 3 : text;
-
-        for (int i = 1; i < 32; i++) {
-                const char *known = sigabbrev_np(i);
-                if (known && strcmp(known, name) == 0) {
-                        text_copy(SETTING_FIELD(char, w, to),
-                                  sizeof(((struct config_process_resource *)0)->stop_signal), name);
-                        return 0;
-                }
-        }
-        snprintf(why, size, "is not a valid signal; use a name such as TERM, INT or QUIT");
-        return -EINVAL;
-}
-
-static void format_signal(const struct config_setting *w, const struct setting_target *from,
-                          struct value_strings *to)
-{
-        value_strings_add(to, "%s", SETTING_FIELD(char, w, from));
-}
-
-const struct value_type value_type_signal = {"a signal", parse_signal, format_signal};
-
-/* Accepts the name of an agent in /usr/sbin, an absolute path, or a STONITH plugin. */
-static int parse_fence_agent(const struct config_setting *w, const struct setting_target *to,
-                             const char *text, char *why, size_t size)
-{
-        const char *plugin = fence_agent_plugin(text);
-
-        if (plugin && !fence_plugin_name_is_valid(plugin)) {
-                snprintf(
-                        why, size,
-                        "is not a valid STONITH plugin; write stonith: and a name that 'stonith -L' lists, such as stonith:external/ipmi");
-                return -EINVAL;
-        }
-        if (!plugin && (text[0] == '\0' || strpbrk(text, " \t") || (text[0] != '/' && strchr(text, '/')))) {
-                snprintf(why, size,
-                         "is not a valid fence agent; use a program name, such as fence_ipmilan, or an "
-                         "absolute path");
-                return -EINVAL;
-        }
-        return value_type_text.parse(w, to, text, why, size);
-}
-
-static void format_fence_agent(const struct config_setting *w, const struct setting_target *from,
-                               struct value_strings *to)
-{
-        value_strings_add(to, "%s", SETTING_FIELD(char, w, from));
-}
-
-const struct value_type value_type_fence_agent = {"a fence agent", parse_fence_agent, format_fence_agent};
