@@ -1,70 +1,32 @@
-/* The DRBD engine of haven-data: reads the device's state and runs drbdadm for each action of plan.c. */
-#include "resource/database/drbd/drbd.h"
+/* The DRBD engine of haven-data: runs drbdadm for each action of plan.c, based on the state that inspect.c
+ * has read. */
+#include "resource/database/drbd/engine_internal.h"
 
 #include "base/text.h"
 #include "resource/database/error_text.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/wait.h>
-#include <unistd.h>
 
-#define CONNECT_RETRY_MS         2000  /* Interval between connection attempts. */
-#define REFUSED_RETRY_MS         10000 /* Interval between attempts after DRBD has refused the replica. */
-#define DEVICE_UP_RETRY_MS       5000
-#define PROBE_INTERVAL_MS        3000 /* Interval between probes of an unusable disk. */
-#define FENCE_REQUEST_TIMEOUT_MS 2000
-#define DETACH_TIMEOUT_MS        30000 /* Longest wait for a detach, which never completes if the disk hangs. */
-#define ATTEMPTS_MAX             5     /* Failures in a row before haven gives up on an action. */
+#define CONNECT_RETRY_MS   2000  /* Interval between connection attempts. */
+#define REFUSED_RETRY_MS   10000 /* Interval between attempts after DRBD has refused the replica. */
+#define DEVICE_UP_RETRY_MS 5000
+#define PROBE_INTERVAL_MS  3000 /* Interval between probes of an unusable disk. */
+#define ATTEMPTS_MAX       5    /* Failures in a row before haven gives up on an action. */
 
-struct drbd_engine {
-        struct drbd_setup setup;
-        struct drbd_handler_socket handler;
-
-        struct drbd_state state;
-        bool state_valid; /* The last attempt to read `state` succeeded. */
-        struct data_observed_state last_observed;
-        bool waited_for_peer,
-                peer_unreachable; /* The last look had to wait for the peer; see also drbd_desired_state.dropped. */
-        uint64_t suspended_since; /* Start of a needless I/O suspension without a handler request, or 0. */
-        uint64_t detach_deadline; /* End of the wait for the detach that is in progress, or 0. */
-
-        bool needs_adjust;              /* The kernel uses an outdated configuration. */
-        bool probed;                    /* get-gi has read the metadata, so the next four fields are valid. */
-        bool has_metadata;              /* The disk has DRBD metadata. */
-        bool never_synced;              /* The disk was never synchronized. */
-        bool has_existing_data;         /* The disk was never synchronized, but contains data. */
-        bool data_outdated;             /* The data is older than the generation in the state file. */
-        struct drbd_state probed_state; /* State at the time of the last probe. */
-        bool attached;                  /* The disk has been attached since the device was created. */
-        uint64_t connect_next, up_next, probe_next;
-        unsigned failure_count;     /* Consecutive failed commands. */
-        unsigned failed_promotions; /* Consecutive failed promotions. */
-        bool detached;              /* haven detached the disk; the disk has not failed. */
-        bool needs_mkfs;            /* A file system must be created before the device is used. */
-        bool resize_checked;        /* check-resize has run since the last get-gi. */
-        struct drbd_snapshot snapshot;
-        struct drbd_refusal refusal;
-};
-
-static struct drbd_engine *get_engine(struct data_context *d)
+struct drbd_engine *drbd_get_engine(struct data_context *d)
 {
         return d->engine_state;
 }
 
-static const char *peer_name(const struct data_context *d)
+const char *drbd_peer_name(const struct data_context *d)
 {
         const struct drbd_engine *m = d->engine_state;
 
         return m->setup.peer == DATA_NO_NODE ? "the other node" : d->settings.node[m->setup.peer].name;
-}
-
-static uint64_t peer_bit(const struct drbd_engine *m)
-{
-        return m->setup.peer == DATA_NO_NODE ? 0 : UINT64_C(1) << m->setup.peer;
 }
 
 static int engine_init(struct data_context *d)
@@ -88,193 +50,6 @@ static int engine_init(struct data_context *d)
         if (!epoch_is_none(d->persistent.led) && !d->persistent.left)
                 m->last_observed.role = DATA_ROLE_PRIMARY;
         return 0;
-}
-
-/* Observing the device. */
-
-static void refresh_device_state(struct data_context *d, struct drbd_engine *m)
-{
-        m->state_valid = drbd_query_state(&m->setup, d->settings.resource, &m->state);
-        if (!m->state_valid)
-                return;
-        m->state.never_synced = m->never_synced;
-        if (!m->state.detaching)
-                m->detach_deadline = 0;
-        else if (m->detach_deadline == 0)
-                m->detach_deadline = data_now_ms() + DETACH_TIMEOUT_MS;
-        m->handler.split_brain &= m->state.connection != DRBD_CONNECTED;
-        m->attached = m->state.exists && (m->attached || m->state.disk >= DRBD_DISK_INCONSISTENT);
-        if (m->state.primary)
-                drbd_snapshot_forget(d);
-}
-
-static bool is_peer_connected(const struct drbd_engine *m)
-{
-        return m->state.connection == DRBD_CONNECTED && m->state.peer_disk >= DRBD_DISK_INCONSISTENT &&
-               m->state.peer_disk != DRBD_DISK_UNKNOWN;
-}
-
-static bool has_valid_primary_epoch(const struct data_context *d)
-{
-        return d->desired.goal == DATA_GOAL_PRIMARY &&
-               (epoch_compare(d->desired.epoch, d->persistent.led) > 0 ||
-                (epoch_equal(d->desired.epoch, d->persistent.led) && !d->persistent.left));
-}
-
-static struct drbd_desired_state build_desired_state(const struct data_context *d, enum data_goal goal)
-{
-        const struct drbd_engine *m = d->engine_state;
-
-        return (struct drbd_desired_state){
-                .goal = goal,
-                .detach_overdue = m->detach_deadline != 0 && data_now_ms() > m->detach_deadline,
-                .peer_removed =
-                        goal == DATA_GOAL_PRIMARY && !(d->desired.wait & ~(UINT64_C(1) << d->settings.self)),
-                .peer_unreachable = m->peer_unreachable,
-                .force_primary = d->desired.begin != DATA_START_VERIFIED,
-                .no_fence_request = m->suspended_since != 0 &&
-                                    data_now_ms() - m->suspended_since > FENCE_REQUEST_TIMEOUT_MS,
-                .may_fail_writes = d->desired.lost,
-                .discard_local_writes = m->handler.split_brain && m->setup.peer != DATA_NO_NODE &&
-                                        d->desired.owner == m->setup.peer,
-                .in_sync_set = goal == DATA_GOAL_REPLICA && d->desired.committed &&
-                               m->setup.peer != DATA_NO_NODE && d->desired.owner == m->setup.peer &&
-                               d->desired.set >> d->settings.self & 1};
-}
-
-/* Replies to fence-peer requests, in which DRBD asks whether it may continue without the peer. It may do so
- * only after the cluster has committed the peer's removal from the synchronous set (K2). */
-static void reply_to_fence_requests(struct data_context *d, struct drbd_engine *m)
-{
-        struct drbd_desired_state wish = build_desired_state(d, d->desired.goal);
-        bool entered = epoch_equal(d->desired.epoch, d->persistent.led) && !d->persistent.left;
-        bool waits = d->desired.goal == DATA_GOAL_PRIMARY && !wish.peer_removed;
-        int said = drbd_choose_fence_reply(&m->state, &wish, entered);
-
-        m->peer_unreachable = d->desired.goal == DATA_GOAL_PRIMARY && m->state.connection == DRBD_CONNECTED &&
-                              (m->peer_unreachable || (m->waited_for_peer && !waits));
-        m->waited_for_peer = waits;
-        if (m->handler.pending_count > 0 && said != DRBD_FENCE_PENDING) {
-                if (said == DRBD_FENCE_PEER_OUTDATED)
-                        data_log_event(
-                                d,
-                                "continuing without %s, which is no longer a synchronous replica; writes are now stored on this node only",
-                                peer_name(d));
-                drbd_handler_reply_all(&m->handler, said);
-                m->suspended_since = data_now_ms();
-        }
-        if (!m->state.primary || !m->state.io_suspended || !wish.peer_removed || m->handler.pending_count > 0)
-                m->suspended_since = 0;
-        else if (m->suspended_since == 0)
-                m->suspended_since = data_now_ms();
-}
-
-/* Returns whether a disk that DRBD has never synchronized has data. It does if it was written before DRBD was
- * set up, or if the first promotion was interrupted after haven had written its marker file but before it had
- * recorded DRBD's data generation. */
-static enum data_replica_state classify_unsynced_disk(const struct data_context *d,
-                                                      const struct drbd_engine *m)
-{
-        bool begun = data_state_has_history(&d->persistent) && d->persistent.note[0] == '\0';
-
-        return m->has_existing_data || begun ? DATA_REPLICA_UNVERIFIED : DATA_REPLICA_EMPTY;
-}
-
-static enum data_replica_state classify_local_data(const struct data_context *d, const struct drbd_engine *m)
-{
-        if (!m->probed || !m->has_metadata)
-                return DATA_REPLICA_UNKNOWN;
-        if (!m->state.exists)
-                return m->never_synced ? classify_unsynced_disk(d, m) : DATA_REPLICA_UNKNOWN;
-        switch (m->state.disk) {
-        case DRBD_DISK_ATTACHING: return DATA_REPLICA_UNKNOWN;
-        case DRBD_DISK_DETACHED:
-                return m->detached || !m->attached ? DATA_REPLICA_UNKNOWN : DATA_REPLICA_STALE;
-        case DRBD_DISK_INCONSISTENT: /* Incomplete data without a peer counts as no data. */
-                return m->never_synced        ? classify_unsynced_disk(d, m)
-                       : is_peer_connected(m) ? DATA_REPLICA_STALE
-                                              : DATA_REPLICA_EMPTY;
-        case DRBD_DISK_OUTDATED: return DATA_REPLICA_STALE;
-        default: return m->data_outdated && !m->state.primary ? DATA_REPLICA_STALE : DATA_REPLICA_UNVERIFIED;
-        }
-}
-
-/* Returns true while `drbdadm resume-io` runs. The command lets writes continue without the peer and may take
- * effect late, so the peer must not become synchronous until the command has exited (K1). */
-static bool is_resuming_io(const struct data_context *d)
-{
-        return data_job_is_running(d) && strcmp(d->job.name, "resume-io") == 0;
-}
-
-static void report_peer_state(struct data_context *d, const struct drbd_engine *m)
-{
-        const uint64_t peer = peer_bit(m);
-        const bool linked = is_peer_connected(m);
-        struct data_replica_progress *f = &d->observed.replica[m->setup.peer];
-
-        if (linked || (m->state.primary && m->state.io_suspended) ||
-            (!m->state.primary && d->desired.wait & peer))
-                d->observed.waits = peer;
-        if (linked && m->state.peer_disk == DRBD_DISK_UP_TO_DATE && !is_resuming_io(d))
-                d->observed.complete = peer;
-        if (linked)
-                d->observed.answers = peer;
-        if (!m->state.primary)
-                return;
-        d->observed.reported_replicas = peer;
-        f->stream = !linked                ? DATA_STREAM_DISCONNECTED
-                    : d->observed.complete ? DATA_STREAM_STREAMING
-                                           : DATA_STREAM_CATCHING_UP;
-        f->behind_bytes = m->state.out_of_sync_bytes;
-}
-
-/* Handles a failed disk. The data is marked as invalid, because the disk could come back with its old
- * contents and look up to date (K7). A primary also gives up its role (K5), although DRBD could keep serving
- * from the peer's disk. Otherwise this node could later remove the peer, which has the only remaining copy,
- * from the synchronous set. */
-static void handle_disk_failure(struct data_context *d, const struct drbd_engine *m)
-{
-        if (!d->persistent.unproven && data_state_has_history(&d->persistent))
-                data_invalidate_replica(d);
-        if (!m->state.primary || d->persistent.left)
-                return;
-        data_set_status(d, "the backing disk %s is detached or has failed; see dmesg", d->settings.disk);
-        data_end_primary_epoch(d);
-}
-
-static void report_device_state(struct data_context *d, const struct drbd_engine *m)
-{
-        d->observed.role = !m->state.exists    ? DATA_ROLE_DOWN
-                           : !m->state.primary ? DATA_ROLE_REPLICA
-                           : m->needs_mkfs     ? DATA_ROLE_STARTING
-                                               : DATA_ROLE_PRIMARY;
-        d->observed.data = classify_local_data(d, m);
-        if (d->observed.data == DATA_REPLICA_STALE && m->state.disk == DRBD_DISK_DETACHED)
-                handle_disk_failure(d, m);
-        if (m->setup.peer != DATA_NO_NODE)
-                report_peer_state(d, m);
-}
-
-static void inspect_device(struct data_context *d)
-{
-        struct drbd_engine *m = get_engine(d);
-
-        drbd_handler_accept_requests(&m->handler);
-        refresh_device_state(d, m);
-        if (m->state_valid) {
-                reply_to_fence_requests(d, m);
-                report_device_state(d, m);
-                m->last_observed = d->observed;
-        } else { /* A failed query, as on a busy machine, must not change the reported state. */
-                memcpy(m->last_observed.text, d->observed.text, sizeof(d->observed.text));
-                d->observed = m->last_observed;
-        }
-        drbd_refusal_update(d, &m->refusal, m->setup.minor, peer_name(d), is_peer_connected(m));
-        /* If the data is usable, report the epoch even before the promotion, because DRBD may not be
-         * promotable until the cluster has removed the peer from the synchronous set. */
-        if (d->observed.role != DATA_ROLE_PRIMARY && d->observed.data == DATA_REPLICA_UNVERIFIED &&
-            has_valid_primary_epoch(d))
-                d->observed.epoch = d->desired.epoch;
 }
 
 /* Running DRBD's programs. */
@@ -319,7 +94,7 @@ static enum data_step_result attach_disk(struct data_context *d, const struct dr
 
 static enum data_step_result start_drbdadm(struct data_context *d, const char *word, const char *option)
 {
-        struct drbd_engine *m = get_engine(d);
+        struct drbd_engine *m = drbd_get_engine(d);
         char *argv[] = {m->setup.drbdadm,
                         "-c",
                         m->setup.config,
@@ -347,7 +122,7 @@ static const char *last_output_line(struct data_job *job)
  * that it is not reported as empty. */
 static bool detect_existing_data(struct data_context *d, struct drbd_engine *m)
 {
-        bool receives = is_peer_connected(m) && m->state.peer_disk > DRBD_DISK_INCONSISTENT;
+        bool receives = drbd_is_peer_connected(m) && m->state.peer_disk > DRBD_DISK_INCONSISTENT;
 
         if (!m->never_synced || receives || m->state.primary)
                 return true;
@@ -361,8 +136,9 @@ static bool detect_existing_data(struct data_context *d, struct drbd_engine *m)
 static void record_generation(struct data_context *d, struct drbd_engine *m,
                               const uint64_t generation[static DRBD_GENERATION_COUNT])
 {
-        bool whole = m->state.exists &&
-                     (m->state.primary || (is_peer_connected(m) && m->state.disk == DRBD_DISK_UP_TO_DATE));
+        bool whole =
+                m->state.exists &&
+                (m->state.primary || (drbd_is_peer_connected(m) && m->state.disk == DRBD_DISK_UP_TO_DATE));
         uint64_t remembered = strtoull(d->persistent.note, NULL, 16);
         char text[DATA_ENGINE_NOTE_SIZE];
 
@@ -527,14 +303,14 @@ static bool has_changed_since_probe(const struct drbd_engine *m)
 
 static enum data_step_result handle_steady_state(struct data_context *d, struct drbd_engine *m)
 {
-        const char *peer = peer_name(d);
+        const char *peer = drbd_peer_name(d);
         unsigned long long missing = (unsigned long long)(m->state.out_of_sync_bytes >> 20);
 
         if (m->state.disk >= DRBD_DISK_INCONSISTENT && has_changed_since_probe(m))
                 return start_drbdadm(d, "get-gi", NULL);
         /* The data was marked as invalid, but DRBD has resynchronized it so quickly that this node never left
          * the synchronous set. Mark the data as valid again. */
-        if (d->persistent.unproven && !m->state.primary && is_peer_connected(m) &&
+        if (d->persistent.unproven && !m->state.primary && drbd_is_peer_connected(m) &&
             m->state.disk == DRBD_DISK_UP_TO_DATE && d->desired.set >> d->settings.self & 1)
                 data_revalidate_replica(d);
         if (!m->state.exists)
@@ -542,13 +318,13 @@ static enum data_step_result handle_steady_state(struct data_context *d, struct 
         else if (m->refusal.text[0] != '\0')
                 data_set_status(d, "%s; %s", m->state.primary ? "primary; no synchronous replica" : "replica",
                                 m->refusal.text);
-        else if (!is_peer_connected(m) && m->state.primary)
+        else if (!drbd_is_peer_connected(m) && m->state.primary)
                 data_set_status(d, "primary; no synchronous replica: %s is not connected", peer);
-        else if (!is_peer_connected(m) && m->state.disk == DRBD_DISK_INCONSISTENT && !m->never_synced)
+        else if (!drbd_is_peer_connected(m) && m->state.disk == DRBD_DISK_INCONSISTENT && !m->never_synced)
                 data_set_status(
                         d, "replica with incomplete data; not connected to %s, which has the complete data",
                         peer);
-        else if (!is_peer_connected(m))
+        else if (!drbd_is_peer_connected(m))
                 data_set_status(
                         d,
                         "DRBD is not connected to %s; check that %s is online and that its DRBD port is reachable",
@@ -573,10 +349,10 @@ static enum data_step_result resolve_split_brain(struct data_context *d, struct 
                 return kept;
         if (is_rate_limited(&m->connect_next, CONNECT_RETRY_MS))
                 return handle_steady_state(d, m);
-        data_log_event(d, "split brain: replacing the data of this node with the data of %s%s", peer_name(d),
-                       drbd_snapshot_exists(&d->persistent)
-                               ? ""
-                               : ", without keeping a snapshot of the replaced data");
+        data_log_event(
+                d, "split brain: replacing the data of this node with the data of %s%s", drbd_peer_name(d),
+                drbd_snapshot_exists(&d->persistent) ? ""
+                                                     : ", without keeping a snapshot of the replaced data");
         return start_drbdadm(d, action_commands[DRBD_ACTION_DISCARD_MY_DATA].word,
                              action_commands[DRBD_ACTION_DISCARD_MY_DATA].option);
 }
@@ -607,7 +383,7 @@ static enum data_step_result execute_plan(struct data_context *d, struct drbd_en
                 data_log_event(
                         d,
                         "this node no longer runs the group; writes that are still waiting for an acknowledgment from %s fail with an I/O error",
-                        peer_name(d));
+                        drbd_peer_name(d));
                 m->detached = true; /* Set in advance, or the detach would look like a disk failure. */
                 break;
         default: break;
@@ -626,7 +402,7 @@ static enum data_step_result enter_new_epoch(struct data_context *d, const struc
                 data_set_status(
                         d,
                         "cannot remain primary: DRBD is not replicating to %s, which the cluster still counts as a synchronous replica. A failover could lose writes, so haven stops the group on this node",
-                        peer_name(d));
+                        drbd_peer_name(d));
                 return DATA_STEP_FAILED;
         }
         int r = data_begin_primary_epoch(d);
@@ -638,8 +414,8 @@ static enum data_step_result enter_new_epoch(struct data_context *d, const struc
 
 static enum data_step_result step_toward_goal(struct data_context *d, enum data_goal goal)
 {
-        struct drbd_engine *m = get_engine(d);
-        struct drbd_desired_state wish = build_desired_state(d, goal);
+        struct drbd_engine *m = drbd_get_engine(d);
+        struct drbd_desired_state wish = drbd_build_desired_state(d, goal);
 
         if (data_job_is_running(d))
                 return DATA_STEP_PENDING;
@@ -695,7 +471,7 @@ const struct data_engine data_engine = {
         .name = "drbd",
         .sync_set_max = 0,
         .init = engine_init,
-        .inspect = inspect_device,
+        .inspect = drbd_inspect_device,
         .step_as_replica = step_as_replica,
         .step_as_primary = step_as_primary,
         .step_to_shutdown = step_to_shutdown,

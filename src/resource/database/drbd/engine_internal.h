@@ -1,0 +1,46 @@
+/* The state of the DRBD engine, shared by drbd.c and inspect.c. */
+#pragma once
+
+#include "resource/database/drbd/drbd.h"
+
+struct drbd_engine {
+        struct drbd_setup setup;
+        struct drbd_handler_socket handler;
+
+        struct drbd_state state;
+        bool state_valid; /* The last attempt to read `state` succeeded. */
+        struct data_observed_state last_observed;
+        bool waited_for_peer,
+                peer_unreachable; /* The last look had to wait for the peer; see also drbd_desired_state.dropped. */
+        uint64_t suspended_since; /* Start of a needless I/O suspension without a handler request, or 0. */
+        uint64_t detach_deadline; /* End of the wait for the detach that is in progress, or 0. */
+
+        bool needs_adjust;              /* The kernel uses an outdated configuration. */
+        bool probed;                    /* get-gi has read the metadata, so the next four fields are valid. */
+        bool has_metadata;              /* The disk has DRBD metadata. */
+        bool never_synced;              /* The disk was never synchronized. */
+        bool has_existing_data;         /* The disk was never synchronized, but contains data. */
+        bool data_outdated;             /* The data is older than the generation in the state file. */
+        struct drbd_state probed_state; /* State at the time of the last probe. */
+        bool attached;                  /* The disk has been attached since the device was created. */
+        uint64_t connect_next, up_next, probe_next;
+        unsigned failure_count;     /* Consecutive failed commands. */
+        unsigned failed_promotions; /* Consecutive failed promotions. */
+        bool detached;              /* haven detached the disk; the disk has not failed. */
+        bool needs_mkfs;            /* A file system must be created before the device is used. */
+        bool resize_checked;        /* check-resize has run since the last get-gi. */
+        struct drbd_snapshot snapshot;
+        struct drbd_refusal refusal;
+};
+
+/* Returns the engine's state. The engine must have been initialized. */
+struct drbd_engine *drbd_get_engine(struct data_context *d);
+/* Returns the peer's name for messages, or "the other node" if no peer is configured. */
+const char *drbd_peer_name(const struct data_context *d);
+/* Returns true if DRBD is connected to the peer and the peer has an attached disk. */
+bool drbd_is_peer_connected(const struct drbd_engine *m);
+/* Translates `goal` and the cluster's instructions into the input of plan.c. */
+struct drbd_desired_state drbd_build_desired_state(const struct data_context *d, enum data_goal goal);
+/* Implements data_engine.inspect(). Also replies to pending fence-peer requests. Keeps the previous
+ * observation if the device's state cannot be read. */
+void drbd_inspect_device(struct data_context *d);

@@ -1,0 +1,198 @@
+/* Observes the DRBD device for the engine in drbd.c: reports the state of the local data and of the peer,
+ * and replies to DRBD's fence-peer requests. */
+#include "resource/database/drbd/engine_internal.h"
+
+#include <string.h>
+
+#define FENCE_REQUEST_TIMEOUT_MS 2000
+#define DETACH_TIMEOUT_MS        30000 /* Longest wait for a detach, which never completes if the disk hangs. */
+
+static uint64_t peer_bit(const struct drbd_engine *m)
+{
+        return m->setup.peer == DATA_NO_NODE ? 0 : UINT64_C(1) << m->setup.peer;
+}
+
+static void refresh_device_state(struct data_context *d, struct drbd_engine *m)
+{
+        m->state_valid = drbd_query_state(&m->setup, d->settings.resource, &m->state);
+        if (!m->state_valid)
+                return;
+        m->state.never_synced = m->never_synced;
+        if (!m->state.detaching)
+                m->detach_deadline = 0;
+        else if (m->detach_deadline == 0)
+                m->detach_deadline = data_now_ms() + DETACH_TIMEOUT_MS;
+        m->handler.split_brain &= m->state.connection != DRBD_CONNECTED;
+        m->attached = m->state.exists && (m->attached || m->state.disk >= DRBD_DISK_INCONSISTENT);
+        if (m->state.primary)
+                drbd_snapshot_forget(d);
+}
+
+bool drbd_is_peer_connected(const struct drbd_engine *m)
+{
+        return m->state.connection == DRBD_CONNECTED && m->state.peer_disk >= DRBD_DISK_INCONSISTENT &&
+               m->state.peer_disk != DRBD_DISK_UNKNOWN;
+}
+
+static bool has_valid_primary_epoch(const struct data_context *d)
+{
+        return d->desired.goal == DATA_GOAL_PRIMARY &&
+               (epoch_compare(d->desired.epoch, d->persistent.led) > 0 ||
+                (epoch_equal(d->desired.epoch, d->persistent.led) && !d->persistent.left));
+}
+
+struct drbd_desired_state drbd_build_desired_state(const struct data_context *d, enum data_goal goal)
+{
+        const struct drbd_engine *m = d->engine_state;
+
+        return (struct drbd_desired_state){
+                .goal = goal,
+                .detach_overdue = m->detach_deadline != 0 && data_now_ms() > m->detach_deadline,
+                .peer_removed =
+                        goal == DATA_GOAL_PRIMARY && !(d->desired.wait & ~(UINT64_C(1) << d->settings.self)),
+                .peer_unreachable = m->peer_unreachable,
+                .force_primary = d->desired.begin != DATA_START_VERIFIED,
+                .no_fence_request = m->suspended_since != 0 &&
+                                    data_now_ms() - m->suspended_since > FENCE_REQUEST_TIMEOUT_MS,
+                .may_fail_writes = d->desired.lost,
+                .discard_local_writes = m->handler.split_brain && m->setup.peer != DATA_NO_NODE &&
+                                        d->desired.owner == m->setup.peer,
+                .in_sync_set = goal == DATA_GOAL_REPLICA && d->desired.committed &&
+                               m->setup.peer != DATA_NO_NODE && d->desired.owner == m->setup.peer &&
+                               d->desired.set >> d->settings.self & 1};
+}
+
+/* Replies to fence-peer requests, in which DRBD asks whether it may continue without the peer. It may do so
+ * only after the cluster has committed the peer's removal from the synchronous set (K2). */
+static void reply_to_fence_requests(struct data_context *d, struct drbd_engine *m)
+{
+        struct drbd_desired_state wish = drbd_build_desired_state(d, d->desired.goal);
+        bool entered = epoch_equal(d->desired.epoch, d->persistent.led) && !d->persistent.left;
+        bool waits = d->desired.goal == DATA_GOAL_PRIMARY && !wish.peer_removed;
+        int said = drbd_choose_fence_reply(&m->state, &wish, entered);
+
+        m->peer_unreachable = d->desired.goal == DATA_GOAL_PRIMARY && m->state.connection == DRBD_CONNECTED &&
+                              (m->peer_unreachable || (m->waited_for_peer && !waits));
+        m->waited_for_peer = waits;
+        if (m->handler.pending_count > 0 && said != DRBD_FENCE_PENDING) {
+                if (said == DRBD_FENCE_PEER_OUTDATED)
+                        data_log_event(
+                                d,
+                                "continuing without %s, which is no longer a synchronous replica; writes are now stored on this node only",
+                                drbd_peer_name(d));
+                drbd_handler_reply_all(&m->handler, said);
+                m->suspended_since = data_now_ms();
+        }
+        if (!m->state.primary || !m->state.io_suspended || !wish.peer_removed || m->handler.pending_count > 0)
+                m->suspended_since = 0;
+        else if (m->suspended_since == 0)
+                m->suspended_since = data_now_ms();
+}
+
+/* Returns whether a disk that DRBD has never synchronized has data. It does if it was written before DRBD was
+ * set up, or if the first promotion was interrupted after haven had written its marker file but before it had
+ * recorded DRBD's data generation. */
+static enum data_replica_state classify_unsynced_disk(const struct data_context *d,
+                                                      const struct drbd_engine *m)
+{
+        bool begun = data_state_has_history(&d->persistent) && d->persistent.note[0] == '\0';
+
+        return m->has_existing_data || begun ? DATA_REPLICA_UNVERIFIED : DATA_REPLICA_EMPTY;
+}
+
+static enum data_replica_state classify_local_data(const struct data_context *d, const struct drbd_engine *m)
+{
+        if (!m->probed || !m->has_metadata)
+                return DATA_REPLICA_UNKNOWN;
+        if (!m->state.exists)
+                return m->never_synced ? classify_unsynced_disk(d, m) : DATA_REPLICA_UNKNOWN;
+        switch (m->state.disk) {
+        case DRBD_DISK_ATTACHING: return DATA_REPLICA_UNKNOWN;
+        case DRBD_DISK_DETACHED:
+                return m->detached || !m->attached ? DATA_REPLICA_UNKNOWN : DATA_REPLICA_STALE;
+        case DRBD_DISK_INCONSISTENT: /* Incomplete data without a peer counts as no data. */
+                return m->never_synced             ? classify_unsynced_disk(d, m)
+                       : drbd_is_peer_connected(m) ? DATA_REPLICA_STALE
+                                                   : DATA_REPLICA_EMPTY;
+        case DRBD_DISK_OUTDATED: return DATA_REPLICA_STALE;
+        default: return m->data_outdated && !m->state.primary ? DATA_REPLICA_STALE : DATA_REPLICA_UNVERIFIED;
+        }
+}
+
+/* Returns true while `drbdadm resume-io` runs. The command lets writes continue without the peer and may take
+ * effect late, so the peer must not become synchronous until the command has exited (K1). */
+static bool is_resuming_io(const struct data_context *d)
+{
+        return data_job_is_running(d) && strcmp(d->job.name, "resume-io") == 0;
+}
+
+static void report_peer_state(struct data_context *d, const struct drbd_engine *m)
+{
+        const uint64_t peer = peer_bit(m);
+        const bool linked = drbd_is_peer_connected(m);
+        struct data_replica_progress *f = &d->observed.replica[m->setup.peer];
+
+        if (linked || (m->state.primary && m->state.io_suspended) ||
+            (!m->state.primary && d->desired.wait & peer))
+                d->observed.waits = peer;
+        if (linked && m->state.peer_disk == DRBD_DISK_UP_TO_DATE && !is_resuming_io(d))
+                d->observed.complete = peer;
+        if (linked)
+                d->observed.answers = peer;
+        if (!m->state.primary)
+                return;
+        d->observed.reported_replicas = peer;
+        f->stream = !linked                ? DATA_STREAM_DISCONNECTED
+                    : d->observed.complete ? DATA_STREAM_STREAMING
+                                           : DATA_STREAM_CATCHING_UP;
+        f->behind_bytes = m->state.out_of_sync_bytes;
+}
+
+/* Handles a failed disk. The data is marked as invalid, because the disk could come back with its old
+ * contents and look up to date (K7). A primary also gives up its role (K5), although DRBD could keep serving
+ * from the peer's disk. Otherwise this node could later remove the peer, which has the only remaining copy,
+ * from the synchronous set. */
+static void handle_disk_failure(struct data_context *d, const struct drbd_engine *m)
+{
+        if (!d->persistent.unproven && data_state_has_history(&d->persistent))
+                data_invalidate_replica(d);
+        if (!m->state.primary || d->persistent.left)
+                return;
+        data_set_status(d, "the backing disk %s is detached or has failed; see dmesg", d->settings.disk);
+        data_end_primary_epoch(d);
+}
+
+static void report_device_state(struct data_context *d, const struct drbd_engine *m)
+{
+        d->observed.role = !m->state.exists    ? DATA_ROLE_DOWN
+                           : !m->state.primary ? DATA_ROLE_REPLICA
+                           : m->needs_mkfs     ? DATA_ROLE_STARTING
+                                               : DATA_ROLE_PRIMARY;
+        d->observed.data = classify_local_data(d, m);
+        if (d->observed.data == DATA_REPLICA_STALE && m->state.disk == DRBD_DISK_DETACHED)
+                handle_disk_failure(d, m);
+        if (m->setup.peer != DATA_NO_NODE)
+                report_peer_state(d, m);
+}
+
+void drbd_inspect_device(struct data_context *d)
+{
+        struct drbd_engine *m = drbd_get_engine(d);
+
+        drbd_handler_accept_requests(&m->handler);
+        refresh_device_state(d, m);
+        if (m->state_valid) {
+                reply_to_fence_requests(d, m);
+                report_device_state(d, m);
+                m->last_observed = d->observed;
+        } else { /* A failed query, as on a busy machine, must not change the reported state. */
+                memcpy(m->last_observed.text, d->observed.text, sizeof(d->observed.text));
+                d->observed = m->last_observed;
+        }
+        drbd_refusal_update(d, &m->refusal, m->setup.minor, drbd_peer_name(d), drbd_is_peer_connected(m));
+        /* If the data is usable, report the epoch even before the promotion, because DRBD may not be
+         * promotable until the cluster has removed the peer from the synchronous set. */
+        if (d->observed.role != DATA_ROLE_PRIMARY && d->observed.data == DATA_REPLICA_UNVERIFIED &&
+            has_valid_primary_epoch(d))
+                d->observed.epoch = d->desired.epoch;
+}
