@@ -1,12 +1,12 @@
-/* The PostgreSQL engine of haven-data (postgresql_internal.h): inspects the server and implements the replica role. */
-#include "resource/database/postgresql/operations.h"
+/* The PostgreSQL engine of haven-data (postgresql_internal.h): connects to the local server and inspects
+ * it. The roles are in replication/primary.c and replication/replica.c. */
 #include "resource/database/postgresql/postgresql_internal.h"
 
 #include "base/log.h"
 #include "base/text.h"
 #include "resource/database/error_text.h"
+#include "resource/database/postgresql/operations.h"
 #include "resource/database/postgresql/replication/apply_delay.h"
-#include "resource/database/postgresql/replication/history_check.h"
 #include "resource/database/postgresql/sessions.h"
 
 #include <errno.h>
@@ -19,8 +19,6 @@
 #define POSITION_SAVE_INTERVAL_MS 2000
 #define HOUSEKEEPING_INTERVAL_MS  5000
 #define DURABILITY_CHECK_MS       1000
-#define DIVERGENCE_CHECK_MS       500
-#define PRIMARY_CHANGE_GRACE_MS   5000
 #define LSN_TOLERANCE             64 /* Equal WAL positions can differ by the size of a page header. */
 
 void pg_save_engine_state(struct data_context *d)
@@ -219,9 +217,7 @@ static void measure_lag(struct data_context *d)
         pg->lag_sample_at = heard;
 }
 
-/* Returns true if the running server has no user objects, as after installing the package. For a standby, the
- * next OID of the last checkpoint also shows whether any database ever had one. */
-static bool has_no_user_objects(struct data_context *d)
+bool pg_has_no_user_objects(struct data_context *d)
 {
         PGresult *r = pg_query(pg_get_engine(d)->conn, DATA_TIMEOUT_MS,
                                "select not exists (select from pg_database where oid >= 16384) "
@@ -244,7 +240,7 @@ static enum data_replica_state classify_data_while_running(struct data_context *
 {
         struct pg_engine *pg = pg_get_engine(d);
 
-        if (!pg->state.managed && !data_state_has_history(&d->persistent) && has_no_user_objects(d))
+        if (!pg->state.managed && !data_state_has_history(&d->persistent) && pg_has_no_user_objects(d))
                 return DATA_REPLICA_EMPTY;
         if (!pg->state.in_recovery || pg->position == 0 || pg->position_verified ||
             pg->state.replayed + LSN_TOLERANCE >= pg->position) {
@@ -456,243 +452,6 @@ static void engine_inspect(struct data_context *d)
         pg_warnings_report(d);
 }
 
-bool pg_may_replicate(const struct data_context *d)
-{
-        return pg_has_primary(d) && !pg_has_marker(d, PG_MARKER_PROMOTED) && !pg_has_run_unmanaged(d) &&
-               !pg_history_blocks_connection(d);
-}
-
-/* Chooses between a rewind and a new copy, and decides whether the old data is kept. */
-static void choose_resync_method(struct data_context *d, bool can_rewind)
-{
-        struct pg_engine *pg = pg_get_engine(d);
-
-        pg->compared_primary = d->desired.owner;
-        pg->redundant = !pg_may_have_unique_data(d) && pg_can_save_diverged_wal(d, pg->divergence_lsn);
-        pg->diverged = can_rewind && pg->redundant;
-        pg->needs_clone = !pg->diverged;
-}
-
-/* Periodically compares a replica with the primary, and acts on the result. Called while the replica is not
- * streaming, or while the comparison of its WAL is due (replication/history_check.h). */
-static enum data_step_result check_against_primary(struct data_context *d)
-{
-        struct pg_engine *pg = pg_get_engine(d);
-        const char *owner = d->settings.node[d->desired.owner].name;
-
-        if (data_now_ms() < pg->divergence_check_due)
-                return DATA_STEP_PENDING;
-        pg->divergence_check_due = data_now_ms() + DIVERGENCE_CHECK_MS;
-        bool replayed = pg_is_local_wal_replayed(d);
-        enum pg_compare_result verdict = pg_check_divergence(d);
-        switch (verdict) {
-        case PG_COMPARE_CAN_STREAM:
-                if (pg_has_run_unmanaged(d)) {
-                        choose_resync_method(d, false);
-                        return DATA_STEP_PENDING;
-                }
-                if (replayed) {
-                        pg_remove_marker(d, PG_MARKER_PROMOTED);
-                        pg_history_mark_verified(d);
-                }
-                data_set_status(d, "connecting to the primary %s", owner);
-                /* Makes the server retry now. */
-                pg_execute(pg->conn, DATA_TIMEOUT_MS, "select pg_reload_conf()");
-                return DATA_STEP_PENDING;
-        case PG_COMPARE_DIVERGED:
-        case PG_COMPARE_TIMELINE_CONFLICT:
-        case PG_COMPARE_WAL_REMOVED:
-                choose_resync_method(d, verdict == PG_COMPARE_DIVERGED);
-                return DATA_STEP_PENDING;
-        case PG_COMPARE_SYSTEM_ID_DIFFERS:
-                /* An unused database, such as one that a package created, may be replaced. */
-                if (has_no_user_objects(d)) {
-                        pg->needs_clone = true;
-                        return DATA_STEP_PENDING;
-                }
-                data_set_status(
-                        d,
-                        "%s contains another database, not a copy of the database on %s. haven does not overwrite an unrelated database. To make this node a replica, stop havend on this node, move the directory away, and start havend again",
-                        d->settings.data, owner);
-                return DATA_STEP_FAILED;
-        default: return DATA_STEP_PENDING;
-        }
-}
-
-/* Configures the primary as the replication source, or none. Returns true if that is already in effect. */
-static bool set_replication_source(struct data_context *d, bool nobody)
-{
-        struct pg_engine *pg = pg_get_engine(d);
-        char conninfo[2048] = "", slot[64] = "";
-
-        if (strcmp(pg->state.sync_names, PG_SYNC_NAMES_BLOCK_ALL) != 0) {
-                pg_set_parameter(d, "synchronous_standby_names", PG_SYNC_NAMES_BLOCK_ALL);
-                return false;
-        }
-        if (!nobody) {
-                pg_build_primary_conninfo(d, conninfo, sizeof(conninfo));
-                pg_slot_name(d, d->settings.self, slot, sizeof(slot));
-        }
-        if (strcmp(pg->state.conninfo, conninfo) == 0)
-                return true;
-        if (pg_set_parameter(d, "primary_slot_name", slot))
-                pg_set_parameter(d, "primary_conninfo", conninfo);
-        pg->divergence_check_due = data_now_ms() + DIVERGENCE_CHECK_MS;
-        return false;
-}
-
-static enum data_step_result maintain_running_replica(struct data_context *d, bool nobody)
-{
-        const struct pg_engine *pg = pg_get_engine(d);
-        char text[DATA_TEXT_SIZE];
-
-        pg_delay_update(d);
-        if (!set_replication_source(d, !pg_may_replicate(d)))
-                return DATA_STEP_PENDING;
-        if (nobody) {
-                pg_set_status(d, "running read-only; waiting for a primary");
-                return DATA_STEP_DONE;
-        }
-        if (!pg->state.streaming && pg_is_replay_delayed(d)) {
-                pg_set_status(
-                        d,
-                        "replaying the local WAL with a delay; nothing is received from the primary until the local WAL has been replayed");
-                return DATA_STEP_DONE;
-        }
-        if (!pg->state.streaming || pg_history_needs_check(d))
-                return check_against_primary(d);
-        if (d->desired.mark &&
-            d->observed.data ==
-                    DATA_REPLICA_VERIFIED) /* A synchronous replica has the same data as the primary. */
-                pg_remove_marker(d, PG_MARKER_UNIQUE_DATA);
-        text_format(text, sizeof(text), "replicating from %s", d->settings.node[d->desired.owner].name);
-        pg_set_status(d, text);
-        return DATA_STEP_DONE;
-}
-
-/* Restores the marker after a rewind, if the data had one before. This is safe because the server accepts
- * connections only when its data is consistent and includes all that the primary had at the rewind. Since
- * then, either the primary has waited for this node, or haven-core knows of a synchronous set without this
- * node. */
-static void revalidate_after_rewind(struct data_context *d)
-{
-        struct pg_engine *pg = pg_get_engine(d);
-
-        pg->marked = d->observed.data == DATA_REPLICA_VERIFIED;
-        if (pg->was_marked && data_revalidate_replica(d) == 0)
-                pg->was_marked = false;
-}
-
-/* Stops replication on a server whose data will be replaced; returns true once it has stopped. The server
- * would otherwise move its slot back to WAL that is gone, and the copy needs that slot. */
-static bool stop_replication(struct data_context *d)
-{
-        const struct pg_engine *pg = pg_get_engine(d);
-
-        return !pg->state.responsive || !pg->state.managed || pg->state.conninfo[0] == '\0' ||
-               data_job_is_running(d) || !pg_set_parameter(d, "primary_conninfo", "");
-}
-
-/* Rewinds or copies the data if necessary. Returns DATA_STEP_DONE when the server may be started. */
-static enum data_step_result resync_if_needed(struct data_context *d, bool nobody)
-{
-        struct pg_engine *pg = pg_get_engine(d);
-        bool none = d->empty;
-
-        if (!none && !pg->needs_clone && !pg->diverged && !pg->swapping)
-                return DATA_STEP_DONE;
-        if (nobody || (d->desired.alone && !data_job_is_running(d)))
-                return pg_clone_cancel(d) ? DATA_STEP_DONE : DATA_STEP_PENDING;
-        if (!stop_replication(d))
-                return DATA_STEP_PENDING;
-        if (none || pg->needs_clone || pg->swapping)
-                return pg_clone_from_primary(d) == DATA_STEP_FAILED ? DATA_STEP_FAILED : DATA_STEP_PENDING;
-        enum data_step_result step = data_job_is_running(d) || data_job_has_exited(d, "rewind")
-                                             ? DATA_STEP_DONE
-                                             : pg_stop_server(d);
-        if (step != DATA_STEP_DONE)
-                return step;
-        return pg_run_rewind(d) == DATA_STEP_FAILED ? DATA_STEP_FAILED : DATA_STEP_PENDING;
-}
-
-/* Requests a new copy if rewound data cannot start, and keeps the old directory. If the source of a rewind
- * fails before another replica has its latest WAL, the rewound data can refer to a checkpoint that the next
- * primary's history lacks. */
-static bool clone_if_rewind_unusable(struct data_context *d)
-{
-        struct pg_engine *pg = pg_get_engine(d);
-
-        if (!pg->rewound || pg->starts_failed < 2 || strstr(d->observed.text, "checkpoint record") == NULL)
-                return false;
-        data_log_event(
-                d, "the server cannot start after pg_rewind; taking a new copy of the data from the primary");
-        pg->rewound = pg->redundant = pg->was_marked = false;
-        pg->needs_clone = true;
-        return true;
-}
-
-static enum data_step_result step_as_replica(struct data_context *d)
-{
-        struct pg_engine *pg = pg_get_engine(d);
-        bool nobody = !pg_has_primary(d);
-        enum data_step_result step;
-
-        if (data_job_is_running(d) && strcmp(d->job.name, "copy") == 0 &&
-            d->desired.owner != pg->copied_from) {
-                pg_clone_cancel(d);
-                return DATA_STEP_PENDING;
-        }
-        bool copies = d->empty && !nobody;
-
-        /* The findings about one primary do not apply to the next. */
-        if (!nobody && pg->redundant && pg->compared_primary != d->desired.owner && !pg->replacing &&
-            !pg->swapping)
-                pg->redundant = pg->diverged = pg->needs_clone = false;
-
-        /* A server that needs the primary's WAL to start must be restarted when the primary changes. */
-        if (!pg->state.responsive && pg->started_at != 0 && !nobody &&
-            pg->primary_at_start != d->desired.owner &&
-            data_now_ms() > pg->started_at + PRIMARY_CHANGE_GRACE_MS)
-                pg->needs_restart = true;
-
-        if (pg->state.responsive && pg->state.in_recovery && !pg->state.managed && d->desired.alone) {
-                data_set_status(
-                        d,
-                        "the server was started outside haven and is read-only; haven restarts it when maintenance mode ends");
-                return DATA_STEP_DONE;
-        }
-        /* A server whose empty database is about to be replaced keeps running until then. */
-        if (pg->state.responsive && (!pg->state.in_recovery || !pg->state.managed) && !copies)
-                pg->needs_restart = true;
-        if (pg->needs_restart) {
-                step = pg_stop_server(d);
-                pg->needs_restart = step != DATA_STEP_DONE;
-                return DATA_STEP_PENDING;
-        }
-        if (pg_report_unusable_data_dir(d))
-                return DATA_STEP_FAILED;
-        if (nobody && (d->empty || pg->replacing) && pg_clone_cancel(d)) {
-                data_set_status(
-                        d,
-                        pg->replacing
-                                ? "pg_rewind was interrupted, so the data is incomplete; waiting for a primary to copy the data from"
-                                : "this node has no data yet; waiting for a primary to copy the data from");
-                return DATA_STEP_DONE;
-        }
-        step = resync_if_needed(d, nobody);
-        if (step != DATA_STEP_DONE)
-                return step;
-        step = pg_start_standby(d);
-        pg_history_update(d);
-        if (step == DATA_STEP_FAILED && pg->starts_failed > 0 && !nobody &&
-            (clone_if_rewind_unusable(d) || pg_repair_timeline_history(d)))
-                return DATA_STEP_PENDING;
-        if (step != DATA_STEP_DONE)
-                return step;
-        revalidate_after_rewind(d);
-        return maintain_running_replica(d, nobody);
-}
-
 static enum data_step_result step_to_shutdown(struct data_context *d)
 {
         if (!pg_clone_cancel(d) || !pg_archive_is_idle(d))
@@ -708,7 +467,7 @@ const struct data_engine data_engine = {.name = "postgresql",
                                         .log_directory = "pg_wal",
                                         .init = engine_init,
                                         .inspect = engine_inspect,
-                                        .step_as_replica = step_as_replica,
+                                        .step_as_replica = pg_step_as_replica,
                                         .step_as_primary = pg_step_as_primary,
                                         .probe = pg_probe_server,
                                         .kill_blocking_sessions = pg_kill_blocking_sessions,

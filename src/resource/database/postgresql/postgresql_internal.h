@@ -551,5 +551,11 @@ void pg_disconnect(struct data_context *d);
 /* Opens a session in a database of the local server. Its commits do not wait for any replica. Returns NULL
  * with a message in `why` on failure. */
 PGconn *pg_connect_local(const struct data_context *d, const char *database, char *why, size_t why_size);
+/* Returns true if the running server has no user objects, as after installing the package. For a standby, the
+ * next OID of the last checkpoint also shows whether any database ever had one. */
+bool pg_has_no_user_objects(struct data_context *d);
+
+/* Implements data_engine.step_as_replica() (replication/replica.c). */
+enum data_step_result pg_step_as_replica(struct data_context *d);
 /* Returns true if there is a primary and the server may connect to it. */
 bool pg_may_replicate(const struct data_context *d);
