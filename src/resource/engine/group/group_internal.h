@@ -1,16 +1,17 @@
-/* The internal state of a group, for the files group*.c only. All other code uses group.h.
+/* The internal state of a group, for this directory only. All other code uses group.h.
  *
- *   group.c              the steps of starting and stopping, and failure handling
+ *   group.c            the steps of starting, stopping and recovering
+ *   resource_events.c  events from resources, and the response to failures
  *   dispatch.c         operations that apply to every resource, and queries
- *   freeze.c       freezing a group instead of stopping it
- *   runs_in.c         resources that run in another resource (runs-in)
- *   lifecycle.c         creating and freeing a group
- *   maintenance.c  which resources are in maintenance
- *   live_migration.c      live migration
- *   commands.c       the commands to start, stop and adopt a group
- *   stray_resources.c        resources that were started outside haven, and the end of maintenance
- *   problems.c     the group's entries in the cluster's list of problems
- *   reload.c       applying a reloaded configuration */
+ *   freeze.c           freezing a group instead of stopping it
+ *   runs_in.c          resources that run in another resource (runs-in)
+ *   lifecycle.c        creating and freeing a group
+ *   maintenance.c      which resources are in maintenance
+ *   live_migration.c   live migration
+ *   commands.c         the commands to start, stop and adopt a group
+ *   stray_resources.c  resources that were started outside haven, and the end of maintenance
+ *   problems.c         the group's entries in the cluster's list of problems
+ *   reload.c           applying a reloaded configuration */
 #pragma once
 
 #include "resource/engine/group/group.h"
@@ -218,6 +219,9 @@ bool group_waits_for_other_node(struct resource_group *g, struct resource *r);
 
 /* Carries out a queued reload, once the current reload has no more resources to stop. */
 void group_apply_queued_reload(struct resource_group *g);
+/* Rolls back a group that was never fully started. Otherwise marks the recovery as failed and reports
+ * `g->reason` (resource_events.c). */
+void group_abandon_start_or_recovery(struct resource_group *g);
 /* The event callback for resource_new(). `user` is the group. */
 void group_on_resource_event(void *user, struct resource *r, enum resource_event event, const char *text);
 /* Returns true if a resource has to catch up before the old owner may stop. */

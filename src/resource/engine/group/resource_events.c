@@ -1,0 +1,285 @@
+/* Handles the events that a group's resources report, and failed health checks. Decides whether a failure
+ * leads to a restart on this node; group.c then runs the steps. */
+#include "resource/engine/group/group_internal.h"
+
+#include "base/text.h"
+
+#include <string.h>
+
+static size_t find_resource_index(const struct resource_group *g, const struct resource *r)
+{
+        size_t i = 0;
+
+        while (i < g->count && g->resource[i] != r)
+                i++;
+        return i;
+}
+
+static bool is_ineligible(const struct resource_group *g)
+{
+        for (size_t i = 0; i < g->count; i++)
+                if (g->resource[i]->ineligible)
+                        return true;
+        return false;
+}
+
+static bool is_less_preferred(const struct resource_group *g)
+{
+        for (size_t i = 0; i < g->count; i++)
+                if (g->resource[i]->less_preferred)
+                        return true;
+        return false;
+}
+
+/* Uses up one restart of the `restart` limit. Returns false if none is left. */
+static bool consume_restart_attempt(struct resource_group *g)
+{
+        instant now = instant_now();
+        size_t old = 0;
+
+        while (old < g->restart_count &&
+               instant_reached(now, instant_add(g->restarts[old], g->restart_window)))
+                old++;
+        g->restart_count -= old;
+        if (old > 0)
+                memmove(g->restarts, g->restarts + old, g->restart_count * sizeof(*g->restarts));
+        if (g->restart_count >= (size_t)g->restart_max)
+                return false;
+        g->restarts[g->restart_count++] = now;
+        return true;
+}
+
+void group_abandon_start_or_recovery(struct resource_group *g)
+{
+        if (!g->was_fully_started) {
+                group_set_state(g, GROUP_ROLLING_BACK);
+                return;
+        }
+        group_set_state(g, GROUP_RECOVERY_FAILED);
+        group_send_report(g, ENGINE_FAILED, g->reason);
+}
+
+/* Restarts the resources from index `from` on, or gives up if the failure is `hopeless` or no restart is
+ * left. The reason must be in g->why. */
+static void begin_recovery(struct resource_group *g, size_t from, bool hopeless)
+{
+        char text[sizeof(g->reason) + 96], window[SPAN_TEXT_SIZE];
+
+        if (g->ignores_failures && g->state == GROUP_UP) {
+                text_format(text, sizeof(text), "%s; not recovering it (setting 'on-failure = ignore')",
+                            g->reason);
+                group_send_report(g, ENGINE_RESOURCE_FAILED, text);
+                return;
+        }
+        if (hopeless || !consume_restart_attempt(g)) {
+                group_abandon_start_or_recovery(g);
+                return;
+        }
+        g->recover_from = g->state == GROUP_UP || from < g->recover_from ? from : g->recover_from;
+        group_set_state(g, GROUP_RECOVERING);
+        g->recovering = true;
+        text_format(text, sizeof(text), "%s; restarting on this node (restart %zu of %d allowed in %s)",
+                    g->reason, g->restart_count, g->restart_max, span_format(g->restart_window, window));
+        group_send_report(g, ENGINE_RESOURCE_FAILED, text);
+}
+
+static void on_resource_failed(struct resource_group *g, struct resource *r, bool hopeless)
+{
+        size_t i = find_resource_index(g, r);
+
+        g->intact = false;
+        for (size_t k = 0; k < g->stop_queue_count; k++)
+                if (g->stop_queue[k].resource == r)
+                        return; /* A reload is about to stop this resource anyway. */
+        if (g->state == GROUP_UP && group_defers_recovery(g, i)) {
+                char said[sizeof(g->reason) + 64];
+                text_format(said, sizeof(said), "%s; not recovering it during maintenance", g->reason);
+                group_send_report(g, ENGINE_RESOURCE_FAILED, said);
+                return;
+        }
+        switch (g->state) {
+        case GROUP_STARTING:
+        case GROUP_UP: begin_recovery(g, i, hopeless); break;
+        case GROUP_FREEZING:
+        case GROUP_FROZEN: group_report_freeze_failure(g, g->reason); break;
+        case GROUP_RECOVERING:
+        case GROUP_RESTART_BACKOFF: /* A further failure becomes part of the same recovery. */
+                if (i < g->recover_from)
+                        g->recover_from = i;
+                group_set_state(g, GROUP_RECOVERING);
+                break;
+        /* No recovery is needed here: when the probes have finished, the resource is started together with
+         * any others that are not running. */
+        case GROUP_ADOPTING:
+        case GROUP_ROLLING_BACK:
+        case GROUP_STOPPING:
+        case GROUP_RECOVERY_FAILED:
+        case GROUP_STOP_FAILED: /* The group is stopping, or waiting to be stopped. */
+        case GROUP_PROBING:
+        case GROUP_IDLE: break; /* Stopped or unknown resources cannot fail. */
+        }
+}
+
+/* Handles a database that has stopped being the primary, or has failed to become it. A restart in place is
+ * impossible, because its epoch has ended (K5). */
+static void on_primary_lost(struct resource_group *g)
+{
+        char said[sizeof(g->reason) + 64];
+
+        switch (g->state) {
+        case GROUP_UP:
+                if (group_in_maintenance(g)) {
+                        text_format(said, sizeof(said), "%s; not recovering it during maintenance",
+                                    g->reason);
+                        group_send_report(g, ENGINE_RESOURCE_FAILED, said);
+                        return;
+                }
+                __attribute__((fallthrough));
+        case GROUP_ADOPTING:
+        case GROUP_STARTING:
+        case GROUP_RECOVERING:
+        case GROUP_FREEZING:
+        case GROUP_FROZEN:
+        case GROUP_RESTART_BACKOFF:
+                g->lost_primary = true;
+                group_set_state(g, GROUP_RECOVERY_FAILED);
+                group_send_report(g, ENGINE_PRIMARY_LOST, g->reason);
+                break;
+        case GROUP_ROLLING_BACK:
+        case GROUP_STOPPING:
+        case GROUP_RECOVERY_FAILED:
+        case GROUP_STOP_FAILED: /* The group is stopping, or waiting to be stopped. */
+        case GROUP_PROBING:
+        case GROUP_IDLE: break;
+        }
+}
+
+static void on_stop_failed(struct resource_group *g, const struct resource *r, const char *text)
+{
+        char said[sizeof(g->reason) * 2 + 128];
+        bool undoing = g->state == GROUP_ROLLING_BACK || g->state == GROUP_RECOVERING;
+
+        if (group_has_host_failed(g, r))
+                return;
+        text_format(said, sizeof(said), "%s %s cannot be stopped: %s%s%s%s", r->ops->name, r->config.name,
+                    text, undoing ? " (reason for the stop: " : "", undoing ? g->reason : "",
+                    undoing ? ")" : "");
+        if (g->state == GROUP_IDLE ||
+            /* The group is not assigned to this node, so the resource is a stray one that was started outside
+             * haven. */
+            g->state == GROUP_PROBING) {
+                group_on_stray_stop_failed(g);
+                group_report_info(g, r->config.kind, said);
+                return;
+        }
+        g->stop_queue_blocked = g->stop_queue_count > 0;
+        g->stop_has_failed = true;
+        group_set_state(g, GROUP_STOP_FAILED);
+        group_send_report(g, ENGINE_STOP_FAILED, said);
+}
+
+/* Returns true if the text continues a sentence whose subject is the resource. */
+static bool starts_with_verb(const char *text)
+{
+        static const char *const verbs[] = {"applied ",       "becomes ",      "can ", "cannot be ",
+                                            "cannot become ", "cannot start ", "did ", "exited",
+                                            "failed ",        "has ",          "is ",  "no longer ",
+                                            "stopped ",       "verified ",     "was ", "would "};
+
+        for (size_t i = 0; i < ARRAY_SIZE(verbs); i++)
+                if (strncmp(text, verbs[i], strlen(verbs[i])) == 0)
+                        return true;
+        return false;
+}
+
+/* Returns the separator between the name of the resource and `text` in a message. The separator is a space if
+ * `text` continues the sentence, and a colon if `text` is a message of its own. For most resource types,
+ * an informational event is always a message of its own. */
+static const char *message_separator(const struct resource *r, enum resource_event event, const char *text)
+{
+        bool alone = (event == RESOURCE_EV_INFO || event == RESOURCE_EV_STRAY_GONE) &&
+                     !resource_type_of(&r->config)->notes_follow_name;
+
+        return !text[0] ? "" : alone || !starts_with_verb(text) ? ": " : " ";
+}
+
+void group_on_resource_event(void *user, struct resource *r, enum resource_event event, const char *text)
+{
+        struct resource_group *g = user;
+        char said[sizeof(g->reason)];
+
+        text_format(said, sizeof(said), "%s %s%s%s", r->ops->name, r->config.name,
+                    message_separator(r, event, text), text);
+        switch (event) {
+        case RESOURCE_EV_STARTED:
+        case RESOURCE_EV_STOPPED:
+        case RESOURCE_EV_ABSENT:
+        case RESOURCE_EV_PROBE_FAILED:
+        case RESOURCE_EV_REMOVED: break;
+        case RESOURCE_EV_PRESENT:
+                if (g->state == GROUP_PROBING)
+                        group_on_stray_resource(g, r);
+                break;
+        case RESOURCE_EV_START_FAILED:
+        case RESOURCE_EV_ADDRESS_CONFLICT:
+        case RESOURCE_EV_START_REFUSED:
+                g->address_conflict = event == RESOURCE_EV_ADDRESS_CONFLICT;
+                text_format(g->reason, sizeof(g->reason), "%s %s %s: %s", r->ops->name, r->config.name,
+                            g->was_fully_started && g->restart_count > 0 ? "could not be restarted"
+                                                                         : "did not start",
+                            text);
+                on_resource_failed(g, r, event != RESOURCE_EV_START_FAILED);
+                break;
+        case RESOURCE_EV_FAILED:
+                text_copy(g->reason, sizeof(g->reason), said);
+                on_resource_failed(g, r, false);
+                break;
+        case RESOURCE_EV_PRIMARY_LOST:
+                text_copy(g->reason, sizeof(g->reason), said);
+                on_primary_lost(g);
+                break;
+        case RESOURCE_EV_STOP_FAILED: on_stop_failed(g, r, text); break;
+        case RESOURCE_EV_INELIGIBLE: group_send_report(g, ENGINE_INELIGIBLE, said); break;
+        case RESOURCE_EV_ELIGIBLE:
+                if (is_ineligible(g))
+                        group_report_info(g, r->config.kind, said);
+                else
+                        group_send_report(g, ENGINE_ELIGIBLE, said);
+                break;
+        case RESOURCE_EV_PREFERENCE_LOWERED: group_send_report(g, ENGINE_PREFERENCE_LOWERED, said); break;
+        case RESOURCE_EV_PREFERENCE_RESTORED:
+                if (!is_less_preferred(g))
+                        group_send_report(g, ENGINE_PREFERENCE_RESTORED, said);
+                break;
+        case RESOURCE_EV_STRAY: group_on_stray_resource(g, r); break;
+        case RESOURCE_EV_STRAY_GONE:
+        case RESOURCE_EV_INFO: group_report_info(g, r->config.kind, said); break;
+        case RESOURCE_EV_REPLICA_STATUS:
+                group_send_report(g, ENGINE_REPLICA_STATUS, "");
+                if (g->start_scope != ENGINE_START_WARM ||
+                    /* A group that is starting its warm part might be waiting for the replica to catch up, so
+                     * only such a group needs another step. */
+                    g->state != GROUP_STARTING)
+                        return;
+                break;
+        }
+        group_step(g);
+}
+
+/* Restarts the group's resources after a failed health check. Restarting addresses cannot repair a service,
+ * so the restart begins with the first resource that is not an address. */
+void resource_group_on_check_failed(struct resource_group *g, const char *text)
+{
+        size_t i = 0;
+
+        if (group_defers_recovery(g, 0))
+                return;
+        g->intact = false;
+        if (g->state != GROUP_UP || !g->was_fully_started || group_is_migrating(g))
+                return; /* The group is already being recovered, moved or stopped. */
+        while (i < g->count && g->resource[i]->config.kind == RESOURCE_ADDRESS)
+                i++;
+        text_copy(g->reason, sizeof(g->reason), text);
+        begin_recovery(g, i, i == g->count);
+        group_step(g);
+}
