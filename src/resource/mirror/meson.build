@@ -28,7 +28,7 @@ if sqlite.found() and zstd.found() and xxhash.found()
   mirror = declare_dependency(link_with: mirror_lib, dependencies: [base, child_blocking, libcrypto, mirror_ipc, sodium, sqlite, xxhash, zstd, dependency('threads')],
                               include_directories: inc)
   helpers += {'haven-mirror': {
-    'sources': files('main.c', 'receiver/config_file.c', 'receiver/receiver.c'),
+    'sources': files('main.c', 'reconcile.c', 'status.c', 'receiver/config_file.c', 'receiver/receiver.c'),
     'c_args': release,
     'dependencies': [config, mirror, mirror_ipc],
   }}

@@ -1,6 +1,6 @@
 /* The state that the threads of haven-mirror share, and its two roles. The primary publishes its tree
  * (primary/primary.c), and a replica applies the primary's changes (replica/replica.c). One role runs at a time, in its own
- * thread; main.c starts and stops it as haven-core requests.
+ * thread; reconcile.c starts and stops it as haven-core requests.
  *
  * docs/mirror-rules.md defines the terms, and the rules M1 to M31 that the comments cite. */
 #pragma once

@@ -643,7 +643,7 @@ static void report_error(const struct mirror_replica *f, int error)
         case 0:
         case -EAGAIN:
         case -EHOSTDOWN:
-        case -EUCLEAN: /* main.c rebuilds the manifest. */
+        case -EUCLEAN: /* reconcile.c rebuilds the manifest. */
         case -ECANCELED: return;
         case -EACCES:
                 mirror_set_status_text(

@@ -26,8 +26,8 @@ PATIENCE = 90  # seconds: what never ends is noticed, too
 # judge_test.c or program_test.c, a run of random_test.c, a test of the lab that was run by hand, or why another rule covers it;
 # None: an open question
 REMOVALS = [
-    ("M1", "a directory without the mark is published and written to", "main.c",
-     "tree_metadata_verify_identity(&self.metadata, &m->tree, m->manifest, mark, known)", "true", "program another_directory_is_not_told"),
+    ("M1", "a directory without the mark is published and written to", "reconcile.c",
+     "tree_metadata_verify_identity(&mirror_main.metadata, &m->tree, m->manifest, mark, known)", "true", "program another_directory_is_not_told"),
     ("M2", "files are accessed by path instead of through the open directory", "fs/tree.c",
      "        long fd = syscall(SYS_openat2, t->root, path, &how, sizeof(how));\n",
      "        int at = open(t->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);\n"
@@ -174,8 +174,8 @@ REMOVALS = [
      "copies nothing_counts_before_it_is_on_the_disk"),
     ("M18", "a former primary's position includes changes that the new primary does not have", "apply/apply.c",
      "        timelines_intersect(&c->local_history, &theirs);\n", "", "copies a_former_owner_forgets_its_surplus"),
-    ("M19", "a replica with an incomplete copy can take over", "main.c",
-     "        if (goal == MIRROR_GOAL_PRIMARY && !m->status.position.timeline && !self.desired.begin) {\n", "        if (false) {\n",
+    ("M19", "a replica with an incomplete copy can take over", "reconcile.c",
+     "        if (goal == MIRROR_GOAL_PRIMARY && !m->status.position.timeline && !mirror_main.desired.begin) {\n", "        if (false) {\n",
      "program nobody_leads_without_a_whole_copy"),
     ("M20", "a replica ignores the age of unpublished changes", "replica/replica.c",
      "now - told.unpublished_ms", "now", "lag a_busy_file_is_unpublished_until_it_is_read"),

@@ -1,0 +1,44 @@
+/* The state of haven-mirror's main thread, shared by main.c, reconcile.c and status.c. */
+#pragma once
+
+#include "resource/mirror/fs/tree_metadata.h"
+#include "resource/mirror/fs/write_protect.h"
+#include "resource/mirror/ipc.h"
+#include "resource/mirror/mirror.h"
+
+struct mirror_main_state {
+        struct mirror mirror;
+        struct mirror_settings settings;
+        struct mirror_desired_state desired;
+        enum mirror_goal running_role; /* the role whose thread is running */
+        enum mirror_goal last_role;    /* the role that was started last */
+        pthread_t thread;
+        atomic_bool ended;      /* the role's thread has finished */
+        atomic_bool recovering; /* primary_recover_work_area() has not ended */
+        enum mirror_tree_state tree_state;
+        struct tree_metadata metadata;
+        bool had_files;           /* the tree was not empty when it was opened */
+        int64_t authoritative_at; /* when an operator declared this node's files authoritative, or 0 */
+        char error_text[TREE_ERROR_SIZE]; /* why no role can run, or "" */
+        struct mirror_reboot_check
+                reboot; /* result of history_verify_after_reboot() for the timeline `rebooted` */
+        uint64_t rebooted;
+        bool write_protected;
+        int64_t protect_check_at;
+        bool protect_denied, mark_denied; /* the missing privilege has been logged */
+        /* describes a process that writes to the replica despite the protection, or "" */
+        char writer[WRITER_TEXT_SIZE];
+        int64_t retry_open_at, status_sent_at;
+        int64_t rebuild_at;
+        int rebuild_error; /* result of the last rebuild attempt */
+};
+
+extern struct mirror_main_state mirror_main;
+
+/* Stops and starts the role's thread to match the desired state, and opens or reopens the tree as needed.
+ * Call this in every iteration of the main loop. */
+void mirror_reconcile_role(void);
+/* Returns true if the running role matches the desired state, including the epoch and a replica's primary. */
+bool mirror_is_in_desired_role(void);
+/* Sends the status to haven-core without blocking, and updates the lag server. A failed send is ignored. */
+void mirror_send_status(void);

@@ -1,0 +1,113 @@
+/* Builds haven-mirror's status report and sends it to haven-core. Called from the loop in main.c. */
+#include "resource/mirror/main_internal.h"
+
+#include "base/text.h"
+#include "resource/mirror/backlog.h"
+#include "resource/mirror/fs/attributes.h"
+#include "resource/mirror/net/lag_server.h"
+#include "resource/mirror/problems.h"
+
+#include <string.h>
+#include <sys/socket.h>
+
+/* Reports a damaged manifest. The message replaces `text`, because the damage is the cause of any other
+ * error. */
+static void report_manifest_damage(char *text, size_t size)
+{
+        if (!manifest_is_damaged()) {
+                mirror_problem_clear("mirror-manifest-damaged");
+                return;
+        }
+        if (mirror_main.rebuild_error)
+                text_format(text, size, "the manifest (file index) %s is damaged and cannot be rebuilt: %s",
+                            mirror_main.mirror.manifest_path, strerror(-mirror_main.rebuild_error));
+        else
+                text_format(text, size, "the manifest (file index) %s is damaged and is about to be rebuilt",
+                            mirror_main.mirror.manifest_path);
+        mirror_problem_set("mirror-manifest-damaged", "%s", text);
+}
+
+static int64_t age_ms(int64_t ms)
+{
+        return ms ? mirror_now_ms() - ms : -1;
+}
+
+static void add_replica_status(struct mirror_status *s)
+{
+        struct connected_replica r[SERVER_REPLICAS_MAX];
+        size_t n = mirror_server_get_replicas(mirror_main.mirror.server, r);
+
+        for (size_t i = 0; i < n && s->replica_count < MIRROR_NODES_MAX; i++) {
+                struct mirror_replica_status *to = &s->replicas[s->replica_count++];
+                text_copy(to->node, sizeof(to->node), r[i].node);
+                to->unfinished = r[i].unfinished;
+                to->behind_ms = age_ms(r[i].caught_up_ms);
+        }
+}
+
+/* Appends the number of skipped paths, because the notice names only one. */
+static void append_skipped_count(char *notice, size_t size)
+{
+        size_t count = backlog_count(BACKLOG_SCAN, BACKLOG_SKIPPED), n = strlen(notice);
+
+        if (count > (n > 0))
+                text_format(notice + n, size - n,
+                            "%spaths that are not replicated: %zu (see 'haven mirror list')", n ? "; " : "",
+                            count);
+}
+
+void mirror_send_status(void)
+{
+        static char text[MIRROR_IPC_MESSAGE_MAX];
+        struct mirror_status s = {.order = mirror_main.desired.order, .mark = mirror_main.tree_state};
+        struct mirror_role_status is;
+
+        pthread_mutex_lock(&mirror_main.mirror.lock);
+        is = mirror_main.mirror.status;
+        pthread_mutex_unlock(&mirror_main.mirror.lock);
+        append_skipped_count(is.skipped_text, sizeof(is.skipped_text));
+        s.role = mirror_main.running_role == MIRROR_GOAL_PRIMARY   ? MIRROR_ROLE_PRIMARY
+                 : mirror_main.running_role == MIRROR_GOAL_REPLICA ? MIRROR_ROLE_REPLICA
+                 : mirror_main.error_text[0]                       ? MIRROR_ROLE_FAILED
+                                                                   : MIRROR_ROLE_IDLE;
+        if ((!mirror_is_in_desired_role() || atomic_load(&mirror_main.recovering)) &&
+            mirror_main.running_role != MIRROR_GOAL_IDLE)
+                s.order = 0; /* The last command has not been carried out yet. */
+        s.line = is.position.timeline;
+        s.version = is.position.version;
+        s.opened = s.line ? atomic_load(&mirror_main.mirror.last_primary_timeline) : 0;
+        if (s.opened && s.opened == mirror_main.rebooted)
+                s.reboot = mirror_main.reboot;
+        if (mirror_main.running_role != MIRROR_GOAL_PRIMARY)
+                s.handover = mirror_main.mirror.handover;
+        s.connected = atomic_load(&mirror_main.mirror.connected);
+        s.sent_ms = mirror_now_ms();
+        s.idle_ms = age_ms(atomic_load(&mirror_main.mirror.scanned_ms));
+        if (s.line && mirror_main.tree_state != MIRROR_TREE_LOST &&
+            mirror_main.tree_state != MIRROR_TREE_UNKNOWN)
+                s.mark = MIRROR_TREE_REPLICATED;
+        s.chosen = mirror_main.authoritative_at != 0;
+        s.unfinished = is.unfinished;
+        s.behind_ms = age_ms(is.caught_up_ms);
+        s.received_ms = is.received_ms;
+        s.aside = is.quarantined_count;
+        text_copy(s.text, sizeof(s.text),
+                  mirror_main.error_text[0] ? mirror_main.error_text
+                  : is.error_text[0]        ? is.error_text
+                  : mirror_main.writer[0]   ? mirror_main.writer
+                                            : is.skipped_text);
+        report_manifest_damage(s.text, sizeof(s.text));
+        text_copy(s.lacks, sizeof(s.lacks), is.missing_text);
+        text_sanitize(s.text); /* File names need not be valid text. */
+        text_sanitize(s.lacks);
+        if (mirror_main.running_role == MIRROR_GOAL_PRIMARY)
+                add_replica_status(&s);
+        attributes_update_problem(mirror_main.running_role == MIRROR_GOAL_PRIMARY);
+        mirror_problems_report(&s);
+        lag_server_update(&s, is.last_message_ms,
+                          mirror_main.desired.owner[0] || mirror_main.mirror.node_count > 0);
+        size_t n = mirror_status_encode(&s, text, sizeof(text));
+        if (n > 0)
+                (void)send(MIRROR_IPC_FD, text, n, MSG_NOSIGNAL | MSG_DONTWAIT);
+        mirror_main.status_sent_at = mirror_now_ms();
+}
