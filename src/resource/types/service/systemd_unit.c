@@ -1,0 +1,373 @@
+/* Sends asynchronous queries and commands for a unit to systemd, and passes the replies to the unit's
+ * callbacks (systemd_bus.h). systemd_bus.c maintains the connection. */
+#include "resource/types/service/systemd_bus_internal.h"
+
+#include "base/log.h"
+#include "base/text.h"
+#include "resource/types/service/unit_command.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define SPAWN_ERROR_PREFIX "org.freedesktop.DBus.Error.Spawn."
+#define SERVICE_SUFFIX     ".service"
+#define FLOCK_PATH         "/usr/bin/flock"
+#define COMPANION_STOP_TIMEOUT                                                                               \
+        UINT64_MAX /* The stop timeout of the companion unit of systemd_unit_delay_shutdown(): infinite. No timeout is needed, because havend limits the duration of its own shutdown, and the lock is released when haven-core exits. */
+#define COMPANION_NAME_SIZE 300
+
+/* ---- Units ---- */
+
+struct systemd_unit *systemd_unit_new(struct systemd_bus *b, const char *unit,
+                                      const struct systemd_unit_callbacks *events, void *user)
+{
+        struct systemd_unit *u = calloc(1, sizeof(*u) + strlen(unit) + 1);
+
+        if (!u)
+                return NULL;
+        u->b = b;
+        u->events = events;
+        u->user = user;
+        strcpy(u->name, unit);
+        u->next = b->units;
+        b->units = u;
+        return u;
+}
+
+void systemd_unit_free(struct systemd_unit *u)
+{
+        if (!u)
+                return;
+        if (u->b->lib.handle) {
+                u->b->lib.sd_bus_slot_unref(u->property_match);
+                u->b->lib.sd_bus_slot_unref(u->state_query);
+                u->b->lib.sd_bus_slot_unref(u->load_query);
+                u->b->lib.sd_bus_slot_unref(u->call);
+        }
+        if (u->b->next == u)
+                u->b->next = u->next;
+        for (struct systemd_unit **at = &u->b->units; *at; at = &(*at)->next)
+                if (*at == u) {
+                        *at = u->next;
+                        break;
+                }
+        free(u->id);
+        free(u->path);
+        free(u);
+}
+
+/* ---- Replies from systemd ---- */
+
+static bool is_in_list(const char *name, const char *const *names)
+{
+        while (*names && strcmp(*names, name) != 0)
+                names++;
+        return *names;
+}
+
+static enum systemd_error classify_error(const char *name)
+{
+        static const char *const away[] = {
+                "org.freedesktop.DBus.Error.NoReply",
+                "org.freedesktop.DBus.Error.Disconnected",
+                "org.freedesktop.DBus.Error.ServiceUnknown",
+                "org.freedesktop.DBus.Error.NameHasNoOwner",
+                "org.freedesktop.DBus.Error.Timeout",
+                "org.freedesktop.DBus.Error.TimedOut",
+                "org.freedesktop.systemd1.ShuttingDown", /* D-Bus is stopping, and will come back. */
+                NULL};
+        static const char *const never[] = {"org.freedesktop.systemd1.NoSuchUnit",
+                                            "org.freedesktop.systemd1.LoadFailed",
+                                            "org.freedesktop.systemd1.UnitMasked",
+                                            "org.freedesktop.systemd1.BadUnitSetting",
+                                            "org.freedesktop.systemd1.OnlyByDependency",
+                                            "org.freedesktop.systemd1.JobTypeNotApplicable",
+                                            "org.freedesktop.DBus.Error.InvalidArgs",
+                                            "org.freedesktop.DBus.Error.AccessDenied",
+                                            NULL};
+
+        /* While systemd is not on the bus, the D-Bus broker sends the error reply instead. An error beginning
+         * with SPAWN_ERROR_PREFIX means that the broker tried to launch systemd and failed. These errors are temporary,
+         * unless this machine does not run systemd at all. */
+        if (is_in_list(name, away) || !strncmp(name, SPAWN_ERROR_PREFIX, strlen(SPAWN_ERROR_PREFIX)))
+                return systemd_bus_is_available() ? SYSTEMD_ERROR_UNREACHABLE : SYSTEMD_ERROR_PERMANENT;
+        return is_in_list(name, never) ? SYSTEMD_ERROR_PERMANENT : SYSTEMD_ERROR_REFUSED;
+}
+
+/* Returns true if `m` is an error reply, and classifies the error. Sets `trouble` if systemd did not respond,
+ * and clears it otherwise. */
+static bool read_error(struct systemd_bus *b, sd_bus_message *m, enum systemd_error *ret_kind,
+                       const char **ret_text)
+{
+        const sd_bus_error *error = b->lib.sd_bus_message_get_error(m);
+
+        b->last_error[0] = '\0';
+        if (!error)
+                return false;
+        *ret_kind = classify_error(error->name);
+        *ret_text = error->message ? error->message : error->name;
+        if (*ret_kind == SYSTEMD_ERROR_UNREACHABLE)
+                snprintf(b->last_error, sizeof(b->last_error), "systemd does not respond: %s", *ret_text);
+        return true;
+}
+
+/* Stores the unit's primary name and object path. Returns 1 if the path has changed, so that the signal match
+ * must be renewed, 0 if it has not, or -ENOMEM. */
+static int store_unit_identity(struct systemd_unit *u, const char *id, const char *path)
+{
+        if (u->path && !strcmp(u->path, path))
+                return 0;
+        char *new_id = strdup(id), *new_path = strdup(path);
+        if (!new_id || !new_path) {
+                free(new_id);
+                free(new_path);
+                return -ENOMEM;
+        }
+        free(u->id);
+        free(u->path);
+        u->id = new_id;
+        u->path = new_path;
+        return 1;
+}
+
+static bool is_access_denied(const struct systemd_bus *b, sd_bus_message *m)
+{
+        const sd_bus_error *e = b->lib.sd_bus_message_get_error(m);
+
+        return e && e->name && strcmp(e->name, "org.freedesktop.DBus.Error.AccessDenied") == 0;
+}
+
+static int on_state_reply(sd_bus_message *m, void *user, sd_bus_error *ret_error)
+{
+        struct systemd_unit *u = user;
+        struct systemd_unit_state state;
+        const char *id, *about, *load, *follows, *path, *job_path, *text;
+        enum systemd_error error;
+        uint32_t job;
+        int r;
+
+        (void)ret_error;
+        u->state_query = u->b->lib.sd_bus_slot_unref(u->state_query);
+        if (read_error(u->b, m, &error, &text)) {
+                /* If access is denied, the unit itself might be fine. Report SYSTEMD_ERROR_REFUSED, because SYSTEMD_ERROR_PERMANENT
+                 * would mean that the unit is unusable. */
+                bool denied = error == SYSTEMD_ERROR_PERMANENT && is_access_denied(u->b, m);
+                u->events->on_query_failed(u->user, denied ? SYSTEMD_ERROR_REFUSED : error, text);
+                return 0;
+        }
+        r = u->b->lib.sd_bus_message_read(m, "a(ssssssouso)", 1, &id, &about, &load, &state.active,
+                                          &state.sub, &follows, &path, &job, &state.job, &job_path);
+        if (r < 0) {
+                u->events->on_query_failed(u->user, SYSTEMD_ERROR_REFUSED,
+                                           "cannot parse systemd's reply to a query about the unit");
+                return 0;
+        }
+        if (r == 0) {
+                u->events->on_query_failed(
+                        u->user, SYSTEMD_ERROR_PERMANENT,
+                        "systemd does not accept the configured name as a unit name; correct the name of the service section");
+                return 0;
+        }
+        r = store_unit_identity(u, id, path);
+        if (r > 0)
+                r = systemd_bus_subscribe_to_unit(u);
+        /* If systemd_bus_subscribe_to_unit() has just subscribed to the unit's signals, query the state again, because a
+         * change just before the subscription would otherwise be missed. Also send a query that was requested
+         * while this one was in progress. */
+        if (r > 0 || u->query_again)
+                systemd_unit_query_state(u);
+        u->events->on_state(u->user, &state);
+        return 0;
+}
+
+static int on_unit_properties(sd_bus_message *m, void *user, sd_bus_error *ret_error)
+{
+        struct systemd_unit *u = user;
+        const sd_bus_error *error = u->b->lib.sd_bus_message_get_error(m);
+        struct unit_command command;
+
+        (void)ret_error;
+        u->load_query = u->b->lib.sd_bus_slot_unref(u->load_query);
+        if (error)
+                u->events->on_load_failed(u->user, error->message ? error->message : error->name);
+        else if (unit_command_read(&u->b->lib, m, &command) < 0)
+                u->events->on_load_failed(u->user, "cannot parse the properties of the unit");
+        else
+                u->events->on_load_state(u->user, "loaded", &command);
+        return 0;
+}
+
+static int on_load_state(sd_bus_message *m, void *user, sd_bus_error *ret_error)
+{
+        struct systemd_unit *u = user;
+        struct systemd_bus *b = u->b;
+        const sd_bus_error *error = b->lib.sd_bus_message_get_error(m);
+        const char *load = "bad-name"; /* systemd omits an invalid name from its reply. */
+        const char *path = NULL;
+
+        (void)ret_error;
+        u->load_query = b->lib.sd_bus_slot_unref(u->load_query);
+        if (error)
+                u->events->on_load_failed(u->user, error->message ? error->message : error->name);
+        else if (b->lib.sd_bus_message_read(m, "a(ssssssouso)", 1, NULL, NULL, &load, NULL, NULL, NULL, &path,
+                                            NULL, NULL, NULL) < 0)
+                u->events->on_load_failed(u->user, "cannot parse systemd's reply to a query about the unit");
+        else if (strcmp(load, "loaded") != 0)
+                u->events->on_load_state(u->user, load, &(struct unit_command){0});
+        else if (b->lib.sd_bus_call_method_async(b->bus, &u->load_query, SYSTEMD_BUS_NAME, path,
+                                                 PROPERTIES_INTERFACE, "GetAll", on_unit_properties, u, "s",
+                                                 "") < 0)
+                u->events->on_load_failed(u->user, "cannot request the properties of the unit");
+        return 0;
+}
+
+static int on_command_reply(sd_bus_message *m, void *user, sd_bus_error *ret_error)
+{
+        struct systemd_unit *u = user;
+        const char *text = "";
+        enum systemd_error error;
+
+        (void)ret_error;
+        u->call = u->b->lib.sd_bus_slot_unref(u->call);
+        if (read_error(u->b, m, &error, &text)) {
+                u->events->on_command_failed(u->user, u->command, error, text);
+                return 0;
+        }
+        if ((u->command == SYSTEMD_START || u->command == SYSTEMD_STOP) &&
+            u->b->lib.sd_bus_message_read(m, "o", &text) < 0)
+                text = "";
+        u->events->on_command_accepted(u->user, u->command, text);
+        return 0;
+}
+
+/* ---- Requests to systemd ---- */
+
+static int handle_send_result(struct systemd_bus *b, int r)
+{
+        if (r < 0) {
+                snprintf(b->last_error, sizeof(b->last_error), "cannot send a request to systemd: %s",
+                         strerror(-r));
+                return r;
+        }
+        if (!b->processing)
+                systemd_bus_update_poll_and_timer(b);
+        return 0;
+}
+
+int systemd_unit_query_state(struct systemd_unit *u)
+{
+        struct systemd_bus *b = u->b;
+        int r = b->bus ? 0 : systemd_bus_connect(b);
+
+        if (r < 0)
+                return r;
+        /* Do not replace a pending query: if changes arrived faster than replies, no query would finish. */
+        u->query_again = u->state_query != NULL;
+        if (u->state_query)
+                return 0;
+        return handle_send_result(b, b->lib.sd_bus_call_method_async(b->bus, &u->state_query,
+                                                                     SYSTEMD_BUS_NAME, MANAGER_PATH,
+                                                                     MANAGER_INTERFACE, "ListUnitsByNames",
+                                                                     on_state_reply, u, "as", 1, u->name));
+}
+
+int systemd_unit_query_load_state(struct systemd_unit *u)
+{
+        struct systemd_bus *b = u->b;
+
+        if (!b->bus) {
+                int r = systemd_bus_connect(b);
+                if (r < 0)
+                        return r;
+                /* The reconnection timer normally calls `on_reconnected` for all units after it has reconnected.
+                 * systemd_bus_connect() has just canceled that timer, so notify the units here. */
+                systemd_bus_notify_reconnected(b);
+        }
+        u->load_query = b->lib.sd_bus_slot_unref(u->load_query);
+        return handle_send_result(b, b->lib.sd_bus_call_method_async(b->bus, &u->load_query, SYSTEMD_BUS_NAME,
+                                                                     MANAGER_PATH, MANAGER_INTERFACE,
+                                                                     "ListUnitsByNames", on_load_state, u,
+                                                                     "as", 1, u->name));
+}
+
+int systemd_unit_send_command(struct systemd_unit *u, enum systemd_command order)
+{
+        struct systemd_bus *b = u->b;
+        int r = b->bus ? 0 : systemd_bus_connect(b);
+
+        if (r < 0)
+                return r;
+        u->call = b->lib.sd_bus_slot_unref(u->call);
+        u->command = order;
+        if (order == SYSTEMD_KILL)
+                r = b->lib.sd_bus_call_method_async(b->bus, &u->call, SYSTEMD_BUS_NAME, MANAGER_PATH,
+                                                    MANAGER_INTERFACE, "KillUnit", on_command_reply, u, "ssi",
+                                                    u->name, "all", (int32_t)SIGKILL);
+        else if (order == SYSTEMD_FREEZE || order == SYSTEMD_THAW)
+                r = b->lib.sd_bus_call_method_async(b->bus, &u->call, SYSTEMD_BUS_NAME, MANAGER_PATH,
+                                                    MANAGER_INTERFACE,
+                                                    order == SYSTEMD_FREEZE ? "FreezeUnit" : "ThawUnit",
+                                                    on_command_reply, u, "s", u->name);
+        else
+                r = b->lib.sd_bus_call_method_async(b->bus, &u->call, SYSTEMD_BUS_NAME, MANAGER_PATH,
+                                                    MANAGER_INTERFACE,
+                                                    order == SYSTEMD_START ? "StartUnit" : "StopUnit",
+                                                    on_command_reply, u, "ss", u->name, "replace");
+        return handle_send_result(b, r);
+}
+
+static int on_companion_unit_reply(sd_bus_message *m, void *user, sd_bus_error *ret_error)
+{
+        struct systemd_bus *b = user;
+        const sd_bus_error *error = b->lib.sd_bus_message_get_error(m);
+
+        (void)ret_error;
+        if (error && strcmp(error->name, "org.freedesktop.systemd1.UnitExists") != 0)
+                log_warning(
+                        "cannot tell systemd to stop havend before its services at shutdown, so services might stop before haven has moved them to another node: %s",
+                        error->message ? error->message : error->name);
+        return 0;
+}
+
+/* Builds the name of the companion unit for systemd_unit_delay_shutdown(). '@' is replaced so that the name never denotes a
+ * template instance. */
+static void format_companion_name(const struct systemd_unit *u, char name[static COMPANION_NAME_SIZE])
+{
+        size_t length = strlen(u->name), suffix = strlen(SERVICE_SUFFIX);
+        bool service = length > suffix && !strcmp(u->name + length - suffix, SERVICE_SUFFIX);
+
+        text_format(name, COMPANION_NAME_SIZE, "haven-keeps-%s%s", u->name, service ? "" : SERVICE_SUFFIX);
+        for (char *c = strchr(name, '@'); c; c = strchr(c, '@'))
+                *c = '-';
+}
+
+void systemd_unit_delay_shutdown(struct systemd_unit *u, const char *lock)
+{
+        static const char properties[] = "ssa(sv)a(sa(sv))";
+        struct systemd_bus *b = u->b;
+        char name[COMPANION_NAME_SIZE], about[COMPANION_NAME_SIZE];
+
+        if (!b->bus)
+                return;
+        format_companion_name(u, name);
+        snprintf(about, sizeof(about), "Keeps %s running until haven stops it", u->name);
+        /* clang-format off */
+        handle_send_result(b, b->lib.sd_bus_call_method_async(
+                b->bus, NULL, SYSTEMD_BUS_NAME, MANAGER_PATH, MANAGER_INTERFACE, "StartTransientUnit", on_companion_unit_reply, b,
+                properties, name, "fail", 10,
+                "Description", "s", about,
+                "DefaultDependencies", "b", 0, /* The default dependencies would pull in sysinit.target. */
+                "Conflicts", "as", 1, "shutdown.target",
+                "Before", "as", 1, "shutdown.target",
+                "After", "as", 1, u->name,
+                "PartOf", "as", 1, "havend.service",
+                "Type", "s", "oneshot",
+                "RemainAfterExit", "b", 1,
+                "TimeoutStopUSec", "t", COMPANION_STOP_TIMEOUT,
+                "ExecStop", "a(sasb)", 1, FLOCK_PATH, 4, FLOCK_PATH, "--shared", lock, "/bin/true", 1,
+                0));
+        /* clang-format on */
+}
