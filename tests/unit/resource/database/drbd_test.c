@@ -158,112 +158,108 @@ static void test_generations_are_read(void **state)
 #define LEADS    .goal = DATA_GOAL_PRIMARY
 #define FOLLOWS  .goal = DATA_GOAL_REPLICA
 
+static const struct {
+        struct drbd_state s;
+        struct drbd_desired_state w;
+        enum drbd_action deed;
+} plan_cases[] = {
+        {{0}, {FOLLOWS}, DRBD_ACTION_UP},
+        {{0}, {.goal = DATA_GOAL_DOWN}, DRBD_ACTION_NONE},
+        /* K2: who was away comes back when that is noted, for DRBD would let the owner go on at once */
+        {{0}, {FOLLOWS, .in_sync_set = true}, DRBD_ACTION_UP_STANDALONE},
+        {{ON, .disk = DRBD_DISK_CONSISTENT}, {FOLLOWS, .in_sync_set = true}, DRBD_ACTION_WAIT},
+        {{ON, .disk = DRBD_DISK_OUTDATED}, {FOLLOWS, .in_sync_set = true}, DRBD_ACTION_WAIT},
+        {{ON, .disk = DRBD_DISK_CONSISTENT}, {FOLLOWS}, DRBD_ACTION_CONNECT},
+        {{GOOD, .connection = DRBD_STANDALONE}, {FOLLOWS, .in_sync_set = true}, DRBD_ACTION_CONNECT},
+        /* a planned move: nobody leads, both are in step */
+        {{TOGETHER}, {LEADS}, DRBD_ACTION_PROMOTE},
+        {{TOGETHER, .peer_primary = true}, {LEADS}, DRBD_ACTION_WAIT},
+        /* taking over from a machine of which DRBD has not heard yet that it is gone */
+        {{TOGETHER, .peer_primary = true}, {LEADS, .peer_removed = true}, DRBD_ACTION_DISCONNECT},
+        {{GOOD, .connection = DRBD_STANDALONE}, {LEADS, .peer_removed = true}, DRBD_ACTION_PROMOTE},
+        {{APART}, {LEADS, .peer_removed = true}, DRBD_ACTION_PROMOTE},
+        /* K4: the other copy counts, so nothing begins without it */
+        {{APART}, {LEADS}, DRBD_ACTION_WAIT},
+        {{GOOD, .connection = DRBD_STANDALONE}, {LEADS}, DRBD_ACTION_CONNECT},
+        /* what is not whole is never written */
+        {{ON, .disk = DRBD_DISK_INCONSISTENT}, {LEADS, .peer_removed = true}, DRBD_ACTION_WAIT},
+        {{ON, .disk = DRBD_DISK_INCONSISTENT},
+         {LEADS, .peer_removed = true, .force_primary = true},
+         DRBD_ACTION_WAIT},
+        {{ON, .disk = DRBD_DISK_OUTDATED}, {LEADS, .peer_removed = true}, DRBD_ACTION_WAIT},
+        {{ON, .disk = DRBD_DISK_DETACHED},
+         {LEADS, .peer_removed = true, .force_primary = true},
+         DRBD_ACTION_WAIT},
+        {{ON, .disk = DRBD_DISK_ATTACHING}, {LEADS, .peer_removed = true}, DRBD_ACTION_WAIT},
+        /* but by a person's order, or the first time */
+        {{ON, .disk = DRBD_DISK_OUTDATED},
+         {LEADS, .peer_removed = true, .force_primary = true},
+         DRBD_ACTION_FORCE_PROMOTE},
+        {{ON, .disk = DRBD_DISK_INCONSISTENT, .never_synced = true},
+         {LEADS, .peer_removed = true, .force_primary = true},
+         DRBD_ACTION_FORCE_PROMOTE},
+        /* a forced promotion never coincides with a handshake */
+        {{ON, .disk = DRBD_DISK_INCONSISTENT, .never_synced = true, .connection = DRBD_CONNECTING},
+         {LEADS, .peer_removed = true, .force_primary = true},
+         DRBD_ACTION_DISCONNECT},
+        {{ON, .disk = DRBD_DISK_OUTDATED, .connection = DRBD_CONNECTING},
+         {LEADS, .peer_removed = true, .force_primary = true},
+         DRBD_ACTION_DISCONNECT},
+        {{ON, .disk = DRBD_DISK_INCONSISTENT, .never_synced = true, .connection = DRBD_CONNECTED},
+         {LEADS, .peer_removed = true, .force_primary = true},
+         DRBD_ACTION_FORCE_PROMOTE},
+        /* the primary */
+        {{TOGETHER, .primary = true}, {LEADS}, DRBD_ACTION_NONE},
+        {{TOGETHER, .primary = true}, {LEADS, .peer_removed = true}, DRBD_ACTION_NONE},
+        {{TOGETHER, .primary = true},
+         {LEADS, .peer_removed = true, .peer_unreachable = true},
+         DRBD_ACTION_DISCONNECT},
+        {{GOOD, .connection = DRBD_STANDALONE, .primary = true},
+         {LEADS, .peer_removed = true},
+         DRBD_ACTION_CONNECT},
+        {{APART, .primary = true, .io_suspended = true}, {LEADS}, DRBD_ACTION_WAIT},
+        {{APART, .primary = true, .io_suspended = true}, {LEADS, .peer_removed = true}, DRBD_ACTION_WAIT},
+        {{APART, .primary = true, .io_suspended = true},
+         {LEADS, .peer_removed = true, .no_fence_request = true},
+         DRBD_ACTION_RESUME_IO},
+        {{APART, .primary = true, .io_suspended = true},
+         {LEADS, .may_fail_writes = true},
+         DRBD_ACTION_DETACH},
+        {{APART, .primary = true, .io_suspended = true, .io_pending = true},
+         {LEADS, .may_fail_writes = true},
+         DRBD_ACTION_WAIT},
+        {{ON, .disk = DRBD_DISK_DETACHED, .connection = DRBD_CONNECTING, .primary = true,
+          .io_suspended = true},
+         {LEADS, .may_fail_writes = true},
+         DRBD_ACTION_RESUME_IO},
+        {{ON, .detaching = true, .primary = true, .io_suspended = true},
+         {LEADS, .may_fail_writes = true},
+         DRBD_ACTION_WAIT},
+        {{ON, .detaching = true, .primary = true, .io_suspended = true}, {FOLLOWS}, DRBD_ACTION_WAIT},
+        {{ON, .detaching = true, .primary = true, .io_suspended = true},
+         {FOLLOWS, .detach_overdue = true},
+         DRBD_ACTION_RESUME_IO},
+        /* the others */
+        {{TOGETHER, .primary = true}, {FOLLOWS}, DRBD_ACTION_DEMOTE},
+        {{APART, .primary = true, .io_suspended = true}, {FOLLOWS}, DRBD_ACTION_DETACH},
+        {{APART, .primary = true, .io_suspended = true, .io_pending = true}, {FOLLOWS}, DRBD_ACTION_WAIT},
+        {{ON, .disk = DRBD_DISK_DETACHED}, {FOLLOWS}, DRBD_ACTION_DOWN},
+        {{GOOD, .connection = DRBD_STANDALONE}, {FOLLOWS}, DRBD_ACTION_CONNECT},
+        {{GOOD, .connection = DRBD_STANDALONE},
+         {FOLLOWS, .discard_local_writes = true},
+         DRBD_ACTION_DISCARD_MY_DATA},
+        {{TOGETHER}, {FOLLOWS}, DRBD_ACTION_NONE},
+        {{APART}, {FOLLOWS}, DRBD_ACTION_NONE},
+        {{TOGETHER, .primary = true}, {.goal = DATA_GOAL_DOWN}, DRBD_ACTION_DEMOTE},
+        {{TOGETHER}, {.goal = DATA_GOAL_DOWN}, DRBD_ACTION_DOWN},
+};
+
 static void test_plans(void **state)
 {
-        static const struct {
-                struct drbd_state s;
-                struct drbd_desired_state w;
-                enum drbd_action deed;
-        } rows[] = {
-                {{0}, {FOLLOWS}, DRBD_ACTION_UP},
-                {{0}, {.goal = DATA_GOAL_DOWN}, DRBD_ACTION_NONE},
-                /* K2: who was away comes back when that is noted, for DRBD would let the owner go on at once */
-                {{0}, {FOLLOWS, .in_sync_set = true}, DRBD_ACTION_UP_STANDALONE},
-                {{ON, .disk = DRBD_DISK_CONSISTENT}, {FOLLOWS, .in_sync_set = true}, DRBD_ACTION_WAIT},
-                {{ON, .disk = DRBD_DISK_OUTDATED}, {FOLLOWS, .in_sync_set = true}, DRBD_ACTION_WAIT},
-                {{ON, .disk = DRBD_DISK_CONSISTENT}, {FOLLOWS}, DRBD_ACTION_CONNECT},
-                {{GOOD, .connection = DRBD_STANDALONE}, {FOLLOWS, .in_sync_set = true}, DRBD_ACTION_CONNECT},
-                /* a planned move: nobody leads, both are in step */
-                {{TOGETHER}, {LEADS}, DRBD_ACTION_PROMOTE},
-                {{TOGETHER, .peer_primary = true}, {LEADS}, DRBD_ACTION_WAIT},
-                /* taking over from a machine of which DRBD has not heard yet that it is gone */
-                {{TOGETHER, .peer_primary = true}, {LEADS, .peer_removed = true}, DRBD_ACTION_DISCONNECT},
-                {{GOOD, .connection = DRBD_STANDALONE}, {LEADS, .peer_removed = true}, DRBD_ACTION_PROMOTE},
-                {{APART}, {LEADS, .peer_removed = true}, DRBD_ACTION_PROMOTE},
-                /* K4: the other copy counts, so nothing begins without it */
-                {{APART}, {LEADS}, DRBD_ACTION_WAIT},
-                {{GOOD, .connection = DRBD_STANDALONE}, {LEADS}, DRBD_ACTION_CONNECT},
-                /* what is not whole is never written */
-                {{ON, .disk = DRBD_DISK_INCONSISTENT}, {LEADS, .peer_removed = true}, DRBD_ACTION_WAIT},
-                {{ON, .disk = DRBD_DISK_INCONSISTENT},
-                 {LEADS, .peer_removed = true, .force_primary = true},
-                 DRBD_ACTION_WAIT},
-                {{ON, .disk = DRBD_DISK_OUTDATED}, {LEADS, .peer_removed = true}, DRBD_ACTION_WAIT},
-                {{ON, .disk = DRBD_DISK_DETACHED},
-                 {LEADS, .peer_removed = true, .force_primary = true},
-                 DRBD_ACTION_WAIT},
-                {{ON, .disk = DRBD_DISK_ATTACHING}, {LEADS, .peer_removed = true}, DRBD_ACTION_WAIT},
-                /* but by a person's order, or the first time */
-                {{ON, .disk = DRBD_DISK_OUTDATED},
-                 {LEADS, .peer_removed = true, .force_primary = true},
-                 DRBD_ACTION_FORCE_PROMOTE},
-                {{ON, .disk = DRBD_DISK_INCONSISTENT, .never_synced = true},
-                 {LEADS, .peer_removed = true, .force_primary = true},
-                 DRBD_ACTION_FORCE_PROMOTE},
-                /* a forced promotion never coincides with a handshake */
-                {{ON, .disk = DRBD_DISK_INCONSISTENT, .never_synced = true, .connection = DRBD_CONNECTING},
-                 {LEADS, .peer_removed = true, .force_primary = true},
-                 DRBD_ACTION_DISCONNECT},
-                {{ON, .disk = DRBD_DISK_OUTDATED, .connection = DRBD_CONNECTING},
-                 {LEADS, .peer_removed = true, .force_primary = true},
-                 DRBD_ACTION_DISCONNECT},
-                {{ON, .disk = DRBD_DISK_INCONSISTENT, .never_synced = true, .connection = DRBD_CONNECTED},
-                 {LEADS, .peer_removed = true, .force_primary = true},
-                 DRBD_ACTION_FORCE_PROMOTE},
-                /* the primary */
-                {{TOGETHER, .primary = true}, {LEADS}, DRBD_ACTION_NONE},
-                {{TOGETHER, .primary = true}, {LEADS, .peer_removed = true}, DRBD_ACTION_NONE},
-                {{TOGETHER, .primary = true},
-                 {LEADS, .peer_removed = true, .peer_unreachable = true},
-                 DRBD_ACTION_DISCONNECT},
-                {{GOOD, .connection = DRBD_STANDALONE, .primary = true},
-                 {LEADS, .peer_removed = true},
-                 DRBD_ACTION_CONNECT},
-                {{APART, .primary = true, .io_suspended = true}, {LEADS}, DRBD_ACTION_WAIT},
-                {{APART, .primary = true, .io_suspended = true},
-                 {LEADS, .peer_removed = true},
-                 DRBD_ACTION_WAIT},
-                {{APART, .primary = true, .io_suspended = true},
-                 {LEADS, .peer_removed = true, .no_fence_request = true},
-                 DRBD_ACTION_RESUME_IO},
-                {{APART, .primary = true, .io_suspended = true},
-                 {LEADS, .may_fail_writes = true},
-                 DRBD_ACTION_DETACH},
-                {{APART, .primary = true, .io_suspended = true, .io_pending = true},
-                 {LEADS, .may_fail_writes = true},
-                 DRBD_ACTION_WAIT},
-                {{ON, .disk = DRBD_DISK_DETACHED, .connection = DRBD_CONNECTING, .primary = true,
-                  .io_suspended = true},
-                 {LEADS, .may_fail_writes = true},
-                 DRBD_ACTION_RESUME_IO},
-                {{ON, .detaching = true, .primary = true, .io_suspended = true},
-                 {LEADS, .may_fail_writes = true},
-                 DRBD_ACTION_WAIT},
-                {{ON, .detaching = true, .primary = true, .io_suspended = true}, {FOLLOWS}, DRBD_ACTION_WAIT},
-                {{ON, .detaching = true, .primary = true, .io_suspended = true},
-                 {FOLLOWS, .detach_overdue = true},
-                 DRBD_ACTION_RESUME_IO},
-                /* the others */
-                {{TOGETHER, .primary = true}, {FOLLOWS}, DRBD_ACTION_DEMOTE},
-                {{APART, .primary = true, .io_suspended = true}, {FOLLOWS}, DRBD_ACTION_DETACH},
-                {{APART, .primary = true, .io_suspended = true, .io_pending = true},
-                 {FOLLOWS},
-                 DRBD_ACTION_WAIT},
-                {{ON, .disk = DRBD_DISK_DETACHED}, {FOLLOWS}, DRBD_ACTION_DOWN},
-                {{GOOD, .connection = DRBD_STANDALONE}, {FOLLOWS}, DRBD_ACTION_CONNECT},
-                {{GOOD, .connection = DRBD_STANDALONE},
-                 {FOLLOWS, .discard_local_writes = true},
-                 DRBD_ACTION_DISCARD_MY_DATA},
-                {{TOGETHER}, {FOLLOWS}, DRBD_ACTION_NONE},
-                {{APART}, {FOLLOWS}, DRBD_ACTION_NONE},
-                {{TOGETHER, .primary = true}, {.goal = DATA_GOAL_DOWN}, DRBD_ACTION_DEMOTE},
-                {{TOGETHER}, {.goal = DATA_GOAL_DOWN}, DRBD_ACTION_DOWN},
-        };
-
-        for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
-                struct drbd_plan p = drbd_plan_next_action(&rows[i].s, &rows[i].w);
-                if (p.action != rows[i].deed)
-                        fail_msg("row %zu: %d, not %d", i, p.action, rows[i].deed);
+        for (size_t i = 0; i < ARRAY_SIZE(plan_cases); i++) {
+                struct drbd_plan p = drbd_plan_next_action(&plan_cases[i].s, &plan_cases[i].w);
+                if (p.action != plan_cases[i].deed)
+                        fail_msg("row %zu: %d, not %d", i, p.action, plan_cases[i].deed);
                 assert_true((p.action == DRBD_ACTION_WAIT) == (p.wait_reason != NULL));
         }
 }
