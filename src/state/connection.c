@@ -46,7 +46,7 @@ int connection_send(struct control_connection *c, json_t *request)
         return error;
 }
 
-int connection_receive(struct control_connection *c)
+int connection_fill(struct control_connection *c)
 {
         if (c->used == c->capacity) {
                 if (c->capacity == INPUT_ROOM_MAX)
@@ -83,7 +83,7 @@ int connection_receive(struct control_connection *c, json_t **ret_line)
         bool bad;
 
         while (!(*ret_line = connection_next_line(c, &bad))) {
-                int error = bad ? -EBADMSG : connection_receive(c);
+                int error = bad ? -EBADMSG : connection_fill(c);
                 if (error)
                         return error;
         }

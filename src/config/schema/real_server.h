@@ -6,38 +6,39 @@
          "forward",                                                                                          \
          &value_type_choice,                                                                                 \
          .choices = forward_methods,                                                                         \
-         .offset = REAL(forward),                                                                            \
+         .offset = REAL_SERVER_OFFSET(forward),                                                              \
          .default_value = "masq",                                                                            \
          .help = "packet forwarding method"},                                                                \
                 {section,                                                                                    \
                  "tunnel",                                                                                   \
                  &value_type_choice,                                                                         \
                  .choices = tunnel_types,                                                                    \
-                 .offset = REAL(tunnel),                                                                     \
+                 .offset = REAL_SERVER_OFFSET(tunnel),                                                       \
                  .default_value = "ipip",                                                                    \
                  .help = "encapsulation for forward = tunnel"},                                              \
-                {section,  "tunnel-port", &value_type_int,      .offset = REAL(tunnel_port),                 \
+                {section,  "tunnel-port", &value_type_int,      .offset = REAL_SERVER_OFFSET(tunnel_port),   \
                  .min = 0, .max = 65535,  .default_value = "0", .help = "UDP port of a gue tunnel"},         \
                 {section,                                                                                    \
                  "tunnel-checksum",                                                                          \
                  &value_type_choice,                                                                         \
                  .choices = tunnel_checksums,                                                                \
-                 .offset = REAL(checksum),                                                                   \
+                 .offset = REAL_SERVER_OFFSET(checksum),                                                     \
                  .default_value = "none",                                                                    \
                  .help = "checksum mode of gue and gre tunnels"},                                            \
-                {section,  "weight",     &value_type_int,      .offset = REAL(weight),                       \
+                {section,  "weight",     &value_type_int,      .offset = REAL_SERVER_OFFSET(weight),         \
                  .min = 0, .max = 65535, .default_value = "1", .help = "share of the new connections"},      \
                 {section,                                                                                    \
                  "connections",                                                                              \
                  &value_type_int,                                                                            \
-                 .offset = REAL(upper),                                                                      \
+                 .offset = REAL_SERVER_OFFSET(upper),                                                        \
                  .min = 0,                                                                                   \
                  .max = 1000000000,                                                                          \
                  .default_value = "0",                                                                       \
                  .help = "upper connection threshold; 0 is unlimited"},                                      \
         {                                                                                                    \
                 section, "connections-again", &value_type_int,                                               \
-                        .offset = REAL(lower), .min = 0, .max = 1000000000, .default_value = "0",            \
+                        .offset = REAL_SERVER_OFFSET(lower), .min = 0, .max = 1000000000,                    \
+                        .default_value = "0",                                                                \
                         .help = "lower connection threshold; 0 is three quarters of the upper one"           \
         }
 #define HOOK_SETTING(section, word, at, text)                                                                \

@@ -15,7 +15,7 @@ enum cli_status cli_connection_reconnect(struct control_connection *c, const cha
 
 /* Prints on stderr why havend has refused a request. Returns CLI_FAILED. */
 enum cli_status cli_report_refusal(const json_t *answer);
-/* Explains an error of connection_receive() on stderr, and returns the exit status. */
+/* Explains an error of connection_fill() on stderr, and returns the exit status. */
 enum cli_status cli_report_connection_error(int error, int patience_s);
 
 /* Connects, sends one request, and stores the response in *ret_answer as a new reference. Consumes `request`.

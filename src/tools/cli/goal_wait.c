@@ -97,7 +97,7 @@ static bool receive_status_updates(struct goal_waiter *w, int ms)
 
         if (poll(&input, 1, ms) != 1)
                 return false;
-        if (connection_receive(&w->connection) != 0) {
+        if (connection_fill(&w->connection) != 0) {
                 disconnect_waiter(w);
                 poll(NULL, 0, RETRY_MS);
                 return false;

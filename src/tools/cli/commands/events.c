@@ -99,7 +99,7 @@ static json_t *receive_line(struct event_reader *r, enum cli_status *ret_status)
         while (!(line = connection_next_line(&r->connection, &bad)) && !bad && *ret_status == CLI_OK) {
                 /* Flush before blocking, because a reader on a pipe is waiting for the events so far. */
                 *ret_status = cli_flush();
-                int error = *ret_status == CLI_OK ? connection_receive(&r->connection) : 0;
+                int error = *ret_status == CLI_OK ? connection_fill(&r->connection) : 0;
                 if (error && r->args->given[OPTION_FOLLOW] && !r->collected) {
                         /* haven-core may have been restarted, for example by an upgrade. Reconnect, and
                          * request the missed events first. */

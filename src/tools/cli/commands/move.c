@@ -53,7 +53,7 @@ static struct view *receive_status(struct control_connection *c, enum cli_status
         bool bad;
 
         while (!(line = connection_next_line(c, &bad)) && !bad) {
-                int error = connection_receive(c);
+                int error = connection_fill(c);
                 if (error) {
                         *ret_status = cli_report_connection_error(error, CLI_QUERY_TIMEOUT_S);
                         return NULL;

@@ -190,7 +190,7 @@ static void read_lvs_responses(struct watch_session *w)
         bool bad = false;
         json_t *answer, *lvs;
 
-        if (connection_receive(&w->lvs_connection) != 0) {
+        if (connection_fill(&w->lvs_connection) != 0) {
                 close_lvs_connection(w);
                 return;
         }
@@ -266,7 +266,7 @@ static enum cli_status run_watch_iteration(struct watch_session *w)
         }
         if (!fds[0].revents)
                 return CLI_OK;
-        if (connection_receive(&w->connection) == 0)
+        if (connection_fill(&w->connection) == 0)
                 return handle_status_updates(w);
         connection_close(&w->connection);
         close_lvs_connection(w);
