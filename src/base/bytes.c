@@ -6,12 +6,12 @@
 #include <assert.h>
 #include <string.h>
 
-void writer_init(struct state_writer *w, void *buffer, size_t size)
+void writer_init(struct writer *w, void *buffer, size_t size)
 {
-        *w = (struct state_writer){.at = buffer, .end = (uint8_t *)buffer + size};
+        *w = (struct writer){.at = buffer, .end = (uint8_t *)buffer + size};
 }
 
-void writer_put_bytes(struct state_writer *w, const void *bytes, size_t n)
+void writer_put_bytes(struct writer *w, const void *bytes, size_t n)
 {
         if (w->failed || (size_t)(w->end - w->at) < n) {
                 w->failed = true;
@@ -22,7 +22,7 @@ void writer_put_bytes(struct state_writer *w, const void *bytes, size_t n)
         w->at += n;
 }
 
-static void put_big_endian(struct state_writer *w, uint64_t v, size_t n)
+static void put_big_endian(struct writer *w, uint64_t v, size_t n)
 {
         uint8_t bytes[8];
 
@@ -31,27 +31,27 @@ static void put_big_endian(struct state_writer *w, uint64_t v, size_t n)
         writer_put_bytes(w, bytes, n);
 }
 
-void writer_put_u8(struct state_writer *w, uint8_t v)
+void writer_put_u8(struct writer *w, uint8_t v)
 {
         put_big_endian(w, v, 1);
 }
 
-void writer_put_u16(struct state_writer *w, uint16_t v)
+void writer_put_u16(struct writer *w, uint16_t v)
 {
         put_big_endian(w, v, 2);
 }
 
-void writer_put_u32(struct state_writer *w, uint32_t v)
+void writer_put_u32(struct writer *w, uint32_t v)
 {
         put_big_endian(w, v, 4);
 }
 
-void writer_put_u64(struct state_writer *w, uint64_t v)
+void writer_put_u64(struct writer *w, uint64_t v)
 {
         put_big_endian(w, v, 8);
 }
 
-void writer_put_text(struct state_writer *w, const char *text)
+void writer_put_text(struct writer *w, const char *text)
 {
         size_t n = strlen(text);
 
@@ -60,13 +60,13 @@ void writer_put_text(struct state_writer *w, const char *text)
         writer_put_bytes(w, text, n);
 }
 
-uint8_t *writer_begin_part(struct state_writer *w)
+uint8_t *writer_begin_part(struct writer *w)
 {
         writer_put_u16(w, 0); /* A placeholder for the length, which writer_end_part() fills in. */
         return w->at;
 }
 
-void writer_end_part(struct state_writer *w, uint8_t *content)
+void writer_end_part(struct writer *w, uint8_t *content)
 {
         if (w->failed)
                 return;
@@ -76,7 +76,7 @@ void writer_end_part(struct state_writer *w, uint8_t *content)
         content[-1] = (uint8_t)length;
 }
 
-uint8_t *writer_begin_field(struct state_writer *w, uint8_t tag)
+uint8_t *writer_begin_field(struct writer *w, uint8_t tag)
 {
         writer_put_u8(w, tag);
         return writer_begin_part(w);

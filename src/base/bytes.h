@@ -8,7 +8,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-struct state_writer {
+struct writer {
         uint8_t *at;
         uint8_t *end;
         bool failed; /* The buffer was too small for a value. */
@@ -20,22 +20,22 @@ struct reader {
         bool failed; /* The input was truncated or invalid. */
 };
 
-void writer_init(struct state_writer *w, void *buffer, size_t size);
-void writer_put_u8(struct state_writer *w, uint8_t v);
-void writer_put_u16(struct state_writer *w, uint16_t v);
-void writer_put_u32(struct state_writer *w, uint32_t v);
-void writer_put_u64(struct state_writer *w, uint64_t v);
-void writer_put_bytes(struct state_writer *w, const void *bytes, size_t n);
+void writer_init(struct writer *w, void *buffer, size_t size);
+void writer_put_u8(struct writer *w, uint8_t v);
+void writer_put_u16(struct writer *w, uint16_t v);
+void writer_put_u32(struct writer *w, uint32_t v);
+void writer_put_u64(struct writer *w, uint64_t v);
+void writer_put_bytes(struct writer *w, const void *bytes, size_t n);
 /* Writes a length byte followed by the string, which must have at most 255 bytes. */
-void writer_put_text(struct state_writer *w, const char *text);
+void writer_put_text(struct writer *w, const char *text);
 
 /* These functions write the two building blocks of haven's binary formats. A "part" is a 16-bit length
  * followed by the content. A "field" is an 8-bit tag followed by a part. The length lets a reader skip data
  * that a later release has added. To write either, call writer_begin_part() or writer_begin_field(), write the content, and
  * pass the returned pointer to writer_end_part(), which fills in the length. */
-uint8_t *writer_begin_part(struct state_writer *w);
-void writer_end_part(struct state_writer *w, uint8_t *content);
-uint8_t *writer_begin_field(struct state_writer *w, uint8_t tag);
+uint8_t *writer_begin_part(struct writer *w);
+void writer_end_part(struct writer *w, uint8_t *content);
+uint8_t *writer_begin_field(struct writer *w, uint8_t tag);
 
 void reader_init(struct reader *r, const void *bytes, size_t size);
 size_t reader_remaining(const struct reader *r);

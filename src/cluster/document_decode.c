@@ -79,7 +79,7 @@ static void save_unknown_fields(struct document *d, enum field_scope place, uint
                                 uint8_t tag, const uint8_t *from)
 {
         struct reader content;
-        struct state_writer w;
+        struct writer w;
 
         while ((tag = get_field(r, tag, &content)) != 0)
                 ;

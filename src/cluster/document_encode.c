@@ -9,7 +9,7 @@
 #include <errno.h>
 #include <string.h>
 
-static void put_unknown_fields(struct state_writer *w, const struct document *d, enum field_scope place,
+static void put_unknown_fields(struct writer *w, const struct document *d, enum field_scope place,
                                uint32_t id)
 {
         const uint8_t *at, *next;
@@ -19,13 +19,13 @@ static void put_unknown_fields(struct state_writer *w, const struct document *d,
         writer_put_bytes(w, content.at, reader_remaining(&content));
 }
 
-static void put_epoch(struct state_writer *w, struct epoch e)
+static void put_epoch(struct writer *w, struct epoch e)
 {
         writer_put_u32(w, e.term);
         writer_put_u32(w, e.n);
 }
 
-static void put_duration_field(struct state_writer *w, uint8_t tag, span left)
+static void put_duration_field(struct writer *w, uint8_t tag, span left)
 {
         uint8_t *content = writer_begin_field(w, tag);
 
@@ -34,7 +34,7 @@ static void put_duration_field(struct state_writer *w, uint8_t tag, span left)
         writer_end_part(w, content);
 }
 
-static void put_previous_owner(struct state_writer *w, const struct assignment *a)
+static void put_previous_owner(struct writer *w, const struct assignment *a)
 {
         uint8_t *content = writer_begin_field(w, GROUP_FIELD_FROM);
 
@@ -43,7 +43,7 @@ static void put_previous_owner(struct state_writer *w, const struct assignment *
         writer_end_part(w, content);
 }
 
-static void put_unconfirmed_stops(struct state_writer *w, const struct assignment *a)
+static void put_unconfirmed_stops(struct writer *w, const struct assignment *a)
 {
         uint8_t *content = writer_begin_field(w, GROUP_FIELD_UNCONFIRMED_STOPS);
 
@@ -56,7 +56,7 @@ static void put_unconfirmed_stops(struct state_writer *w, const struct assignmen
         writer_end_part(w, content);
 }
 
-static void put_group_fields(struct state_writer *w, const struct assignment *a)
+static void put_group_fields(struct writer *w, const struct assignment *a)
 {
         uint8_t *content;
 
@@ -109,7 +109,7 @@ static void put_group_fields(struct state_writer *w, const struct assignment *a)
         }
 }
 
-static void put_groups(struct state_writer *w, const struct document *d)
+static void put_groups(struct writer *w, const struct document *d)
 {
         uint8_t *groups = writer_begin_field(w, DOCUMENT_FIELD_GROUPS);
 
@@ -127,7 +127,7 @@ static void put_groups(struct state_writer *w, const struct document *d)
         writer_end_part(w, groups);
 }
 
-static void put_node_fields(struct state_writer *w, const struct member *m)
+static void put_node_fields(struct writer *w, const struct member *m)
 {
         if (m->standby)
                 put_duration_field(w, NODE_FIELD_STANDBY, m->standby_left);
@@ -151,7 +151,7 @@ static void put_node_fields(struct state_writer *w, const struct member *m)
                 writer_end_part(w, writer_begin_field(w, NODE_FIELD_DETACHED));
 }
 
-static void put_nodes(struct state_writer *w, const struct document *d)
+static void put_nodes(struct writer *w, const struct document *d)
 {
         uint8_t *nodes = writer_begin_field(w, DOCUMENT_FIELD_NODES);
 
@@ -172,7 +172,7 @@ bool document_needs_retransmission(const struct document_timing *t)
         return timing_uses_retransmission(&derived);
 }
 
-static void put_timing_field(struct state_writer *w, enum document_field tag, span heartbeat,
+static void put_timing_field(struct writer *w, enum document_field tag, span heartbeat,
                              const struct document_timing *t)
 {
         uint8_t *content = writer_begin_field(w, tag);
@@ -188,7 +188,7 @@ span document_legacy_heartbeat(const struct document_timing *t)
         return document_needs_retransmission(t) ? span_us(t->lease_dead.us / 5) : t->heartbeat;
 }
 
-static void put_voters(struct state_writer *w, const struct document *d)
+static void put_voters(struct writer *w, const struct document *d)
 {
         uint8_t *content = writer_begin_field(w, DOCUMENT_FIELD_VOTERS);
 
@@ -197,7 +197,7 @@ static void put_voters(struct state_writer *w, const struct document *d)
         writer_end_part(w, content);
 }
 
-static void put_document_fields(struct state_writer *w, const struct document *d)
+static void put_document_fields(struct writer *w, const struct document *d)
 {
         if (d->maintenance)
                 put_duration_field(w, DOCUMENT_FIELD_MAINTENANCE, d->maintenance_left);
@@ -217,7 +217,7 @@ static void put_document_fields(struct state_writer *w, const struct document *d
 
 int document_encode(const struct document *d, uint8_t *bytes, size_t size)
 {
-        struct state_writer w;
+        struct writer w;
 
         assert(d->member_count <= DOCUMENT_NODES_MAX && d->group_count <= DOCUMENT_GROUPS_MAX);
         writer_init(&w, bytes, size);

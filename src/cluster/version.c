@@ -1,7 +1,7 @@
 /* Encodes and decodes a version of the replicated state: term u32, author u8, n u32. */
 #include "cluster/version.h"
 
-void version_put(struct state_writer *w, struct version v)
+void version_put(struct writer *w, struct version v)
 {
         writer_put_u32(w, v.term);
         writer_put_u8(w, v.author);

@@ -4,6 +4,6 @@
 #include "base/bytes.h"
 #include "cluster/document.h"
 
-void version_put(struct state_writer *w, struct version v);
+void version_put(struct writer *w, struct version v);
 /* Reads a version. The caller must check that `author` is a valid node index. */
 struct version version_get(struct reader *r);

@@ -137,7 +137,7 @@ int config_check_copy(const struct config_check *from, struct config_check *ret_
  * block, each setting consists of its name, the number of values, and each value as text preceded by its
  * length. */
 
-static void encode_setting(struct state_writer *to, const struct config_setting *w,
+static void encode_setting(struct writer *to, const struct config_setting *w,
                            const struct setting_target *from, bool *ret_missing)
 {
         struct value_strings texts = {0};
@@ -157,7 +157,7 @@ static void encode_setting(struct state_writer *to, const struct config_setting 
         value_strings_free(&texts);
 }
 
-static bool encode_settings(struct state_writer *to, const struct config_check *c, bool common)
+static bool encode_settings(struct writer *to, const struct config_check *c, bool common)
 {
         struct setting_target from = {.object = (void *)c};
         bool missing = false;
@@ -173,7 +173,7 @@ static bool encode_settings(struct state_writer *to, const struct config_check *
 int config_check_encode(const struct config_check *c, uint8_t bytes[static CHECK_ENCODED_MAX],
                         size_t *ret_rhythm)
 {
-        struct state_writer to;
+        struct writer to;
         bool whole;
 
         writer_init(&to, bytes, CHECK_ENCODED_MAX);

@@ -57,7 +57,7 @@ static void compute_hash(const uint8_t *bytes, size_t n, uint8_t out[static STAT
         crypto_generichash(out, STATE_HASH_SIZE, bytes, n, NULL, 0);
 }
 
-static int put_document(struct state_writer *w, const struct document *d)
+static int put_document(struct writer *w, const struct document *d)
 {
         uint8_t *content = writer_begin_field(w, STATE_FIELD_DOCUMENT);
         int n = w->failed ? -EMSGSIZE : document_encode(d, w->at, (size_t)(w->end - w->at));
@@ -70,7 +70,7 @@ static int put_document(struct state_writer *w, const struct document *d)
 }
 
 /* Adds a padding field, so that the whole file including the hash fills whole blocks. */
-static void put_padding(struct state_writer *w, const uint8_t *start)
+static void put_padding(struct writer *w, const uint8_t *start)
 {
         static const uint8_t zeros[STATE_BLOCK_SIZE];
         size_t n = (size_t)(w->at - start) + 3 + STATE_HASH_SIZE;
@@ -86,7 +86,7 @@ static void put_padding(struct state_writer *w, const uint8_t *start)
 static int state_encode(const struct persistent_state *s, uint8_t bytes[static STATE_FILE_SIZE_MAX])
 {
         uint8_t digest[STATE_HASH_SIZE], *content;
-        struct state_writer body, header, tail;
+        struct writer body, header, tail;
 
         writer_init(&body, bytes + STATE_HEADER_SIZE,
                     STATE_FILE_SIZE_MAX - STATE_HEADER_SIZE - STATE_HASH_SIZE);

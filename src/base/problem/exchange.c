@@ -170,7 +170,7 @@ static bool schedule_fragment(const struct problem_exchange *x, struct peer *p, 
         return true;
 }
 
-bool problem_exchange_write(struct problem_exchange *x, int peer, instant now, struct state_writer *w)
+bool problem_exchange_write(struct problem_exchange *x, int peer, instant now, struct writer *w)
 {
         struct peer *p = &x->peer[peer];
         uint32_t offset = p->acked.version == x->version && p->acked.bytes < x->size ? p->acked.bytes : 0;

@@ -21,7 +21,7 @@ void problem_exchange_free(struct problem_exchange *x);
  * being delivered, and for a few seconds if only the texts of problems have changed. Returns 0 or -ENOMEM. */
 int problem_exchange_publish(struct problem_exchange *x, const struct problem_list *report, instant now);
 /* Writes the data for the next heartbeat to `peer`. Returns false if there is nothing to send. */
-bool problem_exchange_write(struct problem_exchange *x, int peer, instant now, struct state_writer *w);
+bool problem_exchange_write(struct problem_exchange *x, int peer, instant now, struct writer *w);
 /* Processes the data of a heartbeat from `peer`, and ignores invalid data. Returns true if the data has
  * completed a new report from that peer. */
 bool problem_exchange_read(struct problem_exchange *x, int peer, instant now, struct reader *r);

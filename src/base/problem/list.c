@@ -109,7 +109,7 @@ int problem_list_encode(const struct problem_list *list, uint8_t **ret_bytes, si
 {
         size_t size = list->count * (sizeof(struct problem) + 2) + 1;
         uint8_t *bytes = malloc(size);
-        struct state_writer w;
+        struct writer w;
 
         if (!bytes)
                 return -ENOMEM;

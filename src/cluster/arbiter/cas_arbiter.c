@@ -21,7 +21,7 @@
 static size_t encode_value(const struct cas_arbiter *r, uint8_t *bytes)
 {
         const struct witness_state *k = &r->witness.state;
-        struct state_writer w;
+        struct writer w;
 
         writer_init(&w, bytes, CAS_VALUE_SIZE_MAX);
         writer_put_u32(&w, CAS_VALUE_MAGIC);

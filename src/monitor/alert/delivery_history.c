@@ -13,7 +13,7 @@
 size_t delivery_history_encode(const struct delivery_history *s,
                                uint8_t bytes[static DELIVERY_HISTORY_RECORD_MAX])
 {
-        struct state_writer w;
+        struct writer w;
 
         writer_init(&w, bytes, DELIVERY_HISTORY_RECORD_MAX);
         writer_put_u8(&w, RECORD_VERSION);

@@ -17,7 +17,7 @@
 
 size_t notification_encode(const struct notification *n, uint8_t bytes[static NOTIFICATION_RECORD_MAX])
 {
-        struct state_writer w;
+        struct writer w;
 
         writer_init(&w, bytes, NOTIFICATION_RECORD_MAX);
         writer_put_u8(&w, RECORD_VERSION);

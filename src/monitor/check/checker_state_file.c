@@ -50,7 +50,7 @@ static int write_state_file(const struct checker *c, const char *path)
         size_t size = HEADER_SIZE + count * ENTRY_SIZE;
         char boot[BOOT_ID_SIZE];
         struct checker_entry *w;
-        struct state_writer to;
+        struct writer to;
         uint8_t *bytes;
         int r = read_boot_id(boot);
 
@@ -89,7 +89,7 @@ int checker_save_states(struct checker *c, const char *path)
 void checker_refresh_state_file(struct checker *c)
 {
         uint8_t bytes[8];
-        struct state_writer to;
+        struct writer to;
         int fd;
 
         c = get_main_checker(c);

@@ -12,7 +12,7 @@ bool checker_needs_user_switch(const struct config_check *check)
         return check->type == CHECK_COMMAND && check->command.user != NULL;
 }
 
-void check_health_encode(struct state_writer *w, const struct check_health *v)
+void check_health_encode(struct writer *w, const struct check_health *v)
 {
         writer_put_u8(w, (uint8_t)v->state);
         writer_put_u64(w, (uint64_t)v->since.us);
@@ -35,7 +35,7 @@ void check_health_decode(struct reader *r, struct check_health *v)
                 r->failed = true;
 }
 
-static void encode_outcome(struct state_writer *w, const struct probe_outcome *o, const char *said)
+static void encode_outcome(struct writer *w, const struct probe_outcome *o, const char *said)
 {
         writer_put_u8(w, (uint8_t)o->reason);
         writer_put_u32(w, (uint32_t)o->detail);
@@ -61,7 +61,7 @@ static void decode_outcome(struct reader *r, struct probe_outcome *o, char said[
                 r->failed = true;
 }
 
-static void encode_unchanged_reports(struct state_writer *w, const struct checker_packet *p)
+static void encode_unchanged_reports(struct writer *w, const struct checker_packet *p)
 {
         for (size_t i = 0; i < p->unchanged_count; i++) {
                 writer_put_u32(w, p->unchanged[i].id);
@@ -88,7 +88,7 @@ static void decode_unchanged_reports(struct reader *r, struct checker_packet *p)
 
 size_t checker_packet_encode(const struct checker_packet *p, uint8_t bytes[static CHECKER_PACKET_MAX])
 {
-        struct state_writer w;
+        struct writer w;
 
         writer_init(&w, bytes, CHECKER_PACKET_MAX);
         writer_put_u8(&w, (uint8_t)p->type);

@@ -60,8 +60,8 @@ size_t checker_packet_encode(const struct checker_packet *p, uint8_t bytes[stati
 int checker_packet_decode(const uint8_t *bytes, size_t size, struct checker_packet *ret_packet);
 
 struct reader;
-struct state_writer;
+struct writer;
 /* check_health_encode() encodes the state of a check, and check_health_decode() decodes it. The format is used both in
  * packets and in the file of saved states. */
-void check_health_encode(struct state_writer *w, const struct check_health *v);
+void check_health_encode(struct writer *w, const struct check_health *v);
 void check_health_decode(struct reader *r, struct check_health *v);

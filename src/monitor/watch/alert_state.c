@@ -238,7 +238,7 @@ uint32_t alert_state_sequence(const struct alert_state *b)
 
 /* --- Synchronization --- */
 
-static void encode_record(struct state_writer *w, const struct alert_record *r)
+static void encode_record(struct writer *w, const struct alert_record *r)
 {
         writer_put_u64(w, r->key);
         writer_put_u8(w, (uint8_t)(r->type | (r->erased ? RECORD_ERASED : 0)));
@@ -290,7 +290,7 @@ size_t alert_state_encode_update(struct alert_state *b, int peer, uint8_t *bytes
         struct peer_sync_state *p = &b->peer[peer];
         const struct alert_record *r;
         uint32_t last = p->acked_seq;
-        struct state_writer w;
+        struct writer w;
 
         if (p->instance != 0 && p->knows_our_instance && p->acked_seq == b->seq && !p->ack_pending)
                 return 0;
@@ -443,7 +443,7 @@ static uint64_t compute_checksum(const uint8_t *bytes, size_t n)
 int alert_state_encode(const struct alert_state *b, uint8_t **ret_bytes, size_t *ret_n)
 {
         size_t size = FILE_HEADER_SIZE + 8;
-        struct state_writer w;
+        struct writer w;
 
         for (size_t i = 0; i < b->count; i++)
                 size += RECORD_HEADER_SIZE + b->record[i]->size;

@@ -9,7 +9,7 @@
 
 size_t check_record_encode(const struct check_record *r, uint8_t bytes[static CHECK_RECORD_MAX])
 {
-        struct state_writer w;
+        struct writer w;
 
         writer_init(&w, bytes, CHECK_RECORD_MAX);
         writer_put_u8(&w, RECORD_VERSION);

@@ -15,7 +15,7 @@
 
 size_t trap_record_encode(const struct trap_record *p, uint8_t bytes[static TRAP_RECORD_SIZE_MAX])
 {
-        struct state_writer w;
+        struct writer w;
 
         writer_init(&w, bytes, TRAP_RECORD_SIZE_MAX);
         writer_put_u8(&w, RECORD_VERSION);

@@ -49,8 +49,8 @@ instant watch_wall_to_instant(int64_t wall_us, const struct watch_time *time)
         return (instant){ago < 0 ? time->now.us : ago >= time->now.us ? 1 : time->now.us - ago};
 }
 
-static void encode_entry(struct state_writer *out, const struct watch_target *t, uint32_t name,
-                         unsigned flags, uint32_t times, instant at)
+static void encode_entry(struct writer *out, const struct watch_target *t, uint32_t name, unsigned flags,
+                         uint32_t times, instant at)
 {
         writer_put_u32(out, name);
         writer_put_u8(out, (uint8_t)flags);
@@ -62,7 +62,7 @@ size_t watch_encode_target(const struct watches *w, size_t i, uint8_t bytes[stat
 {
         const struct watch_target *t = &w->targets[i];
         char name[WATCH_TARGET_NAME_SIZE];
-        struct state_writer out;
+        struct writer out;
         bool told = false;
 
         for (int a = 0; a < ALERTS_MAX; a++)
@@ -193,7 +193,7 @@ size_t watch_encode_suppression(const struct watch_suppression *m, const struct 
 {
         bool ends = m->until.us != INSTANT_NEVER.us;
         int64_t left = ends ? span_max(span_between(time->now, m->until), span_us(1)).us : 0;
-        struct state_writer out;
+        struct writer out;
 
         writer_init(&out, bytes, WATCH_RECORD_MAX);
         writer_put_u8(&out, RECORD_VERSION);

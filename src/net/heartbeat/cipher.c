@@ -69,7 +69,7 @@ void cipher_wipe(struct packet_cipher *s)
         sodium_memzero(s, sizeof(*s));
 }
 
-static void put_header(struct state_writer *w, uint32_t cluster, uint32_t key, const uint8_t *nonce)
+static void put_header(struct writer *w, uint32_t cluster, uint32_t key, const uint8_t *nonce)
 {
         writer_put_u32(w, PACKET_MAGIC);
         writer_put_u8(w, PACKET_VERSION);
@@ -81,7 +81,7 @@ static void put_header(struct state_writer *w, uint32_t cluster, uint32_t key, c
 int cipher_encrypt_with_nonce(const struct packet_cipher *s, const uint8_t nonce[static CIPHER_NONCE_SIZE],
                               const uint8_t *body, size_t n, uint8_t *packet, size_t size)
 {
-        struct state_writer w;
+        struct writer w;
         unsigned long long sealed;
 
         if (n > PACKET_BODY_MAX || size < PACKET_HEADER_SIZE + n + PACKET_TAG_SIZE)

@@ -63,13 +63,13 @@ const char *packet_result_name(enum packet_result refusal)
 
 /* --- Encoding --- */
 
-static void put_span(struct state_writer *w, span s)
+static void put_span(struct writer *w, span s)
 {
         assert(s.us >= 0 && s.us <= SPAN_FOREVER.us);
         writer_put_u64(w, (uint64_t)s.us);
 }
 
-static void put_fixed_part(struct state_writer *w, const struct message *m)
+static void put_fixed_part(struct writer *w, const struct message *m)
 {
         unsigned flags = 0;
 
@@ -98,7 +98,7 @@ static void put_fixed_part(struct state_writer *w, const struct message *m)
         version_put(w, m->newest);
 }
 
-static void put_node_ids(struct state_writer *w, const struct message *m)
+static void put_node_ids(struct writer *w, const struct message *m)
 {
         if (m->from_id == 0)
                 return;
@@ -108,7 +108,7 @@ static void put_node_ids(struct state_writer *w, const struct message *m)
         writer_end_part(w, content);
 }
 
-static void put_echo(struct state_writer *w, const struct message_echo *e)
+static void put_echo(struct writer *w, const struct message_echo *e)
 {
         if (e->incarnation.boot == 0 && e->incarnation.core == 0 && e->seq == 0)
                 return;
@@ -119,7 +119,7 @@ static void put_echo(struct state_writer *w, const struct message_echo *e)
         writer_end_part(w, content);
 }
 
-static void put_committed_version(struct state_writer *w, const struct message *m)
+static void put_committed_version(struct writer *w, const struct message *m)
 {
         if (version_equal(m->committed, m->newest))
                 return;
@@ -128,7 +128,7 @@ static void put_committed_version(struct state_writer *w, const struct message *
         writer_end_part(w, content);
 }
 
-static void put_ack(struct state_writer *w, const struct heartbeat_ack *a)
+static void put_ack(struct writer *w, const struct heartbeat_ack *a)
 {
         if (!a->present)
                 return;
@@ -138,7 +138,7 @@ static void put_ack(struct state_writer *w, const struct heartbeat_ack *a)
         writer_end_part(w, content);
 }
 
-static void put_grant(struct state_writer *w, const struct lease_grant *g)
+static void put_grant(struct writer *w, const struct lease_grant *g)
 {
         if (!g->present)
                 return;
@@ -149,7 +149,7 @@ static void put_grant(struct state_writer *w, const struct lease_grant *g)
         writer_end_part(w, content);
 }
 
-static void put_ballot(struct state_writer *w, const struct ballot *b)
+static void put_ballot(struct writer *w, const struct ballot *b)
 {
         if (b->type == BALLOT_NONE)
                 return;
@@ -162,7 +162,7 @@ static void put_ballot(struct state_writer *w, const struct ballot *b)
         writer_end_part(w, content);
 }
 
-static void put_command(struct state_writer *w, const struct cluster_command *o)
+static void put_command(struct writer *w, const struct cluster_command *o)
 {
         if (o->type == COMMAND_NONE)
                 return;
@@ -177,7 +177,7 @@ static void put_command(struct state_writer *w, const struct cluster_command *o)
         writer_end_part(w, content);
 }
 
-static void put_command_result(struct state_writer *w, const struct cluster_command_result *result)
+static void put_command_result(struct writer *w, const struct cluster_command_result *result)
 {
         if (result->id == 0)
                 return;
@@ -187,7 +187,7 @@ static void put_command_result(struct state_writer *w, const struct cluster_comm
         writer_end_part(w, content);
 }
 
-static void put_document(struct state_writer *w, const struct message *m)
+static void put_document(struct writer *w, const struct message *m)
 {
         if (!m->has_document)
                 return;
@@ -201,7 +201,7 @@ static void put_document(struct state_writer *w, const struct message *m)
         writer_end_part(w, content);
 }
 
-static void put_watchdog(struct state_writer *w, span watchdog)
+static void put_watchdog(struct writer *w, span watchdog)
 {
         if (watchdog.us == 0)
                 return;
@@ -210,7 +210,7 @@ static void put_watchdog(struct state_writer *w, span watchdog)
         writer_end_part(w, content);
 }
 
-static void put_readiness(struct state_writer *w, const struct message *m)
+static void put_readiness(struct writer *w, const struct message *m)
 {
         if (m->disk_error == 0 && m->not_ready == 0)
                 return;
@@ -220,7 +220,7 @@ static void put_readiness(struct state_writer *w, const struct message *m)
         writer_end_part(w, content);
 }
 
-static void put_replica_reports(struct state_writer *w, const struct message *m)
+static void put_replica_reports(struct writer *w, const struct message *m)
 {
         assert(m->replica_count <= DOCUMENT_GROUPS_MAX);
         if (m->replica_count == 0)
@@ -243,7 +243,7 @@ static void put_replica_reports(struct state_writer *w, const struct message *m)
         writer_end_part(w, content);
 }
 
-static void put_penalty(struct state_writer *w, uint16_t penalty)
+static void put_penalty(struct writer *w, uint16_t penalty)
 {
         if (penalty == 0)
                 return;
@@ -252,12 +252,12 @@ static void put_penalty(struct state_writer *w, uint16_t penalty)
         writer_end_part(w, content);
 }
 
-static void put_clamped_u32(struct state_writer *w, int64_t n)
+static void put_clamped_u32(struct writer *w, int64_t n)
 {
         writer_put_u32(w, n < 0 ? 0 : n > UINT32_MAX ? UINT32_MAX : (uint32_t)n);
 }
 
-static void put_delay_report(struct state_writer *w, const struct delay_report *p)
+static void put_delay_report(struct writer *w, const struct delay_report *p)
 {
         if (!p->present)
                 return;
@@ -273,7 +273,7 @@ static void put_delay_report(struct state_writer *w, const struct delay_report *
         writer_end_part(w, content);
 }
 
-static void put_restart_report(struct state_writer *w, const struct restart_report *report)
+static void put_restart_report(struct writer *w, const struct restart_report *report)
 {
         if (!report->present)
                 return;
@@ -285,7 +285,7 @@ static void put_restart_report(struct state_writer *w, const struct restart_repo
         writer_end_part(w, content);
 }
 
-static void put_lock_request(struct state_writer *w, const char *name)
+static void put_lock_request(struct writer *w, const char *name)
 {
         if (name[0] == '\0')
                 return;
@@ -296,7 +296,7 @@ static void put_lock_request(struct state_writer *w, const char *name)
 
 int packet_encode(const struct message *m, uint8_t *body, size_t size)
 {
-        struct state_writer w;
+        struct writer w;
 
         writer_init(&w, body, size);
         put_fixed_part(&w, m);
@@ -578,7 +578,7 @@ enum packet_result packet_decode(const uint8_t *body, size_t n, struct message *
 
 size_t packet_append_piggyback(uint8_t *body, size_t n, size_t size, const uint8_t *post, size_t post_n)
 {
-        struct state_writer w;
+        struct writer w;
 
         writer_init(&w, body + n, size - n);
         uint8_t *content = writer_begin_field(&w, SECTION_PIGGYBACK);

@@ -13,7 +13,7 @@ enum {
         GROUP_FLAG_HAS_SEALED_EPOCH = 1U << 7, /* `sealed` follows; otherwise it equals `epoch` */
 };
 
-void packet_put_group_reports(struct state_writer *w, const struct message *m)
+void packet_put_group_reports(struct writer *w, const struct message *m)
 {
         assert(m->group_count <= DOCUMENT_GROUPS_MAX);
         if (m->group_count == 0)
@@ -35,7 +35,7 @@ void packet_put_group_reports(struct state_writer *w, const struct message *m)
         writer_end_part(w, content);
 }
 
-void packet_put_migrations(struct state_writer *w, const struct message *m)
+void packet_put_migrations(struct writer *w, const struct message *m)
 {
         bool any = false;
 
@@ -54,7 +54,7 @@ void packet_put_migrations(struct state_writer *w, const struct message *m)
         writer_end_part(w, content);
 }
 
-void packet_put_frozen_groups(struct state_writer *w, const struct message *m)
+void packet_put_frozen_groups(struct writer *w, const struct message *m)
 {
         const struct group_report *h = m->group, *end = m->group + m->group_count;
 

@@ -44,7 +44,7 @@ bool size_test_next_section(struct size_test *t, instant now, uint16_t padding,
 
 static size_t append_section(uint8_t *body, size_t n, const struct size_test_section *section, size_t zeros)
 {
-        struct state_writer w;
+        struct writer w;
 
         writer_init(&w, body + n, PACKET_BODY_MAX - n);
         uint8_t *content = writer_begin_field(&w, SECTION_SIZE_TEST);

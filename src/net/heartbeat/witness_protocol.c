@@ -33,8 +33,7 @@ const char *witness_key_context(const char *cluster, char name[static WITNESS_KE
         return name;
 }
 
-static void put_document(struct state_writer *w, const uint8_t *bytes, size_t n,
-                         const struct version *version)
+static void put_document(struct writer *w, const uint8_t *bytes, size_t n, const struct version *version)
 {
         uint8_t *content = writer_begin_field(w, FIELD_DOCUMENT);
 
@@ -44,7 +43,7 @@ static void put_document(struct state_writer *w, const uint8_t *bytes, size_t n,
         writer_end_part(w, content);
 }
 
-static void put_watermark(struct state_writer *w, const struct arbiter_watermark *told)
+static void put_watermark(struct writer *w, const struct arbiter_watermark *told)
 {
         uint8_t *content = writer_begin_field(w, FIELD_WATERMARK);
 
@@ -53,14 +52,14 @@ static void put_watermark(struct state_writer *w, const struct arbiter_watermark
         writer_end_part(w, content);
 }
 
-static int encoded_length(const struct state_writer *w, const uint8_t *body)
+static int encoded_length(const struct writer *w, const uint8_t *body)
 {
         return w->failed ? -EMSGSIZE : (int)(w->at - body);
 }
 
 int witness_request_encode(const struct witness_request *q, uint8_t *body, size_t size)
 {
-        struct state_writer w;
+        struct writer w;
 
         writer_init(&w, body, size);
         writer_put_u8(&w, TYPE_REQUEST);
@@ -84,7 +83,7 @@ int witness_request_encode(const struct witness_request *q, uint8_t *body, size_
 
 int witness_reply_encode(const struct witness_reply *a, uint8_t *body, size_t size)
 {
-        struct state_writer w;
+        struct writer w;
 
         writer_init(&w, body, size);
         writer_put_u8(&w, TYPE_REPLY);

@@ -103,7 +103,7 @@ static bool is_digest_valid(const uint8_t *bytes, size_t n, size_t at, size_t si
 
 void disk_header_encode(const struct disk_header *h, uint8_t block[static DISK_BLOCK_SIZE])
 {
-        struct state_writer w;
+        struct writer w;
 
         memset(block, 0, DISK_BLOCK_SIZE);
         writer_init(&w, block, HEADER_CHECKSUM_OFFSET);
@@ -148,7 +148,7 @@ enum disk_decode_result disk_header_decode(const uint8_t block[static DISK_BLOCK
 size_t disk_record_encode(const struct disk_record *r, const uint8_t uuid[static DISK_UUID_SIZE],
                           const struct disk_keys *keys, uint8_t bytes[static DISK_RECORD_SIZE])
 {
-        struct state_writer w;
+        struct writer w;
         size_t n = round_up_to_blocks(DISK_RECORD_HEADER_SIZE + r->document_n);
 
         assert(r->document_n <= DOCUMENT_BYTES_MAX);
@@ -285,7 +285,7 @@ enum disk_decode_result disk_record_decode_newest(const uint8_t *const bytes[sta
 size_t disk_message_encode(uint64_t number, const uint8_t uuid[static DISK_UUID_SIZE], const uint8_t *packet,
                            size_t n, uint8_t bytes[static DISK_MESSAGE_SIZE])
 {
-        struct state_writer w;
+        struct writer w;
         size_t length = round_up_to_blocks(DISK_MESSAGE_HEADER_SIZE + n);
 
         assert(n <= DISK_MESSAGE_PAYLOAD_MAX);

@@ -53,7 +53,7 @@ static bool is_auth_tag_valid(const uint8_t *block, const struct disk_keys *keys
         return keys->count == 0;
 }
 
-static void put_block_header(struct state_writer *w, uint8_t *block, uint32_t magic, uint8_t node,
+static void put_block_header(struct writer *w, uint8_t *block, uint32_t magic, uint8_t node,
                              const uint8_t *uuid)
 {
         memset(block, 0, DISK_BLOCK_SIZE);
@@ -91,7 +91,7 @@ static enum disk_decode_result verify_block_header(struct reader *r, const uint8
 void pill_status_encode(const struct pill_node_status *l, const uint8_t uuid[static DISK_UUID_SIZE],
                         const struct disk_keys *keys, uint8_t block[static DISK_BLOCK_SIZE])
 {
-        struct state_writer w;
+        struct writer w;
 
         put_block_header(&w, block, STATUS_MAGIC, l->node, uuid);
         writer_put_bytes(&w, l->boot, PILL_BOOT_ID_SIZE);
@@ -128,7 +128,7 @@ enum disk_decode_result pill_status_decode(const uint8_t block[static DISK_BLOCK
 void pill_table_encode(const struct pill_table *p, const uint8_t uuid[static DISK_UUID_SIZE],
                        const struct disk_keys *keys, uint8_t block[static DISK_BLOCK_SIZE])
 {
-        struct state_writer w;
+        struct writer w;
 
         put_block_header(&w, block, PILLS_MAGIC, p->node, uuid);
         for (size_t i = 0; i < DISK_NODES_MAX; i++) {

@@ -44,7 +44,7 @@ static void compute_checksum(const uint8_t *bytes, size_t n, uint8_t out[static 
         crypto_generichash(out, FILE_HASH_SIZE, bytes, n, NULL, 0);
 }
 
-static void put_state(struct state_writer *w, const struct witness_state *k)
+static void put_state(struct writer *w, const struct witness_state *k)
 {
         writer_put_u32(w, k->term);
         writer_put_u32(w, k->vote);
@@ -55,7 +55,7 @@ static void put_state(struct state_writer *w, const struct witness_state *k)
 
 static size_t encode_state(const struct witness_state *k, uint8_t bytes[static FILE_SIZE_MAX])
 {
-        struct state_writer w;
+        struct writer w;
 
         writer_init(&w, bytes, FILE_SIZE_MAX - FILE_HASH_SIZE);
         writer_put_u32(&w, FILE_MAGIC);

@@ -80,7 +80,7 @@ bool mount_is_device_blank(int fd)
 static int write_heartbeat(int fd, struct heartbeat_record sign)
 {
         uint8_t *block = alloc_aligned_block(IO_BLOCK_SIZE);
-        struct state_writer w;
+        struct writer w;
 
         memcpy(block, magic, sizeof(magic));
         writer_init(&w, block + 8, 16);

@@ -116,7 +116,7 @@ static int persistent_reserve_out(int fd, enum scsi_service_action what, uint64_
         uint8_t command[10] = {OPCODE_RESERVE_OUT, (uint8_t)what,
                                SCSI_WRITE_EXCLUSIVE_REG_ONLY, [8] = PARAMETER_LIST_SIZE};
         uint8_t bytes[PARAMETER_LIST_SIZE] = {0};
-        struct state_writer w;
+        struct writer w;
 
         writer_init(&w, bytes, sizeof(bytes));
         writer_put_u64(&w, key);

@@ -59,11 +59,11 @@ int nfs_rpc_lookup(const struct nfs_server *s, const char *path, int ms);
 int nfs_rpc_get_port(uint32_t program, uint32_t version, int ms);
 /* Returns true if the program answers on that port of the loopback interface. */
 bool nfs_rpc_ping_program(uint32_t program, uint32_t version, int port, int ms);
-void nfs_rpc_put_call(struct state_writer *w, const struct rpc_call *call);
-void nfs_rpc_put_string(struct state_writer *w, const char *text, size_t length);
+void nfs_rpc_put_call(struct writer *w, const struct rpc_call *call);
+void nfs_rpc_put_string(struct writer *w, const char *text, size_t length);
 #define RPCBIND_GETPORT 3
 /* Writes the arguments of the GETPORT procedure of rpcbind version 2. */
-void nfs_rpc_put_mapping(struct state_writer *w, uint32_t program, uint32_t version, uint32_t protocol);
+void nfs_rpc_put_mapping(struct writer *w, uint32_t program, uint32_t version, uint32_t protocol);
 /* Reads the header of a reply, from after its ID up to its results. Returns false if the call was not
  * executed. */
 bool nfs_rpc_get_reply(struct reader *r);

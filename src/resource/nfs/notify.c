@@ -129,7 +129,7 @@ static void send_call(const struct notifier *n, size_t index)
         uint8_t packet[PACKET_MAX];
         struct sockaddr_storage to;
         char name[IP_TEXT_SIZE];
-        struct state_writer w;
+        struct writer w;
 
         writer_init(&w, packet, sizeof(packet));
         if (t->port) {

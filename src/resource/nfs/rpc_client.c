@@ -55,13 +55,13 @@ static int connect_to_server(const struct nfs_server *s, int ms)
         return -1;
 }
 
-static void put_zeros(struct state_writer *w, size_t count)
+static void put_zeros(struct writer *w, size_t count)
 {
         while (count-- > 0)
                 writer_put_u8(w, 0);
 }
 
-void nfs_rpc_put_call(struct state_writer *w, const struct rpc_call *call)
+void nfs_rpc_put_call(struct writer *w, const struct rpc_call *call)
 {
         /* Length of the AUTH_SYS credentials. They are sent as all zeros, which means root without a host
          * name. */
@@ -80,14 +80,14 @@ void nfs_rpc_put_call(struct state_writer *w, const struct rpc_call *call)
         writer_put_u32(w, 0);
 }
 
-void nfs_rpc_put_string(struct state_writer *w, const char *text, size_t length)
+void nfs_rpc_put_string(struct writer *w, const char *text, size_t length)
 {
         writer_put_u32(w, (uint32_t)length);
         writer_put_bytes(w, text, length);
         put_zeros(w, (4 - length % 4) % 4);
 }
 
-void nfs_rpc_put_mapping(struct state_writer *w, uint32_t program, uint32_t version, uint32_t protocol)
+void nfs_rpc_put_mapping(struct writer *w, uint32_t program, uint32_t version, uint32_t protocol)
 {
         writer_put_u32(w, program);
         writer_put_u32(w, version);
@@ -106,8 +106,8 @@ bool nfs_rpc_get_reply(struct reader *r)
         return reader_get_u32(r) == 0 && !r->failed;
 }
 
-static void begin_call(struct state_writer *w, uint8_t call[static CALL_MAX], uint32_t program,
-                       uint32_t version, uint32_t procedure)
+static void begin_call(struct writer *w, uint8_t call[static CALL_MAX], uint32_t program, uint32_t version,
+                       uint32_t procedure)
 {
         writer_init(w, call, CALL_MAX);
         writer_put_u32(w, 0); /* The record mark, which send_and_receive() fills in. */
@@ -117,7 +117,7 @@ static void begin_call(struct state_writer *w, uint8_t call[static CALL_MAX], ui
 
 /* Sends the call that `w` has written. Returns true if the server has replied to it. `r` is then positioned
  * after the reply's ID. */
-static bool send_and_receive(const struct nfs_server *s, int ms, uint8_t *call, const struct state_writer *w,
+static bool send_and_receive(const struct nfs_server *s, int ms, uint8_t *call, const struct writer *w,
                              struct reader *r)
 {
         static uint8_t reply[REPLY_MAX];
@@ -140,7 +140,7 @@ static bool send_and_receive(const struct nfs_server *s, int ms, uint8_t *call, 
 bool nfs_rpc_ping_server(const struct nfs_server *s, int ms)
 {
         uint8_t call[CALL_MAX];
-        struct state_writer w;
+        struct writer w;
         struct reader r;
 
         begin_call(&w, call, RPC_NFS, 4, PROCEDURE_NULL);
@@ -152,7 +152,7 @@ bool nfs_rpc_ping_server(const struct nfs_server *s, int ms)
 bool nfs_rpc_ping_program(uint32_t program, uint32_t version, int port, int ms)
 {
         uint8_t call[CALL_MAX];
-        struct state_writer w;
+        struct writer w;
         struct reader r;
 
         begin_call(&w, call, program, version, PROCEDURE_NULL);
@@ -163,7 +163,7 @@ bool nfs_rpc_ping_program(uint32_t program, uint32_t version, int port, int ms)
 int nfs_rpc_get_port(uint32_t program, uint32_t version, int ms)
 {
         uint8_t call[CALL_MAX];
-        struct state_writer w;
+        struct writer w;
         struct reader r;
 
         begin_call(&w, call, RPC_RPCBIND, 2, RPCBIND_GETPORT);
@@ -179,7 +179,7 @@ int nfs_rpc_lookup(const struct nfs_server *s, const char *path, int ms)
 {
         uint8_t call[CALL_MAX];
         uint32_t components = 0;
-        struct state_writer w;
+        struct writer w;
         struct reader r;
 
         for (const char *at = path; *at; at++)

@@ -233,7 +233,7 @@ void core_database_close(void)
                         finish_command(commands[i], refusal_to_json("havend is stopping"));
 }
 
-bool core_database_write_request(int node, struct state_writer *w)
+bool core_database_write_request(int node, struct writer *w)
 {
         static size_t next[NODES_MAX];
 
@@ -286,7 +286,7 @@ static void truncate_json_strings(json_t *answer, size_t length)
         }
 }
 
-bool core_database_write_reply(struct core *core, int node, struct state_writer *w)
+bool core_database_write_reply(struct core *core, int node, struct writer *w)
 {
         json_t *answer =
                 unanswered_calls[node].data.id ? execute_local_call(core, &unanswered_calls[node]) : NULL;

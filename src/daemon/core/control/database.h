@@ -12,7 +12,7 @@ void core_database_close(void);
 
 /* These functions exchange database commands (calls) and their answers with `node`, as data that is attached
  * to heartbeats. A write function returns false if there is nothing to send. */
-bool core_database_write_request(int node, struct state_writer *w);
-bool core_database_write_reply(struct core *core, int node, struct state_writer *w);
+bool core_database_write_request(int node, struct writer *w);
+bool core_database_write_reply(struct core *core, int node, struct writer *w);
 void core_database_read_request(int node, struct reader *r);
 void core_database_read_reply(int node, struct reader *r);

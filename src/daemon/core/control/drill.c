@@ -46,7 +46,7 @@ static void write_drill_result(struct core *core, const struct drill_result *p)
 {
         struct monitoring *w = core->monitoring;
         uint8_t bytes[RECORD_MAX];
-        struct state_writer out;
+        struct writer out;
 
         if (!w)
                 return;

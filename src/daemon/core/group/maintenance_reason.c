@@ -37,7 +37,7 @@ static void write_reason(struct monitoring *w, const struct request *c)
 {
         uint8_t bytes[1 + sizeof(c->who) + 1 + sizeof(c->text) + 1 + 8];
         int64_t now = monitoring_now().wall_us;
-        struct state_writer out;
+        struct writer out;
 
         writer_init(&out, bytes, sizeof(bytes));
         writer_put_u8(&out, RECORD_VERSION);

@@ -53,7 +53,7 @@ static void publish_watch_summary(struct monitoring *w, int watch)
         const struct config_watch *c = &w->core->config->watch[watch];
         uint16_t count[3] = {0};
         uint8_t bytes[NAME_SIZE + 8];
-        struct state_writer out;
+        struct writer out;
 
         for (size_t i = 0; i < watches_target_count(w->watches); i++)
                 if (watches_get_target(w->watches, i)->watch == watch)

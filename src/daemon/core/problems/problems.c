@@ -229,7 +229,7 @@ void core_problems_view(struct core *core, struct view *v)
                 v->problem[i] = list->item[i];
 }
 
-bool core_problems_write(struct core *core, int node, struct state_writer *w)
+bool core_problems_write(struct core *core, int node, struct writer *w)
 {
         return core->problems && problem_exchange_write(core->problems->exchange, node, instant_now(), w);
 }

@@ -25,7 +25,7 @@ const struct problem_list *core_problems_get_list(const struct core *core);
 void core_problems_view(struct core *core, struct view *v);
 /* These functions write and read the problem reports that are attached to heartbeats. core_problems_write()
  * returns false if there is nothing to send. */
-bool core_problems_write(struct core *core, int node, struct state_writer *w);
+bool core_problems_write(struct core *core, int node, struct writer *w);
 void core_problems_read(struct core *core, int node, struct reader *r);
 
 /* Each of these functions examines one area, and reports the problems that it finds to `to`

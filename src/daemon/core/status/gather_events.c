@@ -160,7 +160,7 @@ static void handle_events_request(struct core *core, int node, struct reader *r)
                 a->next = a->first_missing;
 }
 
-static void encode_reply_chunk(struct outgoing_reply *a, struct state_writer *w)
+static void encode_reply_chunk(struct outgoing_reply *a, struct writer *w)
 {
         size_t at = (size_t)a->next * EVENT_CHUNK_SIZE_MAX;
 
@@ -178,7 +178,7 @@ static void encode_reply_chunk(struct outgoing_reply *a, struct state_writer *w)
 
 /* --- Requesting events --- */
 
-static void encode_events_request(const struct events_request *q, int node, struct state_writer *w)
+static void encode_events_request(const struct events_request *q, int node, struct writer *w)
 {
         writer_put_u8(w, PIGGYBACK_EVENTS_REQUEST);
         writer_put_u32(w, q->number);
@@ -341,7 +341,7 @@ void core_gather_events(void *user, int count, struct api_reply *reply)
 
 /* --- Data attached to heartbeats --- */
 
-static bool write_request_if_pending(const struct event_collector *g, int node, struct state_writer *w)
+static bool write_request_if_pending(const struct event_collector *g, int node, struct writer *w)
 {
         const struct events_request *q = g->request;
 
@@ -351,7 +351,7 @@ static bool write_request_if_pending(const struct event_collector *g, int node, 
         return true;
 }
 
-static bool write_reply_if_due(struct event_collector *g, int node, struct state_writer *w)
+static bool write_reply_if_due(struct event_collector *g, int node, struct writer *w)
 {
         if (!g->outgoing[node].due)
                 return false;
@@ -359,7 +359,7 @@ static bool write_reply_if_due(struct event_collector *g, int node, struct state
         return true;
 }
 
-static bool write_piggyback(struct core *core, int type, int node, struct state_writer *w)
+static bool write_piggyback(struct core *core, int type, int node, struct writer *w)
 {
         if (type == PIGGYBACK_EVENTS_REQUEST)
                 return write_request_if_pending(core->gather, node, w);
@@ -378,7 +378,7 @@ size_t core_piggyback_write(void *user, int node, uint8_t *bytes, size_t size)
 {
         struct core *core = user;
         struct event_collector *g = core->gather;
-        struct state_writer w;
+        struct writer w;
         size_t n = 0;
 
         /* Try the types of post in rotation, so that a long transfer of one type does not block the

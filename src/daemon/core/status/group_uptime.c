@@ -50,7 +50,7 @@ static bool read_start_record(const struct alert_record *r, struct start_record 
 static void write_start_record(struct monitoring *w, const struct start_record *p)
 {
         uint8_t bytes[RECORD_MAX];
-        struct state_writer out;
+        struct writer out;
 
         writer_init(&out, bytes, sizeof(bytes));
         writer_put_u8(&out, RECORD_VERSION);

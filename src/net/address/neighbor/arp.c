@@ -12,7 +12,7 @@
 
 void arp_encode(const struct arp_packet *arp, uint8_t packet[static ARP_PACKET_SIZE])
 {
-        struct state_writer w;
+        struct writer w;
 
         writer_init(&w, packet, ARP_PACKET_SIZE);
         writer_put_u16(&w, HARDWARE_ETHERNET);

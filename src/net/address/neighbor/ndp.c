@@ -63,7 +63,7 @@ struct packet_fields {
 
 static void encode_packet(const struct packet_fields *f, uint8_t packet[static NDP_PACKET_SIZE])
 {
-        struct state_writer w;
+        struct writer w;
 
         writer_init(&w, packet, NDP_PACKET_SIZE);
         writer_put_u32(&w, 6u << 28); /* Version 6, with no traffic class or flow label. */

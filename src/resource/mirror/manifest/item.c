@@ -52,7 +52,7 @@ int64_t item_timespec_ns(const struct timespec *t)
         return t->tv_sec * 1000000000LL + t->tv_nsec;
 }
 
-void item_encode(struct state_writer *w, const struct item *i)
+void item_encode(struct writer *w, const struct item *i)
 {
         writer_put_u8(w, (uint8_t)i->type);
         writer_put_u32(w, i->mode);

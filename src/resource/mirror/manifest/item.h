@@ -56,7 +56,7 @@ bool item_equal(const struct item *a, const struct item *b);
 bool item_same_content(const struct item *a, const struct item *b);
 int64_t item_timespec_ns(const struct timespec *t);
 
-void item_encode(struct state_writer *w, const struct item *i);
+void item_encode(struct writer *w, const struct item *i);
 /* Decodes an item. An invalid item makes the reader fail; there is then nothing to free. */
 void item_decode(struct reader *r, struct item *ret_item);
 

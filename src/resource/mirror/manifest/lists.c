@@ -181,7 +181,7 @@ uint64_t manifest_get_number(struct manifest *m, const char *name)
 
 void manifest_set_number(struct manifest *m, const char *name, uint64_t value)
 {
-        struct state_writer w;
+        struct writer w;
         uint8_t bytes[8];
 
         writer_init(&w, bytes, sizeof(bytes));
@@ -224,7 +224,7 @@ void manifest_get_timelines(struct manifest *m, const char *name, struct timelin
 void manifest_set_timelines(struct manifest *m, const char *name, const struct timelines *l)
 {
         uint8_t bytes[TIMELINES_ENCODED_MAX];
-        struct state_writer w;
+        struct writer w;
 
         writer_init(&w, bytes, sizeof(bytes));
         timelines_encode(&w, l);

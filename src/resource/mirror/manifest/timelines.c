@@ -80,7 +80,7 @@ uint64_t timelines_next_id(const struct timelines *l, uint64_t heard, uint16_t r
         return ((newest >> RANDOM_BITS) + 1) << RANDOM_BITS | random;
 }
 
-void timelines_encode(struct state_writer *w, const struct timelines *l)
+void timelines_encode(struct writer *w, const struct timelines *l)
 {
         writer_put_u16(w, (uint16_t)l->count);
         for (size_t i = 0; i < l->count; i++) {

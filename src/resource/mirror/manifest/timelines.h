@@ -49,6 +49,6 @@ void timelines_intersect(struct timelines *l, const struct timelines *other);
 uint64_t timelines_next_id(const struct timelines *l, uint64_t heard, uint16_t random);
 
 #define TIMELINES_ENCODED_MAX (2 + TIMELINES_MAX * 16)
-void timelines_encode(struct state_writer *w, const struct timelines *l);
+void timelines_encode(struct writer *w, const struct timelines *l);
 /* Decodes a history. The reader fails if there are too many timelines or they are out of order. */
 void timelines_decode(struct reader *r, struct timelines *ret_lines);

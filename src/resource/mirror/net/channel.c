@@ -58,9 +58,9 @@ struct channel {
         size_t sample_bytes;
         int64_t sample_began; /* in microseconds */
         bool fast;
-        struct state_writer writer; /* writes the frame that is being assembled */
-        uint8_t *message_start;     /* start of the message that is being written */
-        struct reader reader;       /* reads the frame that was received last */
+        struct writer writer;   /* writes the frame that is being assembled */
+        uint8_t *message_start; /* start of the message that is being written */
+        struct reader reader;   /* reads the frame that was received last */
         uint8_t send_frame[FRAME_SIZE_MAX], received_frame[FRAME_SIZE_MAX], compressed[COMPRESSED_FRAME_MAX],
                 encrypted[LENGTH_FIELD_SIZE + ENCRYPTED_FRAME_MAX];
 };
@@ -381,7 +381,7 @@ static int send_frame(struct channel *w, uint8_t *frame, size_t n, uint32_t flag
  * no large frames. */
 static size_t build_associated_data(const struct gcm *g, uint8_t ret_bytes[static 8])
 {
-        struct state_writer to;
+        struct writer to;
 
         writer_init(&to, ret_bytes, 8);
         writer_put_u64(&to, g->frames);
@@ -494,7 +494,7 @@ static int receive_large_frame(struct channel *w, uint32_t length, uint8_t *ret_
 
 /* --- Messages --- */
 
-struct state_writer *channel_begin_message(struct channel *w, uint8_t tag, size_t size)
+struct writer *channel_begin_message(struct channel *w, uint8_t tag, size_t size)
 {
         assert(!w->message_start && size <= CHANNEL_MESSAGE_MAX);
         if ((size_t)(w->writer.end - w->writer.at) < size + 8)

@@ -56,7 +56,7 @@ void channel_set_rate_limit(struct channel *w, const _Atomic uint64_t *rate);
 
 /* Begins a message of at most `size` bytes, and returns the writer for its content. After channel_end_message(), the
  * message is buffered until channel_flush() or until the frame is full. */
-struct state_writer *channel_begin_message(struct channel *w, uint8_t tag, size_t size);
+struct writer *channel_begin_message(struct channel *w, uint8_t tag, size_t size);
 void channel_end_message(struct channel *w);
 /* Returns the buffer of CHANNEL_LARGE_MESSAGE_MAX bytes for the content of a large message, or NULL if out of memory. */
 uint8_t *channel_large_buffer(struct channel *w);

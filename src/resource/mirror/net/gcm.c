@@ -57,7 +57,7 @@ static bool create_context(struct gcm *g, bool encrypts)
 static bool crypt_frame(struct gcm *g, bool encrypts, uint8_t *bytes, size_t n, uint64_t position)
 {
         uint8_t nonce[NONCE_SIZE], associated[sizeof(position)];
-        struct state_writer to;
+        struct writer to;
         int length;
 
         if (n > INT_MAX || (!g->context && !create_context(g, encrypts)))

@@ -7,7 +7,7 @@
 #include <string.h>
 
 /* Writes a file name as raw bytes, because it need not be valid text. */
-static void put_name(struct state_writer *w, const char *name)
+static void put_name(struct writer *w, const char *name)
 {
         size_t n = strlen(name);
 
@@ -35,7 +35,7 @@ static bool is_valid_path(const char *dir, const char *name)
 
 void proto_send_hello(struct channel *w, const struct proto_hello *h)
 {
-        struct state_writer *to = channel_begin_message(w, PROTO_HELLO, 256);
+        struct writer *to = channel_begin_message(w, PROTO_HELLO, 256);
 
         writer_put_text(to, h->node);
         writer_put_text(to, h->epoch);
@@ -54,7 +54,7 @@ void proto_decode_hello(struct reader *r, struct proto_hello *ret)
 
 void proto_send_refused(struct channel *w, const char *why, const uint8_t *seed)
 {
-        struct state_writer *to = channel_begin_message(w, PROTO_REFUSED, 256 + HASH_SEED_SIZE);
+        struct writer *to = channel_begin_message(w, PROTO_REFUSED, 256 + HASH_SEED_SIZE);
         char text[256];
 
         text_copy(text, sizeof(text), why);
@@ -71,7 +71,7 @@ void proto_decode_text(struct reader *r, char *text, size_t size)
 
 void proto_send_welcome(struct channel *w, const struct proto_welcome *s)
 {
-        struct state_writer *to =
+        struct writer *to =
                 channel_begin_message(w, PROTO_WELCOME, 64 + TIMELINES_ENCODED_MAX + MIRROR_EXCLUDE_BYTES);
 
         writer_put_u64(to, s->timeline);
@@ -102,7 +102,7 @@ void proto_decode_welcome(struct reader *r, struct proto_welcome *ret)
 
 void proto_send_content_record(struct channel *w, enum proto_tag tag, const struct content_record *c)
 {
-        struct state_writer *to = channel_begin_message(w, (uint8_t)tag, 64);
+        struct writer *to = channel_begin_message(w, (uint8_t)tag, 64);
 
         writer_put_bytes(to, c->hash, MIRROR_HASH_SIZE);
         writer_put_u64(to, c->version);
@@ -122,7 +122,7 @@ void proto_decode_content_record(struct reader *r, struct content_record *ret)
 
 void proto_send_rename(struct channel *w, const struct rename_record *f)
 {
-        struct state_writer *to = channel_begin_message(w, PROTO_RENAME, 64);
+        struct writer *to = channel_begin_message(w, PROTO_RENAME, 64);
 
         writer_put_bytes(to, f->new_path_hash, MIRROR_HASH_SIZE);
         writer_put_bytes(to, f->old_path_hash, MIRROR_HASH_SIZE);
@@ -147,7 +147,7 @@ void proto_decode_rename(struct reader *r, struct rename_record *ret)
 
 void proto_send_owner_name(struct channel *w, const struct identity *i)
 {
-        struct state_writer *to = channel_begin_message(w, PROTO_OWNER_NAME, 16 + IDENTITY_NAME_SIZE);
+        struct writer *to = channel_begin_message(w, PROTO_OWNER_NAME, 16 + IDENTITY_NAME_SIZE);
 
         writer_put_u8(to, i->is_group);
         writer_put_u32(to, i->id);
@@ -170,7 +170,7 @@ void proto_send_ready(struct channel *w)
 
 void proto_send_changes_request(struct channel *w, const struct proto_changes_request *a)
 {
-        struct state_writer *to = channel_begin_message(w, PROTO_GET_CHANGES, 64);
+        struct writer *to = channel_begin_message(w, PROTO_GET_CHANGES, 64);
 
         writer_put_u64(to, a->after_version);
         writer_put_u8(to, a->full_listing);
@@ -195,7 +195,7 @@ void proto_decode_changes_request(struct reader *r, struct proto_changes_request
 
 void proto_send_entry(struct channel *w, const char *dir, const struct manifest_row *r, bool replaced)
 {
-        struct state_writer *to = channel_begin_message(w, PROTO_ENTRY, ITEM_ENCODED_MAX);
+        struct writer *to = channel_begin_message(w, PROTO_ENTRY, ITEM_ENCODED_MAX);
 
         put_name(to, dir);
         put_name(to, r->name);
@@ -231,7 +231,7 @@ void proto_decode_entry(struct reader *r, struct queued_change *ret)
 
 void proto_send_changes_end(struct channel *w, const struct proto_changes_end *t)
 {
-        struct state_writer *to = channel_begin_message(w, PROTO_CHANGES_END, 64 + PROTO_REASON_SIZE);
+        struct writer *to = channel_begin_message(w, PROTO_CHANGES_END, 64 + PROTO_REASON_SIZE);
 
         writer_put_u64(to, t->version);
         writer_put_u64(to, t->resolved_version);
@@ -255,11 +255,10 @@ void proto_decode_changes_end(struct reader *r, struct proto_changes_end *ret)
         r->failed |= ret->version > INT64_MAX || ret->resolved_version > INT64_MAX;
 }
 
-static struct state_writer *begin_file_request(struct channel *w, enum proto_tag tag,
-                                               const struct proto_file_request *g)
+static struct writer *begin_file_request(struct channel *w, enum proto_tag tag,
+                                         const struct proto_file_request *g)
 {
-        struct state_writer *to =
-                channel_begin_message(w, (uint8_t)tag, ITEM_PATH_SIZE + ITEM_NAME_SIZE + 64);
+        struct writer *to = channel_begin_message(w, (uint8_t)tag, ITEM_PATH_SIZE + ITEM_NAME_SIZE + 64);
 
         put_name(to, g->dir);
         put_name(to, g->name);
@@ -311,7 +310,7 @@ void proto_decode_upload(struct reader *r, struct proto_upload *ret)
 
 void proto_send_file_data(struct channel *w, uint64_t offset, const void *bytes, size_t n)
 {
-        struct state_writer *to = channel_begin_message(w, PROTO_FILE_DATA, n + 8);
+        struct writer *to = channel_begin_message(w, PROTO_FILE_DATA, n + 8);
 
         writer_put_u64(to, offset);
         writer_put_bytes(to, bytes, n);

@@ -56,7 +56,7 @@ static size_t send_bytes(const struct file_sender *c, int fd, uint64_t at, uint6
         size_t most = large ? LARGE_PAYLOAD_SIZE - (size_t)(at % LARGE_PAYLOAD_SIZE) : NORMAL_PAYLOAD_SIZE;
         ssize_t n = pread(fd, large ? large + 8 : ordinary, end - at < most ? (size_t)(end - at) : most,
                           (off_t)at);
-        struct state_writer to;
+        struct writer to;
 
         if (n <= 0)
                 return 0;
@@ -117,7 +117,7 @@ static bool send_block_hashes(const struct file_sender *c, int fd, uint64_t size
 
 struct chunk_list_buffer {
         const struct file_sender *sender;
-        struct state_writer writer;
+        struct writer writer;
         size_t count;
         uint8_t bytes[PROTO_HASHES_MAX * PROTO_CHUNK_RECORD_SIZE];
 };

@@ -132,7 +132,7 @@ static int send_content(struct mirror_request *r, int fd, uint64_t size)
                         return n == 0 ? -EIO : -errno;
                 if (request_is_cancelled(r))
                         return -ECANCELED;
-                struct state_writer *w =
+                struct writer *w =
                         channel_begin_message(r->channel, TRASH_MSG_DATA, sizeof(uint64_t) + (size_t)n);
                 writer_put_u64(w, at);
                 writer_put_bytes(w, bytes, (size_t)n);

@@ -17,7 +17,7 @@
 #define FILE_HEADER_SIZE_MAX   (1 + PATH_SIZE + 2 + 4)
 #define BUNDLE_HEADER_SIZE_MAX (3 + 3 * (1 + NAME_SIZE))
 
-static void encode_file(struct state_writer *w, const struct join_file *f)
+static void encode_file(struct writer *w, const struct join_file *f)
 {
         writer_put_text(w, f->path);
         writer_put_u16(w, f->mode);
@@ -36,7 +36,7 @@ static void decode_file(struct reader *r, struct join_file *f)
 uint8_t *join_bundle_encode(const struct join_bundle *p, size_t *ret_n)
 {
         size_t room = BUNDLE_HEADER_SIZE_MAX + FILE_HEADER_SIZE_MAX + p->key.size;
-        struct state_writer w;
+        struct writer w;
 
         for (size_t i = 0; i < p->file_count; i++)
                 room += FILE_HEADER_SIZE_MAX + p->file[i].size;

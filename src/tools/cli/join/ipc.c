@@ -70,7 +70,7 @@ static instant distant_deadline(void)
 int join_ipc_send(int fd, enum join_message_type kind, const void *bytes, size_t n)
 {
         uint8_t head[HEADER_SIZE];
-        struct state_writer w;
+        struct writer w;
 
         writer_init(&w, head, sizeof(head));
         writer_put_u8(&w, (uint8_t)kind);

@@ -14,7 +14,7 @@ int join_send_encrypted(int fd, struct join_keys *keys, const struct join_messag
 {
         size_t n = 1 + m->size;
         uint8_t *plain = malloc(n), *packet = malloc(LENGTH_PREFIX_SIZE + n + JOIN_AUTH_TAG_SIZE);
-        struct state_writer w;
+        struct writer w;
         int error = -ENOMEM;
 
         if (plain && packet) {

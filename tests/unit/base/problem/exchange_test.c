@@ -74,7 +74,7 @@ enum network { PERFECT, UNRELIABLE, SMALL_ONLY, DAMAGING, DOWN };
 static void send_heartbeat(int from, enum network network)
 {
         struct packet p = {0};
-        struct state_writer w;
+        struct writer w;
 
         writer_init(&w, p.bytes, sizeof(p.bytes));
         if (!problem_exchange_write(node[from], !from, now, &w))

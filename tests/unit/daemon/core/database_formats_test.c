@@ -82,7 +82,7 @@ void core_alert_state_read(void *user, int node, const uint8_t *bytes, size_t n)
 {
         fail();
 }
-bool core_problems_write(struct core *of, int node, struct state_writer *w)
+bool core_problems_write(struct core *of, int node, struct writer *w)
 {
         return false;
 }

@@ -406,7 +406,7 @@ static void save_aged(const char *path, char format, int64_t age_s)
 {
         const size_t at = 4 + 36; /* behind the magic and the boot's id */
         uint8_t bytes[512];
-        struct state_writer time;
+        struct writer time;
         ssize_t n;
 
         assert_int_equal(checker_save_states(stage.checker, path), 0);

@@ -155,7 +155,7 @@ static void the_directories_of_a_kept_file_keep_their_attributes(void **state)
 static void hear(uint32_t id, const char *name)
 {
         uint8_t bytes[64];
-        struct state_writer w;
+        struct writer w;
         struct reader r;
 
         writer_init(&w, bytes, sizeof(bytes));
