@@ -29,11 +29,11 @@ struct arbiter_model {
         /* Adjusts a node's settings before they are passed to the state machine. May be NULL. */
         void (*adjust_settings)(const struct world *w, struct cluster_settings *s);
 
-        /* Handles the request in w->todo.question from the core of `node`. This is the last thing that is
+        /* Handles the request in w->output.arbiter_request from the core of `node`. This is the last thing that is
          * done for a step, so the model may immediately call machine_step() for any node. The first such call
-         * overwrites w->todo. */
+         * overwrites w->output. */
         void (*on_request)(struct world *w, void *self, uint8_t node);
-        /* Handles an event that the model has scheduled. If h->life differs from machine[node].life, the core
+        /* Handles an event that the model has scheduled. If h->incarnation differs from machine[node].incarnation, the core
          * for which the event was scheduled is gone. h->data is freed afterwards, unless the model takes
          * ownership and sets it to NULL. */
         void (*on_event)(struct world *w, void *self, struct sim_event *h);

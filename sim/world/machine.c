@@ -357,7 +357,7 @@ static void run_lock_action(struct world *w, struct machine *m, const struct clu
 static void start_group(struct world *w, struct machine *m, const struct cluster_action *a)
 {
         struct sim_group_state *h = &m->held[a->group];
-        /* Where outages are measured (schedule_bound.c), `start_max` covers the warm part too, as it does in a
+        /* Where outages are measured (sim/schedule/outage_bound.c), `start_max` covers the warm part too, as it does in a
          * failover. */
         span longest = span_sub(w->config.start_max, w->config.freeze_timeout.us ? h->warm_time : SPAN_ZERO);
         span took = span_add(world_random_span(w, span_us(100), span_max(longest, span_us(100))),

@@ -324,7 +324,7 @@ int world_count_holders(const struct world *w, uint8_t g, uint8_t *ret_first, ui
 /* Updates the time statistics up to the true time `until`. Must be called before any change that affects
  * them. */
 void world_update_time_stats(struct world *w, int64_t until);
-/* Records the current time in `apart` if any node is cut off or paused. Must be called before such a fault
+/* Records the current time in `last_partition` if any node is cut off or paused. Must be called before such a fault
  * ends. */
 void world_record_partition_time(struct world *w);
 void world_check_invariants(struct world *w, struct machine *m);

@@ -25,7 +25,7 @@ static struct {
         enum log_level max_level;
         bool opened;      /* log_open() was called, so logging must not block. */
         atomic_flag busy; /* Set while a thread uses the fields below. */
-        unsigned lost;    /* The number of messages dropped because `kept` was full. */
+        unsigned lost;    /* The number of messages dropped because `buffer` was full. */
         size_t n;
         char buffer[BUFFER_SIZE]; /* Buffered messages, each as a level digit, the text and '\n'. */
 } sink = {.name = "haven", .to_stderr = true, .max_level = LOG_LEVEL_INFO, .busy = ATOMIC_FLAG_INIT};

@@ -7,10 +7,10 @@
  *
  * The caller handles each event as follows:
  *
- *     cluster_step(c, &event, &todo);
- *     write cluster_promise(c) to shared memory, before any message is sent (rule 5)
- *     carry out todo's actions, log its notes, and save the state if todo.save is set
- *     for each node in todo.send_to: call cluster_build_message(c, instant_now(), node, &message) and send it
+ *     cluster_step(c, &event, &output);
+ *     write cluster_get_shared_state(c) to shared memory, before any message is sent (rule 5)
+ *     carry out output's actions, log its entries, and save the state if output.save is set
+ *     for each node in output.send_to: call cluster_build_message(c, instant_now(), node, &message) and send it
  *     call again with CLUSTER_EV_TIME no later than cluster_deadline(c)
  *
  * Terms that are used throughout src/cluster:
@@ -260,7 +260,7 @@ enum cluster_event_type {
         CLUSTER_EV_MIGRATED,
         /* On the source of a live migration: the resource may be gone, and must not be restarted here. */
         CLUSTER_EV_MIGRATION_LOST,
-        CLUSTER_EV_ARBITER, /* the reply to todo.question */
+        CLUSTER_EV_ARBITER, /* the reply to output.arbiter_request */
         CLUSTER_EV_COMMAND, /* a command from an operator on this node */
         CLUSTER_EV_LEAVE,   /* havend is stopping: hand over all groups, then exit */
         CLUSTER_EV_DETACH,  /* exit, and leave the groups running (groups/detach.h) */
@@ -273,8 +273,8 @@ enum cluster_event_type {
         CLUSTER_EV_WATCHDOG,
         CLUSTER_EV_STORAGE, /* `yes`: this node has access to the storage that fencing protects */
         /* The next three events concern groups with replicated data. */
-        CLUSTER_EV_REPLICA_STATE, /* `copy`, `position`: the state of this node's copy of the data */
-        /* `seen`, `epoch`: a report from the primary on this node, sent after each change and once a
+        CLUSTER_EV_REPLICA_STATE, /* `replica_state`, `position`: the state of this node's copy of the data */
+        /* `primary_report`, `epoch`: a report from the primary on this node, sent after each change and once a
          * second. */
         CLUSTER_EV_PRIMARY_REPORT,
         /* The primary of `epoch` has exited, or could not be promoted. The group is stopped as after
@@ -306,18 +306,18 @@ struct cluster_event {
         enum cluster_event_type type;
         instant now; /* read from the clock after the reported event happened (rule 19) */
         const struct message *message;
-        uint8_t from; /* COPY */
-        uint8_t link; /* MESSAGE, COPY */
+        uint8_t from; /* DUPLICATE */
+        uint8_t link; /* MESSAGE, DUPLICATE */
         uint32_t serial;
-        uint8_t error; /* UNSAVED: errno */
+        uint8_t error; /* SAVE_FAILED: errno */
         uint8_t group; /* index into settings.group */
         /* If the event concerns a lock, this is text_hash() of the lock's name, including LOCK_NAME_PREFIX, and
          * `group` is ignored. Otherwise 0. */
         uint32_t lock;
         struct epoch epoch;
-        bool yes;       /* FIT, FENCED, ARBITER (weak), and others as described above */
-        bool not_ready; /* FIT without `yes`: a carrier, an interface or the node's own address is missing */
-        bool files_missing; /* FIT without `yes`: the node lacks files that it needs first */
+        bool yes;       /* ELIGIBILITY, FENCED, ARBITER (weak), and others as described above */
+        bool not_ready; /* ELIGIBILITY without `yes`: a carrier, an interface or the node's own address is missing */
+        bool files_missing; /* ELIGIBILITY without `yes`: the node lacks files that it needs first */
         /* ARBITER: the time of the request, read from the clock before any part of the request was sent
          * (rules 21 and 24). */
         instant requested_at;
@@ -327,9 +327,9 @@ struct cluster_event {
         uint8_t node;                          /* FENCED */
         uint16_t penalty;                      /* PENALTY */
         span wait;                             /* WATCHDOG */
-        enum replica_data_state replica_state; /* COPY_STATE */
-        uint64_t position;                     /* COPY_STATE; 0: unknown */
-        struct primary_report primary_report;  /* COPIES */
+        enum replica_data_state replica_state; /* REPLICA_STATE */
+        uint64_t position;                     /* REPLICA_STATE; 0: unknown */
+        struct primary_report primary_report;  /* PRIMARY_REPORT */
         const char *text;                      /* explanation for operators; may be NULL */
 };
 

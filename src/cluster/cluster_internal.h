@@ -104,8 +104,8 @@ struct group_tracking {
         instant failure_expiry[CLUSTER_NODES_MAX]; /* when the failure record for each node expires */
         uint8_t refused_node;
         instant refused_until;
-        /* When the first node became ready for a group that was waiting for one. NEVER: the group is still
-         * waiting. LONG_AGO: it did not have to wait. */
+        /* When the first node became ready for a group that was waiting for one. INSTANT_NEVER: the group is still
+         * waiting. INSTANT_LONG_AGO: it did not have to wait. */
         instant ready_since;
         uint8_t refusals;
         bool blocked_logged;
@@ -248,7 +248,7 @@ struct cluster {
         /* leader: its first version, or the last one that changed the timing */
         struct version timing_version;
         uint64_t timing_known;       /* bit i: node i has `timing_version` committed and on disk */
-        instant timing_common;       /* since when all voters have had `timing_version`; NEVER: not yet */
+        instant timing_common;       /* since when all voters have had `timing_version`; INSTANT_NEVER: not yet */
         instant deferred_since;      /* since when a timing or voter change is deferred; LONG_AGO: none is */
         instant renumber_due;        /* when to restart haven-core to renumber nodes; LONG_AGO: not needed */
         const char *deferral_reason; /* the reason for the deferral that was last logged */

@@ -169,7 +169,7 @@ struct document {
         uint8_t unknown_fields[DOCUMENT_UNKNOWN_BYTES_MAX];
 };
 
-/* Copies a document, but skips the unused entries of `group` and `kept`, which are most of its size. */
+/* Copies a document, but skips the unused entries of `group` and `unknown_fields`, which are most of its size. */
 void document_copy(struct document *to, const struct document *from);
 
 /* Returns a negative value, zero or a positive value if `a` is older than, equal to or newer than `b`. */

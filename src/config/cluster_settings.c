@@ -90,7 +90,7 @@ static uint64_t group_names_to_mask(const struct config *c, char *const *names)
 
 /* Records the `with` and `apart` constraints of group `g` in the bit masks of both groups involved, because
  * these constraints are symmetric. There is one exception: if `with` names an `everywhere` group, only `g` is
- * constrained, and that group is recorded in the mask `company` of `g`. */
+ * constrained, and that group is recorded in the mask `with_everywhere` of `g`. */
 static void add_symmetric_constraints(struct cluster_settings *s, uint8_t g, uint64_t with, uint64_t apart)
 {
         for (uint8_t o = 0; o < s->group_count; o++) {
@@ -125,7 +125,7 @@ static void compute_colocation_closure(struct cluster_settings *s)
         }
 }
 
-/* Computes the transitive closure of `company`, the set of `everywhere` groups that a group must run with. If
+/* Computes the transitive closure of `with_everywhere`, the set of `everywhere` groups that a group must run with. If
  * A needs the `everywhere` group B, and B needs the `everywhere` group C, then a failure of C stops B. A
  * therefore needs C too. */
 static void compute_everywhere_closure(struct cluster_settings *s)

@@ -53,7 +53,7 @@ struct config_address_resource {
         struct route route[ROUTES_MAX]; /* Routes that move with the address and use it as source. */
         size_t route_count;
         int table; /* Routing table for these routes and for traffic from the address; 0 is the main table. */
-        struct config_provider provider; /* In a driver's copy, only `kind` is set. */
+        struct config_provider provider; /* In a driver's copy, only `type` is set. */
         struct config_bgp bgp;
 };
 

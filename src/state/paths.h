@@ -55,6 +55,6 @@ int path_make_absolute(const char *given, char path[static PATH_SIZE]);
  * installs the new program there. */
 void path_own_executable(const char *argv0, char path[static PATH_SIZE]);
 
-/* Finds one of haven's own programs, either next to the running one (see base/system/helper_path.h) or where `make install`
+/* Finds one of haven's own programs, either next to the running one or where `make install`
  * puts it. Returns 0 or a negative errno. */
 int path_find_program(const char *name, char path[static PATH_SIZE]);

@@ -11,7 +11,7 @@
 
 #define CAS_VALUE_MAGIC   0x48565247u /* "HVRG" */
 #define CAS_VALUE_VERSION 1
-/* The witness's `life` is constant here, because the key itself shows whether the state was lost. */
+/* The witness's `run_id` is constant here, because the key itself shows whether the state was lost. */
 #define FIXED_RUN_ID 1
 
 /* Minimum time between two moves out of the quiet key by a candidate. A leader that is still running moves
@@ -142,7 +142,7 @@ enum cas_action cas_arbiter_evaluate_request(struct cas_arbiter *r, instant now,
         asked.run_id = FIXED_RUN_ID;
         asked.seq = 1;
         /* An arbiter without state may be readmitted only by a request that was made after a wait of `dead`
-         * (rule 6). A real witness proves this with a new `life`. Here the time of the request is known, and
+         * (rule 6). A real witness proves this with a new `run_id`. Here the time of the request is known, and
          * is checked directly. */
         w->waited = true;
         asked.may_readmit &= span_between(r->first_seen, asked_at).us >= timing_add_drift(q->dead).us;

@@ -1,7 +1,7 @@
 /* This node's part in groups whose data is replicated to each of their nodes (docs/rules.md, K1 to K11).
  * sync_set.c has the leader's part.
  *
- * The replicated state records the synchronous set (`current`): the nodes that have every acknowledged write.
+ * The replicated state records the synchronous set (`sync_set`): the nodes that have every acknowledged write.
  * The primary acknowledges a write only after all of these nodes have it. The group's owner requests changes
  * to the set, and lets the primary stop waiting for a replica only after the smaller set has been committed.
  * A primary that is cut off from the cluster therefore never acknowledges a write that its successor
@@ -236,7 +236,7 @@ static void update_sync_set_request(struct cluster *c, uint8_t g)
 
 /* --- This node's own copy --- */
 
-/* Sets `out` when this node sees that it is outside the synchronous set. If the node is in the set later, it
+/* Sets `was_out_of_sync` when this node sees that it is outside the synchronous set. If the node is in the set later, it
  * must have joined with its present data, so that data may receive the marker (K7).
  *
  * Only a version that a current leader has committed proves that the node is outside the set. The version on
@@ -324,7 +324,7 @@ static uint8_t choose_upstream_node(const struct cluster *c, uint8_t g, const st
 }
 
 /* Returns whether this node's data may receive the group's first marker (K7). Only the first primary may
- * write that marker, while `begin` in the replicated state still allows it. This node must also hold the
+ * write that marker, while `initial_data` in the replicated state still allows it. This node must also hold the
  * group under the epoch of `a`. Otherwise the node may know the assignment only from its state file, and its
  * data may have been restored from a backup since. */
 static bool may_write_first_marker(const struct cluster *c, uint8_t g, const struct assignment *a)

@@ -5,7 +5,7 @@
  *
  * Nodes that run different releases compare digests of their configurations. A setting that the first release
  * (0.1.0) did not have must therefore not affect the digest while it has its default value. To achieve this,
- * give a new row `.original_default = ""`, and write its `fallback` exactly as the value is printed. If the default
+ * give a new row `.original_default = ""`, and write its `default_value` exactly as the value is printed. If the default
  * of an existing row changes, set `original_default` to the default as the first release printed it. */
 #pragma once
 

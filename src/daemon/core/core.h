@@ -226,7 +226,7 @@ void core_execute_action(struct core *core, const struct cluster_action *action)
 void core_on_engine_report(void *user, const struct engine_report *report);
 /* Creates the health checker, if any check is configured and the checker does not exist yet. */
 int core_checks_open(struct core *core);
-/* Implements `checks` of struct engine_setup. */
+/* Implements `get_check_result` of struct engine_setup. */
 enum engine_check_result core_checks_result(void *user, const char *group);
 /* Returns whether the shared memory lists an address that is no longer in the configuration. */
 bool core_has_unconfigured_address(const struct core *core);
@@ -415,7 +415,7 @@ const char *core_watchdog_text(struct core *core, char text[static VIEW_WATCHDOG
 void core_handle_stop_failure(struct core *core, int group);
 
 /* quorum/arbiter.c */
-/* Sends todo.question to the configured arbiter. The reply arrives as CLUSTER_EV_ARBITER. */
+/* Sends output.arbiter_request to the configured arbiter. The reply arrives as CLUSTER_EV_ARBITER. */
 void core_arbiter_send_request(struct core *core);
 /* Returns the part of a status line that says whether a witness or etcd votes for this node, such as " and
  * votes for this node". The caller puts the arbiter's name before the returned string. `lost` means that the

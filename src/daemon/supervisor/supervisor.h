@@ -40,8 +40,8 @@ struct supervisor {
         instant core_started;
         unsigned early_exits; /* consecutive haven-core processes that exited within CORE_STABLE_UPTIME */
         instant restart_at;   /* when to start haven-core; INSTANT_NEVER if no start is planned */
-        bool core_ready;      /* the current haven-core has sent SAY_READY */
-        /* Some haven-core has sent SAY_READY, so havend has completed its startup. */
+        bool core_ready;      /* the current haven-core has sent CORE_MSG_READY */
+        /* Some haven-core has sent CORE_MSG_READY, so havend has completed its startup. */
         bool ready_once;
         bool core_sent_stopped;
         bool core_sent_detached;
@@ -106,7 +106,7 @@ void supervisor_resume_after_reexec(struct supervisor *s);
  * reason and returns false. */
 bool supervisor_detach(struct supervisor *s);
 /* Called at startup. If the node is detached, takes over its shared memory state, the pipe to the guards and
- * the cgroup; otherwise leaves s->ledger NULL. Returns 0, or logs the reason and returns an exit status. */
+ * the cgroup; otherwise leaves s->shared NULL. Returns 0, or logs the reason and returns an exit status. */
 int supervisor_reattach(struct supervisor *s);
 
 /* forced_release.c: enforcing the lease (level 2 in docs/safety.md, "Fencing") */

@@ -170,7 +170,7 @@ void alert_queue_add(struct alert_queue *d, int alert, unsigned on, const char *
         alert_queue_deliver_due(d);
 }
 
-/* Returns true if the alert's `about` setting selects `subject`. The name of a watch also selects the
+/* Returns true if the alert's `for` setting selects `subject`. The name of a watch also selects the
  * subjects WATCH:SERVICE. */
 static bool alert_matches_subject(const struct config_alert *a, const char *subject)
 {

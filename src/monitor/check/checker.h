@@ -58,7 +58,7 @@ void checker_free(struct checker *c);
  * Reusing an `id` reloads the check. An identical definition continues undisturbed. If only the timing
  * differs, the check keeps its state. If anything else differs, the check restarts as unknown.
  *
- * Returns 0, -EINVAL or -E2BIG as config_check_encode() does, -ENOMEM, or -ENOSPC if there are TABLE_MAX checks. A
+ * Returns 0, -EINVAL or -E2BIG as config_check_encode() does, -ENOMEM, or -ENOSPC if there are CHECK_MAP_ENTRIES_MAX checks. A
  * failure to start the process is not returned here, but is reported as an unknown result with
  * REASON_NO_CHECKER. The call takes a few microseconds, regardless of the number of checks. */
 int checker_start_check(struct checker *c, uint32_t id, const struct config_check *check);

@@ -19,9 +19,9 @@ struct checker_entry {
         span timeout;
         int fall;
         struct check_health health;
-        struct probe_outcome outcome; /* Owns its `said` string. */
+        struct probe_outcome outcome; /* Owns its `message` string. */
         instant probed_at;
-        struct probe_outcome *last_trap; /* The last trap message, or NULL. Owns its `said` string. */
+        struct probe_outcome *last_trap; /* The last trap message, or NULL. Owns its `message` string. */
         int failures_to_report;          /* Number of consecutive failures that are reported individually. */
         bool start_sent; /* The current definition of the check has been sent to haven-checker. */
         /* haven-checker has been sent this or an earlier definition, so stopping the check requires a STOP

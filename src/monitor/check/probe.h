@@ -1,7 +1,7 @@
 /* The interface that every check type implements in haven-checker. A probe is one execution of a check.
  *
- * A probe is started with `begin`. It ends by calling its callback once from the event loop, never from
- * within `begin`. Alternatively it is aborted with `abort`, and reports how far it got. A probe has no timer of
+ * A probe is started with `start`. It ends by calling its callback once from the event loop, never from
+ * within `start`. Alternatively it is aborted with `abort`, and reports how far it got. A probe has no timer of
  * its own, because the runner aborts it at the timeout. An idle check needs no memory besides its definition;
  * everything else is allocated per probe.
  *
@@ -90,7 +90,7 @@ extern const struct probe_ops probe_tcp, probe_icmp, probe_command, probe_local,
 int probe_find_ops(const struct config_check *check, const char *object_dir,
                    const struct probe_ops **ret_kind);
 /* Like probe_find_ops(), but skips the built-in implementation of the check type and returns the one in the
- * shared object. Used when the built-in implementation has given up on a check (`elsewhere` in struct
- * ending). */
+ * shared object. Used when the built-in implementation has given up on a check (`needs_plugin` in struct
+ * probe_result). */
 int probe_find_plugin_ops(const struct config_check *check, const char *object_dir,
                           const struct probe_ops **ret_kind);

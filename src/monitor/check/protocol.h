@@ -1,9 +1,9 @@
 /* The protocol between haven-core and haven-checker. Each message is one packet on a SOCK_SEQPACKET socket,
  * is big-endian, and begins with its type.
  *
- * haven-core sends START and STOP. haven-checker sends REPORT, STEADY and BEAT (a keepalive). Each START has
+ * haven-core sends START and STOP. haven-checker sends REPORT, UNCHANGED and KEEPALIVE. Each START has
  * a generation number that the reports repeat, so that a late report about an old definition is not applied
- * to the new one. Reports of unchanged results are batched in STEADY packets.
+ * to the new one. Reports of unchanged results are batched in UNCHANGED packets.
  *
  * The decoder rejects any value that is out of range. haven-checker parses the responses of untrusted
  * servers, so haven-core trusts it with nothing more than the check results. */
@@ -50,7 +50,7 @@ struct checker_packet {
         char message[PROBE_MESSAGE_SIZE]; /* The text of the outcome, or empty. */
         int failures_to_report; /* START: report every failed probe until this many have failed in a row. */
         instant probed_at;      /* REPORT: when the probe ended. */
-        size_t unchanged_count; /* STEADY */
+        size_t unchanged_count; /* UNCHANGED */
         struct unchanged_report unchanged[UNCHANGED_REPORTS_MAX];
 };
 

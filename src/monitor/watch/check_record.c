@@ -1,6 +1,4 @@
-/* Encodes and decodes the record of a node's or a group's health check result, for haven-core. */
-
-/* Encodes and decodes the records in which nodes share the results of their health checks. */
+/* Encodes and decodes the records in which nodes share the results of their health checks. Used by haven-core. */
 #include "monitor/watch/check_record.h"
 
 #include "base/bytes.h"

@@ -12,7 +12,7 @@ struct watches {
         size_t suppression_count;
         struct watch_suppression suppressions[SUPPRESSIONS_MAX];
         /* For each service, whether a failing dependency blocks it. This is a cache that is valid during one
-         * call of watches_send_due_notifications(). The values are DEPENDENCY_UNEVALUATED, ASKING, CLEAR and BLOCKED (watch_notify.c). */
+         * call of watches_send_due_notifications(). The values are DEPENDENCY_UNEVALUATED, DEPENDENCY_EVALUATING, DEPENDENCY_OK and DEPENDENCY_FAILING (watch_notify.c). */
         uint8_t blocked[WATCHES_MAX][SERVICES_MAX];
 };
 
@@ -22,6 +22,6 @@ bool watch_alert_applies_to(const struct watches *w, const struct config_alert *
 /* Sets the count of earlier consecutive failures of all checks to `failures`. */
 void watch_inherit_failure_streak(struct watch_target *t, int failures);
 
-/* Returns the index in `watched` of a service on a host. Entries are ordered by watch, then service, then
+/* Returns the index in `targets` of a service on a host. Entries are ordered by watch, then service, then
  * host. */
 size_t watch_target_index(const struct watches *w, int watch, int service, int host);

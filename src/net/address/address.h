@@ -83,7 +83,7 @@ struct vmac {
         bool configured;     /* Its sysctls have been set. */
         int error;           /* Why the interface cannot be set up, or 0. */
         instant retry_at;
-        /* While the address is held, its `wire` is that of the macvlan (`selected`), and otherwise that of
+        /* While the address is held, its `endpoint` is that of the macvlan (`selected`), and otherwise that of
          * the parent. The other one is kept open, because opening and closing a packet socket is slow. */
         struct neighbor_endpoint *other_endpoint;
         bool selected;

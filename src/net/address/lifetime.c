@@ -147,7 +147,7 @@ void vip_lifetime_refresh(struct address *a, instant now)
 /* haven-core sends no heartbeat until all addresses are adopted. Once the time slice is used up, the update
  * of a lifetime is therefore deferred, but only for an address that the lease filter protects and that has no
  * routes. Such a lifetime has a margin of half a second in any case. The kernel reported the remaining
- * lifetime after `began`, so counting from `began` gives a safe lower bound. */
+ * lifetime after `created_at`, so counting from `created_at` gives a safe lower bound. */
 int vip_lifetime_adopt(struct address *a, instant now)
 {
         struct vip_manager *t = a->manager;

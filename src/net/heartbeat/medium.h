@@ -8,7 +8,7 @@
  *
  * A medium never blocks. It queues at most one unsent packet per receiver, because a newer packet makes an
  * older one obsolete. A missing address or device is not a fatal error: the medium reports it through
- * `on_change`, and keeps retrying. */
+ * `on_error_change`, and keeps retrying. */
 #pragma once
 
 #include "base/instant.h"
@@ -22,7 +22,7 @@
 
 struct medium;
 
-#define MEDIUM_NODE_SELF (-1) /* in `on_change`: this node's own end of the link */
+#define MEDIUM_NODE_SELF (-1) /* in `on_error_change`: this node's own end of the link */
 #define MEDIUM_NODE_NONE (-1) /* in `on_rejected`: the sender is not a node */
 
 /* Callbacks from the medium, which run in the event loop. They may send packets, but must not free the
@@ -58,7 +58,7 @@ struct medium_ops {
          * event loop iteration. */
         void (*free)(struct medium *m);
         /* Sends a packet to a node that shares the link with this node. Returns 0 or a negative errno, which
-         * `on_change` also reports. */
+         * `on_error_change` also reports. */
         int (*send)(struct medium *m, int node, int link, const uint8_t *bytes, size_t n);
         /* Sends a padded packet for the size test (size_test.h). Errors are not reported, because a link can
          * fail this test and still carry heartbeats. This member is NULL if the medium does not support the

@@ -35,8 +35,8 @@ enum packet_section_tag {
         SECTION_PENALTY, /* penalty u16; absent: 0 */
         SECTION_LOCK,    /* the name of a requested lock, 2 to 31 bytes */
         /* The delays that the sender has measured, for tuning the heartbeat timing (struct delay_report): flags
-         * u8 (1 `young`, 2 `repeats`), `source` u8, `node` u8; then `stood`, `needs`, `without` and `late`,
-         * each u32 in microseconds; then `ago`, u32 in milliseconds. Absent: no report. */
+         * u8 (1 `too_few_rounds`, 2 `retransmits`), `source` u8, `node` u8; then `stall`, `expected_max`, `without_worst` and `worst_delay`,
+         * each u32 in microseconds; then `worst_age`, u32 in milliseconds. Absent: no report. */
         SECTION_DELAY_REPORT,
         SECTION_SIZE_TEST, /* size_test.h; not part of the message */
         SECTION_MIGRATIONS, /* after SECTION_GROUP_REPORTS; per group in a live migration: group u32, phase u8, epoch */

@@ -68,7 +68,7 @@ struct udp_links {
         uv_timer_t retry;
         int handles; /* open handles; this structure is freed when the last one closes */
         bool freed;
-        uint8_t buffer[]; /* hooks.most + 1 bytes */
+        uint8_t buffer[]; /* hooks.max_size + 1 bytes */
 };
 
 /* --- Error state of each direction --- */
@@ -234,7 +234,7 @@ static int start_polling_socket(struct udp_link *l, int fd, struct link_socket *
         return 0;
 }
 
-/* Returns whether the link needs a socket in l->door[node]. */
+/* Returns whether the link needs a socket in l->socket[node]. */
 static bool needs_socket(const struct udp_link *l, int node)
 {
         bool is_self = node == l->links->self;

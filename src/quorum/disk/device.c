@@ -187,7 +187,7 @@ static const struct format_signature {
 };
 
 #define SCAN_CHUNK_SIZE (64 * DISK_BLOCK_SIZE)
-/* Bytes to read from the start of the device, enough to include every signature in `marks`. */
+/* Bytes to read from the start of the device, enough to include every signature in `signatures`. */
 #define SIGNATURE_SCAN_SIZE (17 * DISK_BLOCK_SIZE)
 
 static bool has_known_signature(const struct disk_device *a, char what[static DISK_ERROR_SIZE])

@@ -14,7 +14,7 @@
 
 enum disk_ipc_state {
         DISK_IPC_WAITING,     /* Waiting for the previous haven-disk, which may still be writing. */
-        DISK_IPC_OPEN_FAILED, /* The device cannot be used; `why` has the reason. */
+        DISK_IPC_OPEN_FAILED, /* The device cannot be used; `error_text` has the reason. */
         DISK_IPC_OPEN,
         DISK_IPC_DONE, /* Operation `number` has finished. */
 };

@@ -90,7 +90,7 @@ static instant last_record_change(const struct disk_voter *v)
  *
  * "Recently" means within the longest of three times. The first is the election timeout. The second is the
  * time in which the leader's next renewal should become visible: one interval plus two disk operations. The
- * third is the amount by which the `promise` in the leader's record exceeds the failure timeout; a ballot
+ * third is the amount by which the `promise_duration` in the leader's record exceeds the failure timeout; a ballot
  * before that time would not let this node take over any sooner. */
 static bool has_active_leader(const struct disk_voter *v, const struct arbiter_request *q, instant now)
 {
@@ -107,7 +107,7 @@ static bool has_active_leader(const struct disk_voter *v, const struct arbiter_r
 }
 
 /* Returns how much longer this node must wait before it may override the records of the other nodes. Each
- * record forbids this for the time `promise` after its last change. This node's own record is skipped,
+ * record forbids this for the time `promise_duration` after its last change. This node's own record is skipped,
  * because for its own earlier lease the node never has to wait longer than the failure timeout. */
 static span remaining_lease_wait(const struct disk_voter *v, instant now)
 {

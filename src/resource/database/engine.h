@@ -47,30 +47,30 @@ struct data_engine {
          * have been read. A nonzero result terminates haven-data; the engine gives the reason with
          * data_set_status(). */
         int (*init)(struct data_context *d);
-        /* Inspects the server and fills in d->is, of which only the status text is kept from the previous
-         * iteration. Sets `role`, `position`, `waits`, `complete`, `answers`, `told`, `follower`, `data` and,
-         * if known, `lag`. An engine that has probe() also fills in d->seen.
+        /* Inspects the server and fills in d->observed, of which only the status text is kept from the previous
+         * iteration. Sets `role`, `position`, `waits`, `complete`, `answers`, `reported_replicas`, `replica`, `data` and,
+         * if known, `lag`. An engine that has probe() also fills in d->inspection.
          *
          * `data` is DATA_REPLICA_EMPTY if there is no data, and DATA_REPLICA_UNVERIFIED if there is any; the caller then
          * checks the marker. It is DATA_REPLICA_STALE if the engine can tell that the data is older than
-         * d->memory records, and DATA_REPLICA_UNKNOWN while the engine cannot tell yet.
+         * d->persistent records, and DATA_REPLICA_UNKNOWN while the engine cannot tell yet.
          *
          * `role` must be DATA_ROLE_PRIMARY for every server that accepts writes, regardless of who promoted
-         * it. A running server that does not respond in time keeps its previous role (d->was.role).
+         * it. A running server that does not respond in time keeps its previous role (d->previous.role).
          * DATA_ROLE_FAILED is reserved for failed steps. */
         void (*inspect)(struct data_context *d);
-        /* Takes one step toward replicating from d->want.owner. If the owner is DATA_NO_NODE or this node, the
+        /* Takes one step toward replicating from d->desired.owner. If the owner is DATA_NO_NODE or this node, the
          * server is to run read-only, or stay stopped if there is no data. A server that accepts writes is
          * stopped first. */
         enum data_step_result (*step_as_replica)(struct data_context *d);
-        /* Takes one step toward being the primary. Called only if d->want.epoch has not ended and the local
+        /* Takes one step toward being the primary. Called only if d->desired.epoch has not ended and the local
          * data may be used.
          *
-         * Before the first write, the server must be set up to wait for the replicas in d->want.wait. The
+         * Before the first write, the server must be set up to wait for the replicas in d->desired.wait. The
          * engine must call data_begin_primary_epoch() immediately before the server begins to accept writes.
          *
-         * If the server is already the primary, the function applies any change of d->want.wait. It also
-         * calls data_begin_primary_epoch() if d->want.epoch is newer than d->is.epoch. */
+         * If the server is already the primary, the function applies any change of d->desired.wait. It also
+         * calls data_begin_primary_epoch() if d->desired.epoch is newer than d->observed.epoch. */
         enum data_step_result (*step_as_primary)(struct data_context *d);
         /* Takes one step toward a clean shutdown. */
         enum data_step_result (*step_to_shutdown)(struct data_context *d);
@@ -130,13 +130,13 @@ struct data_context {
         bool has_desired; /* haven-core has sent a desired state. */
         struct data_observed_state observed,
                 previous; /* Observed state, and its value at the end of the previous iteration. */
-        /* The last look found no data. is.data can then be DATA_REPLICA_STALE instead of DATA_REPLICA_EMPTY. That
+        /* The last look found no data. observed.data can then be DATA_REPLICA_STALE instead of DATA_REPLICA_EMPTY. That
          * happens if this node once had data according to its state file, and the cluster might otherwise
          * start with an empty database. */
         bool empty;
         struct data_inspection inspection;
         uint64_t unresponsive_ms,
-                stalled_ms; /* How long seen.silent and is.stalled have been true for this server process. */
+                stalled_ms; /* How long inspection.unresponsive and observed.stalled have been true for this server process. */
         struct data_persistent_state persistent;
         struct data_job job;
         struct data_job side_job; /* A second job, independent of `job`. */
@@ -151,8 +151,8 @@ struct data_context {
         void *engine_state; /* Private state of the engine. */
 };
 
-/* Records on disk that this node becomes the primary in d->want.epoch (K5). If haven-core permits it
- * (want.mark and want.committed), also writes the marker file that identifies the data (K7, persistent_state.h). Must
+/* Records on disk that this node becomes the primary in d->desired.epoch (K5). If haven-core permits it
+ * (desired.mark and desired.committed), also writes the marker file that identifies the data (K7, persistent_state.h). Must
  * be called before the server accepts writes. Returns 0, or a negative errno, in which case the promotion
  * must not proceed. */
 int data_begin_primary_epoch(struct data_context *d);
@@ -170,7 +170,7 @@ int data_invalidate_replica(struct data_context *d);
  * existed on no other node. Returns 0 or a negative errno. */
 int data_revalidate_replica(struct data_context *d);
 
-/* Starts a job, whose output is collected in d->job.said. `argv[0]` must be an absolute path. `environment`
+/* Starts a job, whose output is collected in d->job.output_tail. `argv[0]` must be an absolute path. `environment`
  * lists additional "NAME=VALUE" entries and may be NULL. Returns 0 or a negative errno; -EBUSY means that a
  * job is already running. */
 int data_job_start(struct data_context *d, const char *name, char *const argv[], char *const environment[]);
@@ -184,7 +184,7 @@ bool data_job_has_exited(const struct data_context *d, const char *name);
 void data_job_terminate(struct data_context *d);
 /* Forgets the result of a job that has exited. */
 void data_job_clear(struct data_context *d);
-/* Start and terminate the second job, d->side. data_side_job_start() returns 0 or a negative errno.
+/* Start and terminate the second job, d->side_job. data_side_job_start() returns 0 or a negative errno.
  * data_side_job_terminate() does not wait for the job to exit. */
 int data_side_job_start(struct data_context *d, const char *name, char *const argv[]);
 void data_side_job_terminate(struct data_context *d);

@@ -9,12 +9,12 @@
 
 #include "resource/database/engine.h"
 
-/* Starts the probe process when it is due, and records whether the server responds: sets d->is.stalled,
- * d->is.answers_unknown, d->unresponsive_ms and d->stalled_ms. Call this after the engine's inspect(). */
+/* Starts the probe process when it is due, and records whether the server responds: sets d->observed.stalled,
+ * d->observed.answers_unknown, d->unresponsive_ms and d->stalled_ms. Call this after the engine's inspect(). */
 void data_hang_detect(struct data_context *d);
 /* Replaces the status text while the server is stalled. Call this after the engine's step. */
 void data_hang_set_status(struct data_context *d);
 /* Kills the server and its children if haven-core has declared it hung, that is, if the server is still the
- * primary in the epoch d->want.hung. Also restores the status text that data_hang_set_status() replaced. Call
+ * primary in the epoch d->desired.hung. Also restores the status text that data_hang_set_status() replaced. Call
  * this before the engine's inspect(). */
 void data_hang_kill_if_requested(struct data_context *d);

@@ -117,7 +117,7 @@ int data_revalidate_replica(struct data_context *d)
         return epoch_is_none(before.epoch) ? 0 : data_marker_write(&d->settings, &d->persistent, &before);
 }
 
-/* Sets d->is.lag. While the engine cannot measure the lag, estimates it from the last measurement. For
+/* Sets d->observed.lag. While the engine cannot measure the lag, estimates it from the last measurement. For
  * example, the lag of a replica that has lost its primary grows by one second each second. */
 static void update_lag(struct data_context *d)
 {
@@ -140,7 +140,7 @@ static void update_lag(struct data_context *d)
                 d->observed.lag = d->desired.delay * 1000;
 }
 
-/* Sets d->is.epoch and d->is.left, and records the end of the epoch if the server is no longer the primary
+/* Sets d->observed.epoch and d->observed.left, and records the end of the epoch if the server is no longer the primary
  * (K5).
  *
  * A server that accepts writes is reported with the epoch of this node's last promotion. If that epoch has

@@ -11,7 +11,7 @@
 /* The replication state of the local server. */
 enum data_replay_state {
         DATA_REPLAY_UNKNOWN, /* The server does not respond. */
-        DATA_REPLAY_RUNNING, /* The replica receives changes from d->want.owner and applies them. */
+        DATA_REPLAY_RUNNING, /* The replica receives changes from d->desired.owner and applies them. */
         DATA_REPLAY_LOCAL,   /* A delayed replica applies its own log before it connects to the primary. */
         DATA_REPLAY_PAUSED,  /* The replica applies nothing, although no error has occurred. */
         DATA_REPLAY_PAUSED_DISCONNECTED, /* The replica is paused, and cannot reconnect until it resumes. */

@@ -174,7 +174,7 @@ void data_job_clear(struct data_context *d)
                 d->job = (struct data_job){.output_fd = -1};
 }
 
-/* Reads the job's pending output, and keeps the end of it in job->said. */
+/* Reads the job's pending output, and keeps the end of it in job->output_tail. */
 static void job_read_output(struct data_job *job)
 {
         char more[512];

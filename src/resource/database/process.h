@@ -5,7 +5,7 @@
 
 /* Enables data_oom_protect(). Must be called before root privileges are dropped. */
 void data_oom_prepare(void);
-/* Reads the pending output of both jobs without blocking. The caller polls their `output` descriptors. */
+/* Reads the pending output of both jobs without blocking. The caller polls their `output_fd` descriptors. */
 void data_job_read_output(struct data_context *d);
 /* Reaps the jobs and the server, and returns true if any has exited. Must be called on SIGCHLD and in each
  * loop iteration. */

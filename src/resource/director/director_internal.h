@@ -48,7 +48,7 @@ struct director_ipvs {
                 PHASE_COMPARE,       /* compare with the desired table */
                 PHASE_APPLY,         /* apply the changes */
         } phase;
-        /* Copy of director.order. If the two differ, a new task has begun and this state must be reset. */
+        /* Copy of director.task_serial. If the two differ, a new task has begun and this state must be reset. */
         uint32_t task_serial;
         struct lb_table owned;     /* keys of the services that the director owns */
         struct lb_table last_read; /* the kernel's table at the last full read, with counters */
@@ -76,7 +76,7 @@ struct director_nft {
         bool cache_valid;
         struct nft_job *job; /* the running haven-nft call, or NULL */
         enum nft_job_type job_type;
-        uint32_t task_serial;          /* value of director.order when the job was started */
+        uint32_t task_serial;          /* value of director.task_serial when the job was started */
         instant counters_requested_at; /* when the counters were last requested */
 };
 

@@ -142,7 +142,7 @@ int plan_init_with_pending_files(const struct config_director *d, struct directo
  * `from` unchanged. */
 int plan_append(struct director_plan *to, struct director_plan *from);
 
-/* A plan that a worker thread has built in advance from the same configuration. config_director.made points
+/* A plan that a worker thread has built in advance from the same configuration. config_director.prepared_plan points
  * to it. */
 struct prebuilt_plan {
         bool taken;
@@ -150,7 +150,7 @@ struct prebuilt_plan {
         char error_text[PLAN_ERROR_SIZE];
         struct director_plan plan;
 };
-/* Moves the prebuilt plan `d->made` to `ret_plan`, and returns the result of building it. If there is no
+/* Moves the prebuilt plan `d->prepared_plan` to `ret_plan`, and returns the result of building it. If there is no
  * prebuilt plan, or it has already been taken, builds a new one with plan_from_config(). */
 int plan_take_or_build(const struct config_director *d, struct director_plan *ret_plan,
                        char why[static PLAN_ERROR_SIZE]);

@@ -1,8 +1,7 @@
-/* A small editor that deletes a node from configuration text. It first overwrites the bytes to delete with a
- * marker, and then removes all marked bytes in one pass. */
-
 /* Deletes a node from the text of a configuration file, for haven-admin. The text is edited token by token,
- * so that the remaining comments and the layout are preserved. */
+ * so that the remaining comments and the layout are preserved.
+ * The editor first overwrites the bytes to delete with a
+ * marker, and then removes all marked bytes in one pass. */
 #include "tools/admin/remove_node.h"
 
 #include "config/parser/scanner.h"
@@ -21,7 +20,7 @@ struct editor {
         const char *node;
 };
 
-/* Returns the position after the token. A token is a pointer into `code`; at the end of the text, it points
+/* Returns the position after the token. A token is a pointer into `without_comments`; at the end of the text, it points
  * to the terminating NUL. */
 static const char *token_end(const char *token)
 {

@@ -101,7 +101,7 @@ static struct lb_service_key make_service_key(const struct ldirectord_service *v
                 .family = v->family, .protocol = v->protocol, .port = v->port, .mark = v->mark, .ip = v->ip};
 }
 
-/* Returns the server's index in `down`, or `down_count` if it is not there. */
+/* Returns the server's index in `down_servers`, or `down_count` if it is not there. */
 static size_t find_down_server(const struct lb_service_key *key, const struct real_server *server)
 {
         size_t i = 0;
@@ -113,7 +113,7 @@ static size_t find_down_server(const struct lb_service_key *key, const struct re
         return i;
 }
 
-/* Adds the server to `down`, or removes it if `back` is set. Returns whether it was in `down` before. */
+/* Adds the server to `down_servers`, or removes it if `back` is set. Returns whether it was in `down_servers` before. */
 static bool update_down_servers(const struct ldirectord_service *v, const struct real_server *server,
                                 bool back)
 {

@@ -5,7 +5,7 @@
  * remembers. The state machine is given the time at which that request was sent, and not the time at which
  * the reply arrived.
  *
- * Every request also contains `life`, a number that identifies the current run of the witness process (its
+ * Every request also contains `run_id`, a number that identifies the current run of the witness process (its
  * incarnation). If the witness has restarted and the number is outdated, the witness asks for the request to
  * be repeated. */
 #include "daemon/core/quorum/arbiter_diagnosis.h"

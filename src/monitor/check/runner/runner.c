@@ -55,7 +55,7 @@ static void on_timer(uv_timer_t *timer)
                 r->more_due = ++looks > PROBES_PER_ITERATION;
                 if (r->more_due)
                         break;
-                runner_handle_check_timer((struct scheduled_check *)d); /* `due` is the first member. */
+                runner_handle_check_timer((struct scheduled_check *)d); /* `timer` is the first member. */
         }
 }
 

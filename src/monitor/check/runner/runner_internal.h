@@ -74,7 +74,7 @@ struct scheduled_check {
         struct host_addresses *addresses; /* Set while one of several addresses is being tried. */
         struct probe_backend *backend;    /* NULL until the first probe. */
         instant started_at;
-        struct probe_outcome outcome; /* Owns its `said` string. */
+        struct probe_outcome outcome; /* Owns its `message` string. */
         instant probed_at;
         instant reported_at;
         int unreported;         /* Probes since the last report to haven-core. */

@@ -10,7 +10,7 @@
 
 #define FIRST_PROBE_SPREAD_MS                                                                                \
         1000 /* First probes are spread over this time, or over the interval if shorter. */
-/* A probe may start late by 1/SLACK_PARTS of its interval, but by at most SLACK_MAX_MS. A result may be late
+/* A probe may start late by 1/SLACK_DIVISOR of its interval, but by at most SLACK_MAX_MS. A result may be late
  * by a tenth of the interval in total. A late start may use half of that allowance, and a late read of the
  * response the other half. */
 #define SLACK_DIVISOR 20
@@ -231,7 +231,7 @@ static int start_backend_probe(struct scheduled_check *l)
 }
 
 /* Sets the timeout of the probe, or of its current address, to `end`. The timer is set to fire after at most
- * 1/TIME_PARTS of the check's timeout, so that a pause of this process is noticed. runner_handle_check_timer() then sets the
+ * 1/WAKEUPS_PER_TIMEOUT of the check's timeout, so that a pause of this process is noticed. runner_handle_check_timer() then sets the
  * timer again until `end` is reached. */
 static void set_probe_deadline(struct scheduled_check *l, uint64_t end)
 {

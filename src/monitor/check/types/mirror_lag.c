@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define ROLE_NAME_SIZE 8 /* Buffer size for a name in `copies`. */
+#define ROLE_NAME_SIZE 8 /* Buffer size for a name in `role_names`. */
 
 /* The first bytes of a request, without a terminating NUL. They have the same length as the magic bytes that
  * begin a replication connection (resource/mirror/net/channel.c), and distinguish the request from such a connection. */

@@ -130,7 +130,7 @@ struct maria_connection_refusal {
         char text[DATA_TEXT_SIZE]; /* Message; "" until the refusal has lasted a few seconds. */
 };
 
-/* The private state of the MariaDB engine (data.own). */
+/* The private state of the MariaDB engine (data_context.engine_state). */
 struct maria_engine {
         struct maria_config config;
         char server_path[DATA_PATH_SIZE]; /* Path of the server executable. */
@@ -174,7 +174,7 @@ struct maria_engine {
         bool damaged;           /* The server's log reports that the data is corrupt. */
 
         /* State of a primary. */
-        uint64_t sync_nodes; /* is.waits of the last look. */
+        uint64_t sync_nodes; /* observed.waits of the last look. */
         /* Time at which each replica was asked to acknowledge commits, or 0. */
         uint64_t invited_at[DATA_NODES_MAX];
         /* The server's position when it began to wait for the replica in `sync_nodes`. */
@@ -195,7 +195,7 @@ struct maria_engine {
         uint32_t replica_server_id; /* server_id since replication was started; 0 if unknown. */
         struct gtid
                 last_direct_write; /* The last transaction that a client wrote directly to this replica. */
-        /* The primary's response to the last status query; valid while its entry in `peer` has `leads`
+        /* The primary's response to the last status query; valid while its entry in `peer` has `is_primary`
          * set. */
         struct {
                 char *history; /* The primary's gtid_binlog_state. */
@@ -396,9 +396,9 @@ bool maria_preserve_diverged_binlog(struct data_context *d);
 /* Returns true if the local data could be deleted without loss, because each change in it is on the primary
  * or was saved by maria_preserve_diverged_binlog(). The server must be stopped. */
 bool maria_data_is_redundant(struct data_context *d);
-/* Marks MARIA_OWN/before as redundant, which allows the next copy to delete it. */
+/* Marks MARIA_PRIVATE_DIR/before as redundant, which allows the next copy to delete it. */
 void maria_mark_old_data_redundant(const struct data_settings *s);
-/* Protects the data that an earlier full copy has moved to MARIA_OWN/before, by renaming that directory. A
+/* Protects the data that an earlier full copy has moved to MARIA_PRIVATE_DIR/before, by renaming that directory. A
  * directory that is marked as redundant is left to be deleted. Called before a copy is received. */
 bool maria_preserve_old_data(struct data_context *d);
 /* Moves binary logs that are outside the data directory out of the way, after the data has been moved to
@@ -418,7 +418,7 @@ void maria_events_enable(struct data_context *d);
 enum data_step_result maria_step_as_primary(struct data_context *d);
 /* Implements data_engine.step_as_replica() (replication/replica.c). */
 enum data_step_result maria_step_as_replica(struct data_context *d);
-/* Sets the status text while d->want.owner has not been seen to accept writes. Returns DATA_STEP_PENDING. */
+/* Sets the status text while d->desired.owner has not been seen to accept writes. Returns DATA_STEP_PENDING. */
 enum data_step_result maria_wait_for_promotion(struct data_context *d);
 
 /* Contents of the data directory (data_directory.c):
@@ -457,14 +457,14 @@ char *maria_create_tmpdir(const struct data_settings *s, char text[static MARIA_
 enum data_step_result maria_create_database(struct data_context *d);
 /* Full copies of the primary's data (clone/clone.c). */
 /* Takes one step toward replacing the data with a copy of the primary's. The previous data is kept in
- * MARIA_OWN/before, or in MARIA_OWN/found-TIME if it never belonged to this group. If the disk cannot hold
+ * MARIA_PRIVATE_DIR/before, or in MARIA_PRIVATE_DIR/found-TIME if it never belonged to this group. If the disk cannot hold
  * both, previous data that is `redundant` or covered by `may_discard` is deleted instead. `why` is the reason
  * to log, and may be NULL. */
 enum data_step_result maria_clone_from_primary(struct data_context *d, const char *why);
 /* Completes a replacement of the data that was interrupted. Called at startup. Returns 0 or a negative
  * errno. */
 int maria_clone_resume(struct data_context *d);
-/* Makes MARIA_OWN/new the data, and moves the previous data to MARIA_OWN/`name`. Returns 0, or a negative
+/* Makes MARIA_PRIVATE_DIR/new the data, and moves the previous data to MARIA_PRIVATE_DIR/`name`. Returns 0, or a negative
  * errno with the status text set. */
 int maria_install_new_data(struct data_context *d, const char *name);
 /* Returns true if the data is a new copy whose GTID position has not been set in the server yet. */

@@ -158,11 +158,11 @@ struct pg_limits_state {
 
 struct pg_readiness {
         uint64_t files_due, tls_due, compare_due;
-        char compared_reload_time[40]; /* pg_server_state.reloaded at the last comparison with the primary. */
+        char compared_reload_time[40]; /* pg_server_state.reload_time at the last comparison with the primary. */
         char tls_error[DATA_TEXT_SIZE];
 };
 
-/* The private state of the PostgreSQL engine (data.own). Times are from data_now_ms(). */
+/* The private state of the PostgreSQL engine (data_context.engine_state). Times are from data_now_ms(). */
 struct pg_engine {
         struct pg_config_files files;
         struct pg_limits_state limits;
@@ -355,14 +355,14 @@ void pg_check_config(struct data_context *d);
 void pg_sync_names_build(const struct data_context *d, uint64_t nodes, char *to, size_t size);
 /* Returns the nodes that a value of synchronous_standby_names names. */
 uint64_t pg_sync_names_parse(const struct data_context *d, const char *list);
-/* Queries the state of the replicas, and fills in `waits`, `complete`, `answers`, `told` and `follower` of
- * d->is. */
+/* Queries the state of the replicas, and fills in `waits`, `complete`, `answers`, `reported_replicas` and `replica` of
+ * d->observed. */
 void pg_inspect_replicas(struct data_context *d);
 /* Ends the connections of unresponsive and asynchronous replicas. Called before a shutdown. */
 void pg_disconnect_slow_replicas(struct data_context *d);
 /* Starts a checkpoint in the background. Set `proves` if synchronous_standby_names has just become nonempty.
  * The completion of the checkpoint then proves that commits honor the setting (see replication/synchronous.c), and sets
- * pg->defined. */
+ * pg->sync_enforced. */
 void pg_start_checkpoint(struct data_context *d, bool proves);
 /* Takes one step toward making commits wait for `nodes`. Returns true once that is in effect. */
 bool pg_set_sync_replicas(struct data_context *d, uint64_t nodes);
@@ -499,7 +499,7 @@ bool pg_may_have_unique_data(const struct data_context *d);
 /* Returns true if pg_wal still has all the WAL after `fork`, the position at which the local WAL diverges
  * from the primary's. pg_save_config_and_wal() can then save everything that only this node has. */
 bool pg_can_save_diverged_wal(const struct data_context *d, uint64_t fork);
-/* Saves the configuration files and the WAL after `fork` in pg->saved. Returns false and sets the status text
+/* Saves the configuration files and the WAL after `fork` in pg->saved_dir. Returns false and sets the status text
  * on failure. */
 bool pg_save_config_and_wal(struct data_context *d, uint64_t fork);
 

@@ -57,7 +57,7 @@ static const struct {
 struct check_builder {
         const struct ldirectord_service *service;
         const struct ldirectord_server *server;
-        size_t type_index; /* index into `services` */
+        size_t type_index; /* index into `service_types` */
         struct ldirectord_validation_cache *validated;
         struct ldirectord_error *error;
 };

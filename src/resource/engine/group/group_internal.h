@@ -41,12 +41,12 @@ struct queued_stop {
 };
 
 struct resource_group {
-        struct resource_group *next; /* The next group in world->groups. */
+        struct resource_group *next; /* The next group in context->groups. */
         struct resource_context *context;
         char name[NAME_SIZE];
         size_t count;
         struct resource *resource[RESOURCES_MAX];
-        bool has_no_ready_op; /* No resource has a `ready` operation, as of the last check. */
+        bool has_no_ready_op; /* No resource has a `set_ready` operation, as of the last check. */
         /* The resources that a reload must stop, in reverse order, before anything else is stopped or
          * started. */
         size_t stop_queue_count;
@@ -144,13 +144,13 @@ bool group_is_coming_up(const struct resource_group *g);
  * follow immediately. */
 bool group_stop_resource(struct resource_group *g, struct resource *r);
 void group_start_again(struct resource_group *g);
-/* The callbacks of the timers `pause` and `turn`. */
+/* The callbacks of the timers `retry_timer` and `step_timer`. */
 void group_on_retry_timer(void *user);
 void group_on_step_timer(void *user);
 /* Schedules another step after a short delay, to poll conditions of other groups and other nodes. */
 void group_schedule_poll(struct resource_group *g);
 
-/* Works on the resources that a reload must stop (`leaving`); defined in reload.c. Returns false if the
+/* Works on the resources that a reload must stop (`stop_queue`); defined in reload.c. Returns false if the
  * reload has nothing left to do, so that the caller can continue with its own step. Otherwise returns true,
  * and the caller must return `*ret_more`, which says whether another step should follow immediately. */
 bool group_step_stop_queue(struct resource_group *g, bool *ret_more);

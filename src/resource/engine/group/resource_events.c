@@ -60,7 +60,7 @@ void group_abandon_start_or_recovery(struct resource_group *g)
 }
 
 /* Restarts the resources from index `from` on, or gives up if the failure is `hopeless` or no restart is
- * left. The reason must be in g->why. */
+ * left. The reason must be in g->reason. */
 static void begin_recovery(struct resource_group *g, size_t from, bool hopeless)
 {
         char text[sizeof(g->reason) + 96], window[SPAN_TEXT_SIZE];

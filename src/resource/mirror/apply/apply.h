@@ -102,7 +102,7 @@ struct applier {
         char quarantine_dir[64]; /* quarantine directory within WORK_DIR_QUARANTINE; "" until it is created */
         uint64_t quarantined_count;
         struct path_set modified_dirs; /* directories in which this batch adds or removes entries */
-        /* the last directory passed to is_left_alone(); `cached_dir_skipped` caches the result */
+        /* the last directory passed to is_in_skipped_directory(); `cached_dir_skipped` caches the result */
         char cached_dir[ITEM_PATH_SIZE];
         bool cached_dir_skipped;
         uint64_t applied, unfinished; /* entry counts of the last batch */

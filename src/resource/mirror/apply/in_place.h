@@ -21,7 +21,7 @@ enum update_plan {
         UPDATE_NONE,
         UPDATE_MOVED,      /* the file is complete as part[WORK_DIR_STAGING]/number */
         UPDATE_ATTRIBUTES, /* ready for in_place_apply_update() */
-        UPDATE_APPEND      /* the bytes from `from` on must be requested for in_place_receive_tail() */
+        UPDATE_APPEND      /* the bytes from `old_size` on must be requested for in_place_receive_tail() */
 };
 
 /* Decides whether an existing file can be reused for the wanted entry, and prepares `*ret_update`. */

@@ -85,7 +85,7 @@ bool manifest_next_file(struct manifest *m, char dir[static ITEM_PATH_SIZE], con
                         struct manifest_row *ret_row);
 void manifest_put(struct manifest *m, const char *dir, const struct manifest_row *r);
 void manifest_delete(struct manifest *m, const char *dir, const char *name);
-/* Updates only the stamp, `born` and `first` of a row. */
+/* Updates only the stamp, `content_version` and `name_version` of a row. */
 void manifest_update_stamp(struct manifest *m, const char *dir, const struct manifest_row *r);
 /* Updates only the inode and ctime of a row, and clears `missing`. */
 void manifest_update_inode(struct manifest *m, const char *dir, const char *name, uint64_t inode,
@@ -145,15 +145,15 @@ uint64_t manifest_prune_tombstones(struct manifest *m, uint64_t line, unsigned k
  *
  * CONTENT_VANISHED has the contents that are "out of sight": they have vanished from their names, and the primary
  * does not know yet whether they were moved or deleted (M6). `version` says when the content vanished, and
- * `born` is as in struct manifest_row.
+ * `origin` is like `content_version` in struct manifest_row.
  *
  * CONTENT_MISSING has the contents that this node should have but has lost, for example in a power failure
  * (M9). On a replica, CONTENT_MISSING_ON_PRIMARY is a copy of the primary's CONTENT_MISSING. Both lists also hold the
- * hashes of the affected paths (hash_path()). For a path, `born` and `version` are the timeline and version
+ * hashes of the affected paths (hash_path()). For a path, `origin` and `version` are the timeline and version
  * of the newest lost content. A node that has an older version of that path must keep it.
  *
  * CONTENT_UNLINKED_NAMES has the path hashes of files that have lost their name and have not been found under another
- * one yet. It covers this node's current and previous run as primary. `born` is the inode. `version` says
+ * one yet. It covers this node's current and previous run as primary. `origin` is the inode. `version` says
  * when the name was lost, or is 0 if that was before the end of this run's first scan.
  *
  * CONTENT_REPLACING has the contents that replaced a shorter file instead of being appended to it (M25). */

@@ -45,7 +45,7 @@ enum proto_tag {
 #define PROTO_REASON_SIZE     256
 #define PROTO_INLINE_FILE_MAX 32768 /* maximum size of a file that is sent inline */
 
-/* Bits of say_hello.features. Earlier releases send none. */
+/* Bits of proto_hello.features. Earlier releases send none. */
 #define PROTO_FEATURE_OWNER_NAMES 1U
 /* the replica translates user and group IDs, so PROTO_OWNER_NAME must precede the entries that use an ID */
 #define PROTO_FEATURE_ID_MAPPING      2U

@@ -28,7 +28,7 @@
         1000 /* replicas are told why a change is unpublished once it is this many ms old */
 
 #define VERSION_SAMPLES_MAX 64
-#define SAMPLE_INTERVAL_MS  100 /* minimum ms between two entries of `moment` */
+#define SAMPLE_INTERVAL_MS  100 /* minimum ms between two entries of `samples` */
 
 struct mirror_server {
         struct mirror_server_config config;

@@ -14,7 +14,7 @@
 
 #define PIPELINE_REQUESTS_MAX 16 /* maximum number of outstanding requests for parts */
 #define SHIFT_THRESHOLD_DIVISOR                                                                              \
-        8 /* if more than 1/SHIFTED of the blocks differ, the content may have been shifted */
+        8 /* if more than 1/SHIFT_THRESHOLD_DIVISOR of the blocks differ, the content may have been shifted */
 #define REQUEST_BYTES_MAX (4 << 20) /* maximum size of a requested part, in bytes */
 
 /* The chunks of the older file, in an open-addressing hash table that is at most half full. */

@@ -21,7 +21,7 @@ struct wait_progress {
 
 struct wait_context {
         struct mirror_request *request;
-        struct version_stamp target; /* `line` is 0 until the changes have been published */
+        struct version_stamp target; /* `timeline` is 0 until the changes have been published */
         int64_t published_ms;
         char unpublished_reason[TREE_ERROR_SIZE];
         size_t count;

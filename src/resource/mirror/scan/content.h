@@ -10,7 +10,7 @@ enum content_result {
         CONTENT_PARTIAL,  /* a large new file that is still being written; it does not count as lag yet */
         CONTENT_GONE,
         CONTENT_ACTIVE_VM_IMAGE, /* the disk image of a running virtual machine */
-        CONTENT_ERROR            /* the error message is in look->why */
+        CONTENT_ERROR            /* the error message is in scan->error_text */
 };
 
 /* Tests whether the file system of the directory `dir` gives every change a distinct timestamp, and remembers

@@ -8,7 +8,7 @@
 
 #define PENDING_BUCKETS 256
 
-/* Says which scan retries the file: the scan of look.again, or the scan of look.resting. */
+/* Says which scan retries the file: the scan of scan.rescan_paths, or the scan of scan.busy_paths. */
 enum pending_type { PENDING_RESCAN = 1, PENDING_BUSY = 2 };
 
 struct pending_file {

@@ -8,7 +8,7 @@
  * deletion of its old name. */
 bool scan_should_defer_rename(struct scan *l, const char *dir, const char *name, const struct stat *st);
 /* Checks whether the file of `r`, which has just appeared at its name, is in the manifest under another name.
- * If so, may set `l->renamed` and lower `r->born`. To be called before `r` is recorded. */
+ * If so, may set `l->found_rename` and lower `r->content_version`. To be called before `r` is recorded. */
 void scan_detect_rename(struct scan *l, struct manifest_row *r);
 /* Updates the list CONTENT_REPLACING, which scan_is_replacement() consults, when the content of `old` is
  * replaced or deleted. `new` is the replacement, or NULL for a deletion. */

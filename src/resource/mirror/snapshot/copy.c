@@ -24,7 +24,7 @@
 /* time to wait for an SQLite commit to finish, before the copy is rolled back with the journal instead */
 #define COMMIT_WAIT_MS  40
 #define RETRY_SLEEP_US  1000
-#define RESERVE_DIVISOR 20           /* a copy leaves 1/RESERVE_PART of the disk to the applications */
+#define RESERVE_DIVISOR 20           /* a copy leaves 1/RESERVE_DIVISOR of the disk to the applications */
 #define RESERVE_MAX     (1ULL << 30) /* upper limit of that reserve, in bytes */
 
 struct copy_attempt {

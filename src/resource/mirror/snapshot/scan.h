@@ -30,6 +30,6 @@ bool snapshot_is_database_intact(struct scan *l, int dir_fd, const struct manife
 /* Frees the snapshots of files that have stopped changing or have disappeared. Must not be called during a
  * scan. */
 void snapshot_sweep(struct scan *l);
-/* Frees all snapshots, and adds their files to `l->again`, because only a scan can then compare these files
+/* Frees all snapshots, and adds their files to `l->rescan_paths`, because only a scan can then compare these files
  * with the manifest. */
 void snapshot_discard_all(struct scan *l);

@@ -42,7 +42,7 @@ struct data_helper {
         /* Set by data_helper_shut_down(): haven-data is not restarted, and this struct is freed when haven-data
          * has exited. */
         bool final_shutdown;
-        struct data_helper *next_stopping; /* The next entry in world->ending. */
+        struct data_helper *next_stopping; /* The next entry in context->stopping_databases. */
 };
 
 static void start_helper(void *user);

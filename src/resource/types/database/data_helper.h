@@ -35,10 +35,10 @@ bool data_helper_send_request(struct data_helper *p, const struct data_operation
 /* Returns the latest `struct data_operation_report` that the running haven-data has sent, or all zeros if it has sent
  * none. */
 const struct data_operation_report *data_helper_last_report(const struct data_helper *p);
-/* Returns the next entry in the list world->ending. */
+/* Returns the next entry in the list context->stopping_databases. */
 struct data_helper *data_helper_next_stopping(const struct data_helper *p);
 /* Frees `p`, which makes haven-data exit. The server keeps running. */
 void data_helper_free(struct data_helper *p);
 /* Shuts the server down cleanly, kills it if that takes longer than `limit`, and then frees `p`. Until then,
- * `p` is listed in world->ending and delivers no more events. */
+ * `p` is listed in context->stopping_databases and delivers no more events. */
 void data_helper_shut_down(struct data_helper *p, span limit);

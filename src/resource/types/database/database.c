@@ -286,7 +286,7 @@ static bool has_stepped_down(const struct database_resource *c)
 /* Returns true if the server may keep accepting writes although haven has not made it the primary. This
  * applies to a server that was already running before haven began to manage it. Such a server keeps serving
  * until the cluster assigns the group to a node, but does not count as the primary of any epoch (see
- * take_step() in src/resource/database/iteration.c). The exception does not apply to a server that has ever been the cluster's
+ * step_toward_goal() in src/resource/database/iteration.c). The exception does not apply to a server that has ever been the cluster's
  * primary, or that must replicate from another node. */
 static bool may_serve_unmanaged(const struct database_resource *c)
 {
@@ -420,7 +420,7 @@ static void on_tick(void *user)
         if (c->helper)
                 check_for_hang(c);
         /* The group is waiting for this replica to catch up. Send an event so that the group calls
-         * database_is_catching_up() again, which sets `delays` again if the wait continues. */
+         * database_is_catching_up() again, which sets `primary_is_waiting` again if the wait continues. */
         if (c->switchover.primary_is_waiting) {
                 c->switchover.primary_is_waiting = false;
                 resource_report(&c->r, RESOURCE_EV_REPLICA_STATUS, "%s", "");

@@ -50,7 +50,7 @@ struct mirror_resource {
         struct mirror_desired_state desired; /* The last command that was sent to haven-mirror. */
         struct mirror_status status;
         bool has_status;
-        /* This node may act as the primary: admit() has found its files recent enough, or the resource was
+        /* This node may act as the primary: approve_promotion() has found its files recent enough, or the resource was
          * adopted. */
         bool promotion_approved;
         bool was_primary; /* This node has been the primary since haven-core started. */

@@ -14,7 +14,7 @@
 
 struct crm_tools;
 
-/* Creates world->tools, unless it already exists. Returns 0 or a negative errno. */
+/* Creates world->crm_tools, unless it already exists. Returns 0 or a negative errno. */
 int crm_tools_open(struct resource_context *world);
 /* Returns the directory of the tools for a call of the resource's agent, and creates them if necessary.
  * Returns NULL if the agent is one of haven's own, or if the tools are unavailable; most agents work without

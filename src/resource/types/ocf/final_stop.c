@@ -1,4 +1,4 @@
-/* Keeps the list of final stop actions (world->stopping), and reports when the last one has finished. */
+/* Keeps the list of final stop actions (context->final_stops), and reports when the last one has finished. */
 #include "resource/types/ocf/final_stop.h"
 
 #include "base/log.h"

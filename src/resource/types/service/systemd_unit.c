@@ -97,7 +97,7 @@ static enum systemd_error classify_error(const char *name)
         return is_in_list(name, never) ? SYSTEMD_ERROR_PERMANENT : SYSTEMD_ERROR_REFUSED;
 }
 
-/* Returns true if `m` is an error reply, and classifies the error. Sets `trouble` if systemd did not respond,
+/* Returns true if `m` is an error reply, and classifies the error. Sets `last_error` if systemd did not respond,
  * and clears it otherwise. */
 static bool read_error(struct systemd_bus *b, sd_bus_message *m, enum systemd_error *ret_kind,
                        const char **ret_text)

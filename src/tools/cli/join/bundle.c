@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Format of a parcel: version u8, flags u8, `cluster`, `from` and `node` as strings, the key as a file, the
+/* Format of a bundle: version u8, flags u8, `cluster`, `inviter` and `node` as strings, the key as a file, the
  * number of files u8, and the files. Trailing bytes are ignored, so that fields can be appended.
  *
  * Format of a file: path string, mode u16, length u32, and the contents. */

@@ -30,7 +30,7 @@ struct maria_readiness {
         pid_t server_pid; /* The process that `promotion_warning` and `restart_warning` describe. */
         pid_t filter_pid; /* The process that `filter` describes. */
         char filter[DATA_TEXT_SIZE]; /* The server's binary log filter, as an option; "" if there is none. */
-        pid_t job_pid;               /* Process ID of this module's job in d->side; 0 if there is none. */
+        pid_t job_pid;               /* Process ID of this module's job in d->side_job; 0 if there is none. */
         char checksum[48];           /* Checksum of the options that were validated last. */
         char config_warning[DATA_TEXT_SIZE], promotion_warning[DATA_TEXT_SIZE],
                 restart_warning[DATA_TEXT_SIZE],

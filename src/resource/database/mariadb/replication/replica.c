@@ -265,7 +265,7 @@ static enum data_step_result handle_io_thread_state(struct data_context *d)
         return s->io_running ? DATA_STEP_DONE : DATA_STEP_PENDING;
 }
 
-/* Sets m->differs if the tables may differ from the primary's even though the GTID positions are equal. */
+/* Sets m->clone_reason if the tables may differ from the primary's even though the GTID positions are equal. */
 static void detect_table_differences(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);

@@ -169,7 +169,7 @@ static void poll_checkpoint(struct data_context *d)
         }
 }
 
-/* Updates pg->defined, which shows whether commits check the list, and starts a checkpoint to prove it if
+/* Updates pg->sync_enforced, which shows whether commits check the list, and starts a checkpoint to prove it if
  * necessary. */
 static void verify_sync_enforced(struct data_context *d)
 {
