@@ -18,8 +18,8 @@ haven-apply - change the configuration or the key on all nodes, and collect a re
 
 # DESCRIPTION
 
-These commands can be run on any node. They do not use SSH, and they require root, because a configuration can run commands as root. The exit
-status is 0 on success, 1 on failure, 2 for a usage error, and 3 if havend is not running. Errors are printed on standard error.
+These commands can be run on any node. They do not use SSH, and they require root, because a configuration can run commands as root. The
+exit status is 0 on success, 1 on failure, 2 for a usage error, and 3 if havend is not running. Errors are printed on standard error.
 
 # CHANGING THE CONFIGURATION
 
@@ -36,12 +36,12 @@ If the change adds groups, the command waits for them to start, and prints their
 of the *--confirm* duration. If an added group has failed or is blocked, or if its start was refused, the exit status is 1, but the new
 configuration stays in effect. A group that is still starting, or that is waiting for a node, is not an error.
 
-A node that is offline receives the change from any other node when it returns. If the command is interrupted, the nodes finish or abandon the
-change by themselves. *haven apply --list* shows whether the change was applied.
+A node that is offline receives the change from any other node when it returns. If the command is interrupted, the nodes finish or abandon
+the change by themselves. *haven apply --list* shows whether the change was applied.
 
-Included files keep their paths relative to the main file, or their absolute paths. Files that are no longer included are deleted. A replaced
-file keeps its owner, and a symbolic link remains a link. The files can have at most 16 MiB in total. Files that the configuration merely
-names, such as scripts, password files and ldirectord files, are not copied.
+Included files keep their paths relative to the main file, or their absolute paths. Files that are no longer included are deleted. A
+replaced file keeps its owner, and a symbolic link remains a link. The files can have at most 16 MiB in total. Files that the configuration
+merely names, such as scripts, password files and ldirectord files, are not copied.
 
 *--dry-run*
 	Checks the configuration on all online nodes and prints the changes, but changes nothing.
@@ -114,9 +114,9 @@ the rotation has been performed.
 # COLLECTING A REPORT
 
 *haven report* writes a tar archive to _FILE_, which must not exist. The default is _haven-report-DATE-TIME.tar_ in the current directory.
-For each node, the archive has the configuration in effect, the status, the problems, the health checks, the last 1000 events, the last 10000
-lines of havend's journal, the IP addresses, and the versions of haven, the kernel and the distribution. The command names the nodes that it
-cannot reach, and still succeeds. With *--json*, the command prints an object with the members *file* (the path of the archive) and
+For each node, the archive has the configuration in effect, the status, the problems, the health checks, the last 1000 events, the last
+10000 lines of havend's journal, the IP addresses, and the versions of haven, the kernel and the distribution. The command names the nodes
+that it cannot reach, and still succeeds. With *--json*, the command prints an object with the members *file* (the path of the archive) and
 *missing* (the nodes that sent no report).
 
 The secrets that *haven check --print* hides in the configuration are also hidden in the other files of the archive. In those files, haven

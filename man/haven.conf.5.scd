@@ -107,9 +107,9 @@ remove nodes, replace the cluster key, and change a node's heartbeat links, one 
 	100ms. The *wan* profile uses an interval of 500ms and a timeout of 5s.
 
 	With *auto*, the cluster tunes the heartbeat interval and the failure timeout automatically, starting from the configured values or
-	their defaults. The cluster normally keeps the failure timeout between 170ms (see *dead-least*) and 1s. Each node measures three delays: how late
-	the messages from other nodes arrive on each link, how long the node itself waits for a CPU, and how late the replies from a witness
-	arrive. The node keeps these measurements for eight days.
+	their defaults. The cluster normally keeps the failure timeout between 170ms (see *dead-least*) and 1s. Each node measures three delays:
+	how late the messages from other nodes arrive on each link, how long the node itself waits for a CPU, and how late the replies from a
+	witness arrive. The node keeps these measurements for eight days.
 
 	A healthy node can be wrongly declared offline if its heartbeats are delayed. Automatic tuning aims for less than one such false alarm
 	in ten years. The cluster lowers the failure timeout a little each minute, as long as the measured delays show that false alarms would
@@ -427,9 +427,9 @@ address for each interface.
 
 *provider* = *none*|*hetzner-floating*|*hetzner-alias*|*aws-private*|*aws-elastic*|*aws-route*|*openstack-floating*|*script*
 	The cloud API through which the active node assigns the virtual IP to itself; see *haven-cloud*(7). With a provider, haven does not use
-	ARP or neighbor discovery for the address, so *verify*, *announce-interval* and *mac* are not allowed, and neither is *bgp*. An address with
-	the prefix length /32 or /128 requires *device*. Changing the provider restarts the address. The other provider settings change without
-	a restart. Default: *none*.
+	ARP or neighbor discovery for the address, so *verify*, *announce-interval* and *mac* are not allowed, and neither is *bgp*. An address
+	with the prefix length /32 or /128 requires *device*. Changing the provider restarts the address. The other provider settings change
+	without a restart. Default: *none*.
 
 *provider-credentials* = _PATH_
 	File with the credentials for the API, in the format that *haven-cloud*(7) describes. The file must have the mode 0600. Hetzner Cloud
@@ -470,8 +470,8 @@ address for each interface.
 	*table* do not apply. Default: no.
 
 	haven does not configure the daemon. haven marks the address in the kernel with a metric, which is lower after each move of the group.
-	Configure the daemon to export the marked addresses, with the metric as the MED (multi-exit discriminator). For BIRD, the mark is a route in
-	the main table that has protocol 94 and the address as its source. Import it with *learn* and *preference 200* if *krt_source = 94 &&
+	Configure the daemon to export the marked addresses, with the metric as the MED (multi-exit discriminator). For BIRD, the mark is a route
+	in the main table that has protocol 94 and the address as its source. Import it with *learn* and *preference 200* if *krt_source = 94 &&
 	krt_prefsrc = net.ip*, and export it with *bgp_med = krt_metric*. For FRR, the mark is the metric of the address itself. Redistribute its
 	connected route, unless the metric is 1000001. The file docs/bgp.md in haven's source has complete configurations.
 
@@ -491,12 +491,12 @@ address for each interface.
 ## anycast
 
 An *anycast* _ADDRESS_ section defines an IPv4 or IPv6 address that all nodes of a group serve at the same time. The group must have
-*everywhere = yes*. Each node adds the address to its loopback interface. The node announces the address by BGP once all health checks of the
-group have passed there, and withdraws it while one of them is down. All nodes use the MED 100, so that a router can spread the traffic over
-them.
+*everywhere = yes*. Each node adds the address to its loopback interface. The node announces the address by BGP once all health checks of
+the group have passed there, and withdraws it while one of them is down. All nodes use the MED 100, so that a router can spread the traffic
+over them.
 
-If haven hangs or is killed, the address expires within 10 seconds and is withdrawn. For that reason, *haven detach* is refused on the nodes of
-the group. A node without a BGP session keeps running the group, and reports a problem.
+If haven hangs or is killed, the address expires within 10 seconds and is withdrawn. For that reason, *haven detach* is refused on the nodes
+of the group. A node without a BGP session keeps running the group, and reports a problem.
 
 *bgp* = *bird*|*frr*
 	Routing daemon that announces the address. Configure the daemon as described for the *bgp* setting of an *address*. Required.
@@ -666,6 +666,6 @@ _/etc/haven/haven.conf_, _/etc/haven/key_
 
 # SEE ALSO
 
-*haven-agents*(5), *haven-alerts*(7), *haven-arbiters*(5), *haven*(8), *havend*(8), *haven-checks*(7), *haven-cloud*(7), *haven-databases*(5),
-*haven-director*(5), *haven-fencing*(5), *haven-filesystem*(5), *haven-groups*(5), *haven-mirror*(5), *haven-postgresql*(5),
-*haven-protocol-checks*(7)
+*haven-agents*(5), *haven-alerts*(7), *haven-arbiters*(5), *haven*(8), *havend*(8), *haven-checks*(7), *haven-cloud*(7),
+*haven-databases*(5), *haven-director*(5), *haven-fencing*(5), *haven-filesystem*(5), *haven-groups*(5), *haven-mirror*(5),
+*haven-postgresql*(5), *haven-protocol-checks*(7)
