@@ -78,15 +78,15 @@ static void print_failure(const struct options *o, uint64_t seed, const struct s
                r->text);
         if (o->trace)
                 return;
-        char *story = NULL;
+        char *description = NULL;
         size_t size = 0;
-        FILE *memory = open_memstream(&story, &size);
+        FILE *memory = open_memstream(&description, &size);
         if (!memory)
                 return;
         schedule_run(&o->schedule, seed, memory);
         fclose(memory);
-        sim_print_trace_tail(story, stdout);
-        free(story);
+        sim_print_trace_tail(description, stdout);
+        free(description);
 }
 
 static void run_job_seeds(const struct options *o, int job, struct sim_stats *t)

@@ -102,14 +102,14 @@ void sim_stats_print(const struct sim_stats *t, uint64_t first_seed, double wall
         fputs("\n", out);
 }
 
-void sim_print_trace_tail(const char *story, FILE *out)
+void sim_print_trace_tail(const char *description, FILE *out)
 {
-        const char *end = strstr(story, "VIOLATION"), *from;
+        const char *end = strstr(description, "VIOLATION"), *from;
         int lines = 0;
 
         end = end ? strchr(end, '\n') : NULL;
-        end = end ? end : story + strlen(story);
-        for (from = end; from > story && lines < TRACE_TAIL_LINES; from--)
+        end = end ? end : description + strlen(description);
+        for (from = end; from > description && lines < TRACE_TAIL_LINES; from--)
                 lines += from[-1] == '\n' && from != end;
         fprintf(out, "    ...\n%.*s\n", (int)(end - from), from);
 }

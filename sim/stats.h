@@ -23,4 +23,4 @@ void sim_stats_print(const struct sim_stats *t, uint64_t first_seed, double wall
 /* Prints the needless moves and outages that scheduling delays caused (--jitter). */
 void sim_stats_print_jitter(const struct sim_stats *t, FILE *out);
 /* Prints the last lines of a trace, up to and including its first violation. */
-void sim_print_trace_tail(const char *story, FILE *out);
+void sim_print_trace_tail(const char *description, FILE *out);

@@ -6,16 +6,16 @@
 static const struct cluster_shared_state *node_shared_state(const struct scenario_context *s, uint8_t node)
 {
         static const struct cluster_shared_state none;
-        const struct cluster *brain = world_node_cluster(s->w, node);
+        const struct cluster *cluster = world_node_cluster(s->w, node);
 
-        return brain ? cluster_get_shared_state(brain) : &none;
+        return cluster ? cluster_get_shared_state(cluster) : &none;
 }
 
 static struct version node_document_version(const struct scenario_context *s, uint8_t node)
 {
-        const struct cluster *brain = world_node_cluster(s->w, node);
+        const struct cluster *cluster = world_node_cluster(s->w, node);
 
-        return brain ? cluster_document(brain)->version : (struct version){0};
+        return cluster ? cluster_document(cluster)->version : (struct version){0};
 }
 
 /* Sets up a test of rules 1 and 10. Node 0 still acts as the leader, and takes group1 away from node 1.

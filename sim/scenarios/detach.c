@@ -22,11 +22,11 @@ static void expect_refusal(struct scenario_context *s, uint8_t node, span within
 {
         world_detach_node(s->w, node);
         scenario_run_for(s, within);
-        const struct cluster *brain = world_node_cluster(s->w, node);
-        scenario_expect(s, brain && cluster_detach_progress(brain)->state == DETACH_NONE,
+        const struct cluster *cluster = world_node_cluster(s->w, node);
+        scenario_expect(s, cluster && cluster_detach_progress(cluster)->state == DETACH_NONE,
                         "node %u has not refused", node);
-        if (brain)
-                scenario_expect_logged(s, cluster_detach_progress(brain)->refusal, text);
+        if (cluster)
+                scenario_expect_logged(s, cluster_detach_progress(cluster)->refusal, text);
 }
 
 static void expect_undisturbed(struct scenario_context *s)

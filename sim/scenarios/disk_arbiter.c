@@ -143,12 +143,12 @@ static void test_renewal_completes_late(struct scenario_context *s)
                 world_run(s->w, TIME_STEP);
         scenario_expect(s, run_until_write_begins(s, leader, DISK_RENEWAL, span_s(1)),
                         "the leader does not renew");
-        const struct cluster_shared_state *promise =
+        const struct cluster_shared_state *shared =
                 cluster_get_shared_state(world_node_cluster(s->w, leader));
-        instant before = promise->lease_end;
-        for (int ms = 0; ms < 400 && promise->lease_end.us == before.us; ms++)
+        instant before = shared->lease_end;
+        for (int ms = 0; ms < 400 && shared->lease_end.us == before.us; ms++)
                 world_run(s->w, span_ms(1));
-        scenario_expect(s, promise->lease_end.us != before.us, "a slow renewal renews nothing");
+        scenario_expect(s, shared->lease_end.us != before.us, "a slow renewal renews nothing");
         world_cut_arbiter_link(s->w, leader, true);
         scenario_run_for(s, span_s(3));
         scenario_expect_holder(s, leader, !leader);

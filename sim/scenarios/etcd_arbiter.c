@@ -9,12 +9,12 @@
 /* Runs until the node's lease is renewed. Returns false if that takes more than 500 ms. */
 static bool run_until_lease_renewal(struct scenario_context *s, uint8_t node)
 {
-        const struct cluster_shared_state *promise = cluster_get_shared_state(world_node_cluster(s->w, node));
-        instant before = promise->lease_end;
+        const struct cluster_shared_state *shared = cluster_get_shared_state(world_node_cluster(s->w, node));
+        instant before = shared->lease_end;
 
-        for (int64_t us = 0; us < 500000 && promise->lease_end.us == before.us; us += 200)
+        for (int64_t us = 0; us < 500000 && shared->lease_end.us == before.us; us += 200)
                 scenario_run_for(s, span_us(200));
-        return promise->lease_end.us != before.us;
+        return shared->lease_end.us != before.us;
 }
 
 /* Tests rule 24: a lease starts before the request is sent. The leader's request takes so long that little of

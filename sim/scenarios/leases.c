@@ -5,16 +5,16 @@
 
 static uint32_t node_term(const struct scenario_context *s, uint8_t node)
 {
-        const struct cluster *brain = world_node_cluster(s->w, node);
+        const struct cluster *cluster = world_node_cluster(s->w, node);
 
-        return brain ? cluster_get_shared_state(brain)->term : 0;
+        return cluster ? cluster_get_shared_state(cluster)->term : 0;
 }
 
 static instant node_lease_end(const struct scenario_context *s, uint8_t node)
 {
-        const struct cluster *brain = world_node_cluster(s->w, node);
+        const struct cluster *cluster = world_node_cluster(s->w, node);
 
-        return brain ? cluster_get_shared_state(brain)->lease_end : INSTANT_LONG_AGO;
+        return cluster ? cluster_get_shared_state(cluster)->lease_end : INSTANT_LONG_AGO;
 }
 
 /* Tests rule 4: an ordinary heartbeat that echoes the leader's sequence number is not an acknowledgment. For

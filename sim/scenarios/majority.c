@@ -153,10 +153,10 @@ static void test_leader_dies(struct scenario_context *s)
                 s, world_time_without_lease(s->w, 1).us == 0 && world_time_without_lease(s->w, 2).us == 0,
                 "a gate closed elsewhere");
         scenario_expect_max_outage(s, 0, FAILOVER_TIME_MAX);
-        const char *story = world_drain_log(s->w);
-        scenario_expect_logged(s, story, "beta leader beta: elected cluster leader (election 2)\n");
+        const char *description = world_drain_log(s->w);
+        scenario_expect_logged(s, description, "beta leader beta: elected cluster leader (election 2)\n");
         scenario_expect_logged(
-                s, story,
+                s, description,
                 "beta group-moved group0: alpha is unreachable and its permission to run groups has expired; starting failover\n"
                 "beta group-moved group0: assigned to beta: the first eligible node in order of preference");
 }

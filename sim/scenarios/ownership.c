@@ -78,7 +78,7 @@ static void test_second_move_from_hung_owner(struct scenario_context *s)
 static void test_partition_while_adding_node(struct scenario_context *s)
 {
         uint8_t leader = world_leader(s->w), other = !leader;
-        const struct cluster *brain;
+        const struct cluster *cluster;
 
         scenario_wait_up_to(s, span_ms(100));
         world_set_link_delay(s->w, leader, other, span_ms(5));
@@ -87,12 +87,12 @@ static void test_partition_while_adding_node(struct scenario_context *s)
         scenario_run_for(s, span_ms(300));
         world_set_node_list(s->w, leader, 7);
         for (int ms = 0; ms < 1500; ms++) {
-                brain = world_node_cluster(s->w, leader);
-                if (brain && cluster_document(brain)->old_voters)
+                cluster = world_node_cluster(s->w, leader);
+                if (cluster && cluster_document(cluster)->old_voters)
                         break;
                 scenario_run_for(s, span_ms(1));
         }
-        scenario_expect(s, brain && cluster_document(brain)->old_voters, "the third is not to vote");
+        scenario_expect(s, cluster && cluster_document(cluster)->old_voters, "the third is not to vote");
         world_isolate_node(s->w, other, true);
         world_set_link_delay(s->w, leader, other, SPAN_ZERO);
         scenario_run_for(s, span_s(8));

@@ -29,9 +29,9 @@ static void boot_without_carrier(struct scenario_context *s, uint8_t nodes)
 
 static void expect_no_failure(struct scenario_context *s, uint8_t nodes)
 {
-        const char *story = world_drain_log(s->w);
+        const char *description = world_drain_log(s->w);
 
-        scenario_expect(s, strstr(story, "group-failed") == NULL, "not yet was taken for a failure");
+        scenario_expect(s, strstr(description, "group-failed") == NULL, "not yet was taken for a failure");
         for (uint8_t g = 0; g < 2; g++)
                 for (uint8_t i = 0; i < nodes; i++)
                         if (world_is_powered(s->w, i))

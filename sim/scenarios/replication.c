@@ -491,19 +491,19 @@ static void test_target_declines_switchover(struct scenario_context *s)
  * the node has the address, so clients would write to a replica. */
 static void test_release_precedes_demotion(struct scenario_context *s)
 {
-        const struct cluster *brain = world_node_cluster(s->w, 0);
+        const struct cluster *cluster = world_node_cluster(s->w, 0);
 
         scenario_wait_up_to(s, span_ms(100));
         scenario_move_group(s, 0, 1);
         for (int ms = 0; ms < 1000; ms++) {
                 scenario_run_for(s, span_ms(1));
                 scenario_expect(s,
-                                !cluster_holds_group(brain, world_group_id(0)) ||
-                                        cluster_replication_instructions(brain, 0).upstream == NODE_NONE,
+                                !cluster_holds_group(cluster, world_group_id(0)) ||
+                                        cluster_replication_instructions(cluster, 0).upstream == NODE_NONE,
                                 "it is to follow another while it holds the group");
         }
         scenario_expect_holder(s, 0, 1);
-        scenario_expect(s, cluster_replication_instructions(brain, 0).upstream == 1,
+        scenario_expect(s, cluster_replication_instructions(cluster, 0).upstream == 1,
                         "it does not follow the new owner");
 }
 

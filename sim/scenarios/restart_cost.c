@@ -16,8 +16,8 @@
 static void expect_failure_timeout(struct scenario_context *s, int ms)
 {
         for (uint64_t left = world_all_nodes(s->w); left; left &= left - 1) {
-                const struct cluster *brain = world_node_cluster(s->w, (uint8_t)__builtin_ctzll(left));
-                int dead = brain ? (int)span_to_ms(cluster_timing(brain).dead) : ms;
+                const struct cluster *cluster = world_node_cluster(s->w, (uint8_t)__builtin_ctzll(left));
+                int dead = cluster ? (int)span_to_ms(cluster_timing(cluster).dead) : ms;
                 scenario_expect(s, dead == ms, "the failure timeout is %d ms, not %d ms", dead, ms);
         }
 }

@@ -43,9 +43,9 @@ void scenario_expect_max_outage(struct scenario_context *s, uint8_t group, span 
                         (double)unheld.us / 1000, (double)most.us / 1000);
 }
 
-void scenario_expect_logged(struct scenario_context *s, const char *story, const char *text)
+void scenario_expect_logged(struct scenario_context *s, const char *description, const char *text)
 {
-        scenario_expect(s, strstr(story, text) != NULL, "nobody told: '%s'", text);
+        scenario_expect(s, strstr(description, text) != NULL, "nobody told: '%s'", text);
 }
 
 void scenario_run_for(struct scenario_context *s, span length)

@@ -128,8 +128,8 @@ static void test_standby_survives_leader_change(struct scenario_context *s)
                 world_power_on(s->w, i);
         }
         scenario_run_for(s, span_s(8));
-        const struct cluster *brain = world_node_cluster(s->w, 2);
-        scenario_expect(s, !cluster_document(brain)->member[2].standby,
+        const struct cluster *cluster = world_node_cluster(s->w, 2);
+        scenario_expect(s, !cluster_document(cluster)->member[2].standby,
                         "its standby began anew with each leader");
 }
 

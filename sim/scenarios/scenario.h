@@ -37,8 +37,8 @@ void scenario_expect(struct scenario_context *s, bool ok, const char *format, ..
 void scenario_expect_holder(struct scenario_context *s, uint8_t group, uint8_t node);
 void scenario_expect_settles(struct scenario_context *s, span within);
 void scenario_expect_max_outage(struct scenario_context *s, uint8_t group, span most);
-/* Expects that `story`, a result of world_drain_log(), contains `text`. */
-void scenario_expect_logged(struct scenario_context *s, const char *story, const char *text);
+/* Expects that `description`, a result of world_drain_log(), contains `text`. */
+void scenario_expect_logged(struct scenario_context *s, const char *description, const char *text);
 
 /* Runs for a fraction of `length` that depends on the seed, so that the seeds cover the whole interval. */
 void scenario_wait_up_to(struct scenario_context *s, span length);

@@ -14,12 +14,13 @@ static void test_power_cut(struct scenario_context *s)
                 scenario_expect_holder(s, g, other);
         scenario_expect_max_outage(s, dead, span_ms(550));
         scenario_expect_max_outage(s, other, SPAN_ZERO);
-        const char *story = world_drain_log(s->w);
-        scenario_expect_logged(s, story,
+        const char *description = world_drain_log(s->w);
+        scenario_expect_logged(s, description,
                                dead ? "node-down beta: offline: no heartbeat on any link for"
                                     : "node-down alpha: offline: no heartbeat on any link");
         scenario_expect_logged(
-                s, story, "is unreachable and its permission to run groups has expired; starting failover");
+                s, description,
+                "is unreachable and its permission to run groups has expired; starting failover");
 }
 
 /* Cuts all heartbeat links, so that both nodes run both groups, as a weak arbiter permits. After the
@@ -44,10 +45,10 @@ static void test_split_brain_heals(struct scenario_context *s)
                 scenario_expect(s, world_split_brain_time(s->w, g).us < span_ms(2800).us,
                                 "group%u: two owners after the heal", g);
         }
-        const char *story = world_drain_log(s->w);
-        scenario_expect_logged(s, story,
+        const char *description = world_drain_log(s->w);
+        scenario_expect_logged(s, description,
                                "a network partition has ended with the group running on two nodes; ");
-        scenario_expect_logged(s, story, " started the group first and keeps running it, ");
+        scenario_expect_logged(s, description, " started the group first and keeps running it, ");
 }
 
 static void test_split_brain_heals_repeatedly(struct scenario_context *s)
@@ -293,11 +294,11 @@ static void test_node_loses_state(struct scenario_context *s)
         world_lose_state(s->w, 1);
         world_power_on(s->w, 1);
         scenario_run_for(s, span_s(3));
-        const char *story = world_drain_log(s->w);
+        const char *description = world_drain_log(s->w);
         scenario_expect_logged(
-                s, story,
+                s, description,
                 "beta member beta: this node's state file is missing or invalid, so the node cannot vote or run groups");
-        scenario_expect_logged(s, story, "by the cluster leader alpha");
+        scenario_expect_logged(s, description, "by the cluster leader alpha");
         scenario_expect_max_outage(s, 0, SPAN_ZERO);
         scenario_move_group(s, 1, 1);
         scenario_run_for(s, span_s(1));

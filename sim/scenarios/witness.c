@@ -40,16 +40,16 @@ static void test_restart_during_partition(struct scenario_context *s)
 static void test_stale_request_cannot_readmit(struct scenario_context *s)
 {
         uint8_t old = world_leader(s->w), next = !old;
-        const struct cluster *brain = world_node_cluster(s->w, next);
+        const struct cluster *cluster = world_node_cluster(s->w, next);
 
         scenario_wait_up_to(s, span_ms(100));
         world_witness_delay_requests(s->w, old, span_ms(130));
         world_cut_pair(s->w, 0, 1, true);
         for (int ms = 0; ms < 300; ms++)
-                if (cluster_leader(brain) != next ||
-                    cluster_committed_version(brain).term != cluster_term(brain))
+                if (cluster_leader(cluster) != next ||
+                    cluster_committed_version(cluster).term != cluster_term(cluster))
                         scenario_run_for(s, span_ms(1));
-        scenario_expect(s, cluster_leader(brain) == next, "the witness did not vote for the other");
+        scenario_expect(s, cluster_leader(cluster) == next, "the witness did not vote for the other");
         world_change_arbiter_state(s->w, ARBITER_STATE_DELETE);
         world_witness_delay_requests(s->w, old, span_ms(400 + 4 * (int64_t)s->seed));
         scenario_run_for(s, span_ms(610));

@@ -65,11 +65,11 @@ bool arbiter_model_transmit(struct world *w, const struct arbiter_path *way, uin
 void arbiter_model_deliver_reply(struct world *w, uint8_t node, const struct witness_reply *a, instant asked)
 {
         static struct document document;
-        struct arbiter_reply told = witness_convert_reply(a, &document);
+        struct arbiter_reply reply = witness_convert_reply(a, &document);
 
-        machine_step(
-                w, &w->machine[node],
-                &(struct cluster_event){.type = CLUSTER_EV_ARBITER, .requested_at = asked, .arbiter = &told});
+        machine_step(w, &w->machine[node],
+                     &(struct cluster_event){
+                             .type = CLUSTER_EV_ARBITER, .requested_at = asked, .arbiter = &reply});
 }
 
 void arbiter_model_create(struct world *w)

@@ -36,10 +36,10 @@ static void on_request(struct world *w, void *self, uint8_t node)
         struct arbiter_reply a;
         const char *text;
         instant now = machine_clock(w, m);
-        struct peer_liveness sight = cluster_get_peer_liveness(m->cluster, !node);
+        struct peer_liveness liveness = cluster_get_peer_liveness(m->cluster, !node);
         f->node[node].dead = cluster_timing(m->cluster).dead; /* the timeout can change at run time */
-        bool begin = arbiter_fence_handle_request(&f->node[node], &w->output.arbiter_request, &sight, now, &a,
-                                                  &text);
+        bool begin = arbiter_fence_handle_request(&f->node[node], &w->output.arbiter_request, &liveness, now,
+                                                  &a, &text);
 
         if (begin)
                 machine_fence_node(w, m, !node);
@@ -64,8 +64,8 @@ void world_report_confirmed_off(struct world *w, uint8_t by, uint8_t node)
 
         if (w->config.arbiter != &arbiter_fence || !m->core_up || node == by)
                 return;
-        struct peer_liveness sight = cluster_get_peer_liveness(m->cluster, node);
-        arbiter_fence_confirm_off(&f->node[by], &sight, machine_clock(w, m));
+        struct peer_liveness liveness = cluster_get_peer_liveness(m->cluster, node);
+        arbiter_fence_confirm_off(&f->node[by], &liveness, machine_clock(w, m));
 }
 
 const struct arbiter_model arbiter_fence = {

@@ -212,13 +212,13 @@ void machine_step(struct world *w, struct machine *m, struct cluster_event *ev)
 
 static void append_log_entry(struct world *w, const struct machine *m, const struct cluster_log_entry *n)
 {
-        size_t room = EVENT_LOG_SIZE - w->log_length;
+        size_t capacity = EVENT_LOG_SIZE - w->log_length;
 
         if (w->log) {
-                int length = snprintf(w->log + w->log_length, room, "%s %s %s: %s\n",
+                int length = snprintf(w->log + w->log_length, capacity, "%s %s %s: %s\n",
                                       world_node_name(w, machine_index(w, m)),
                                       cluster_log_event_type_name(n->type), n->subject, n->text);
-                if (length > 0 && (size_t)length < room)
+                if (length > 0 && (size_t)length < capacity)
                         w->log_length += (size_t)length;
         }
         if (w->config.trace)
@@ -519,26 +519,26 @@ static void exit_core(struct world *w, struct machine *m)
 
 static void process_step_output(struct world *w, struct machine *m)
 {
-        /* `todo` is valid only until the arbiter is called, because the arbiter may run the next step. */
-        const struct cluster_output *todo = &w->output;
+        /* `output` is valid only until the arbiter is called, because the arbiter may run the next step. */
+        const struct cluster_output *output = &w->output;
         const struct arbiter_model *arbiter = w->config.arbiter;
 
         write_shared_state(w, m);
-        for (uint8_t i = 0; i < todo->log_count; i++)
-                append_log_entry(w, m, &todo->log[i]);
-        for (uint8_t i = 0; i < todo->action_count; i++)
-                run_action(w, m, &todo->action[i]);
-        send_messages(w, m, todo->send_to);
+        for (uint8_t i = 0; i < output->log_count; i++)
+                append_log_entry(w, m, &output->log[i]);
+        for (uint8_t i = 0; i < output->action_count; i++)
+                run_action(w, m, &output->action[i]);
+        send_messages(w, m, output->send_to);
         world_check_invariants(w, m);
-        if (todo->save)
+        if (output->save)
                 machine_save_state(w, m);
         sim_db_send_instructions(w, m);
-        if (todo->exit) {
+        if (output->exit) {
                 exit_core(w, m);
                 return;
         }
         m->due = machine_to_world_time(m, cluster_deadline(m->cluster));
-        bool asks = todo->arbiter_request.type != ARBITER_NO_REQUEST;
+        bool asks = output->arbiter_request.type != ARBITER_NO_REQUEST;
         if (arbiter && arbiter->on_step)
                 arbiter->on_step(w, w->arbiter_state, machine_index(w, m));
         if (arbiter && asks)

@@ -71,29 +71,29 @@ static void disable_copy_on_write(int fd)
         (void)ioctl(fd, FS_IOC_SETFLAGS, &flags); /* Other file systems neither support nor need the flag. */
 }
 
-/* Opens the spare file and, if there is space, reserves blocks for `room` bytes. Returns the descriptor or a
+/* Opens the spare file and, if there is space, reserves blocks for `capacity` bytes. Returns the descriptor or a
  * negative errno. */
-static int open_spare_file(const char *spare, size_t room, mode_t mode)
+static int open_spare_file(const char *spare, size_t capacity, mode_t mode)
 {
         int fd = open(spare, O_WRONLY | O_CREAT | O_CLOEXEC, mode);
         struct stat st;
 
         if (fd == -1)
                 return -errno;
-        if (fstat(fd, &st) == 0 && (size_t)st.st_blocks * 512 < room) {
+        if (fstat(fd, &st) == 0 && (size_t)st.st_blocks * 512 < capacity) {
                 if (st.st_size == 0)
                         disable_copy_on_write(fd);
                 /* A failure is ignored here. If the disk is too full for the new content, the later write()
                  * reports the error. */
-                (void)fallocate(fd, FALLOC_FL_KEEP_SIZE, 0, (off_t)room);
+                (void)fallocate(fd, FALLOC_FL_KEEP_SIZE, 0, (off_t)capacity);
         }
         return fd;
 }
 
-static int write_in_place(const char *spare, const void *bytes, size_t n, size_t room, mode_t mode)
+static int write_in_place(const char *spare, const void *bytes, size_t n, size_t capacity, mode_t mode)
 {
         struct stat st;
-        int fd = open_spare_file(spare, room, mode);
+        int fd = open_spare_file(spare, capacity, mode);
 
         if (fd < 0)
                 return fd;
@@ -101,7 +101,7 @@ static int write_in_place(const char *spare, const void *bytes, size_t n, size_t
         /* Truncation frees the reserved blocks beyond the new end, so reserve them again. */
         if (!error && fstat(fd, &st) == 0 && (size_t)st.st_size > n) {
                 error = ftruncate(fd, (off_t)n) == -1 ? -errno : 0;
-                (void)fallocate(fd, FALLOC_FL_KEEP_SIZE, 0, (off_t)room);
+                (void)fallocate(fd, FALLOC_FL_KEEP_SIZE, 0, (off_t)capacity);
         }
         if (!error && fsync(fd) == -1)
                 error = -errno;
@@ -110,13 +110,13 @@ static int write_in_place(const char *spare, const void *bytes, size_t n, size_t
         return error;
 }
 
-int file_replace_preallocated(const char *path, const void *bytes, size_t n, size_t room, mode_t mode)
+int file_replace_preallocated(const char *path, const void *bytes, size_t n, size_t capacity, mode_t mode)
 {
         char spare[PATH_MAX];
 
         if ((size_t)snprintf(spare, sizeof(spare), "%s.spare", path) >= sizeof(spare))
                 return -ENAMETOOLONG;
-        int error = write_in_place(spare, bytes, n, room, mode);
+        int error = write_in_place(spare, bytes, n, capacity, mode);
         if (error)
                 return error;
         if (renameat2(AT_FDCWD, spare, AT_FDCWD, path, RENAME_EXCHANGE) == -1 && rename(spare, path) == -1)
@@ -129,7 +129,7 @@ int file_replace_preallocated(const char *path, const void *bytes, size_t n, siz
                 return error;
         }
         /* Reserve space for the next call while the disk still has some. */
-        int fd = open_spare_file(spare, room, mode);
+        int fd = open_spare_file(spare, capacity, mode);
         if (fd >= 0)
                 close(fd);
         return 0;

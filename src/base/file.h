@@ -14,10 +14,10 @@ ssize_t file_read(const char *path, void *buffer, size_t size);
 int file_replace(const char *path, const void *bytes, size_t n, mode_t mode);
 
 /* Replaces `path` like file_replace(), but also works on a full disk. A second file, PATH.spare, reserves
- * blocks for `room` bytes. The new content is written to the spare file in place, and the two files then
- * exchange names. After one call while the disk had free space, later calls of up to `room` bytes need no
+ * blocks for `capacity` bytes. The new content is written to the spare file in place, and the two files then
+ * exchange names. After one call while the disk had free space, later calls of up to `capacity` bytes need no
  * more space. They might still need space if the file system cannot exchange names (NFS). */
-int file_replace_preallocated(const char *path, const void *bytes, size_t n, size_t room, mode_t mode);
+int file_replace_preallocated(const char *path, const void *bytes, size_t n, size_t capacity, mode_t mode);
 
 /* Overwrites an existing file in place, which needs no free space. Returns 0, -EINVAL if the size of the file
  * is not `n`, or another negative errno. The write is atomic across a power failure only if it is smaller

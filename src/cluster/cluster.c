@@ -117,14 +117,14 @@ uint8_t cluster_supported_level(const struct cluster *c)
 void cluster_log(struct cluster *c, enum log_event_type kind, enum reason_code code, const char *subject,
                  const char *format, ...)
 {
-        struct cluster_output *todo = c->output;
+        struct cluster_output *output = c->output;
         char whole[2 * CLUSTER_TEXT_SIZE];
         va_list args;
 
-        if (todo->log_count == CLUSTER_LOG_ENTRIES_MAX)
+        if (output->log_count == CLUSTER_LOG_ENTRIES_MAX)
                 /* Drop further log entries. The first entries of a step are the ones that name the cause. */
                 return;
-        struct cluster_log_entry *n = &todo->log[todo->log_count++];
+        struct cluster_log_entry *n = &output->log[output->log_count++];
         n->type = kind;
         n->code = code;
         n->epoch = (struct epoch){0};
@@ -156,14 +156,14 @@ void cluster_log_group_started(struct cluster *c, uint8_t group, struct epoch ep
 struct cluster_action *cluster_add_action(struct cluster *c, enum cluster_action_type kind, uint8_t group,
                                           struct epoch epoch, bool probe)
 {
-        struct cluster_output *todo = c->output;
+        struct cluster_output *output = c->output;
 
-        assert(todo->action_count < CLUSTER_ACTIONS_MAX);
-        todo->action[todo->action_count++] =
+        assert(output->action_count < CLUSTER_ACTIONS_MAX);
+        output->action[output->action_count++] =
                 (struct cluster_action){.type = kind, .group = group, .epoch = epoch, .probe = probe};
         if (is_lock(c, group) && kind != ACTION_FENCE)
-                todo->action[todo->action_count - 1].lock = c->settings->group[group].id;
-        return &todo->action[todo->action_count - 1];
+                output->action[output->action_count - 1].lock = c->settings->group[group].id;
+        return &output->action[output->action_count - 1];
 }
 
 void cluster_add_node_action(struct cluster *c, enum cluster_action_type kind, uint8_t node)
@@ -280,20 +280,20 @@ static void run_update_passes(struct cluster *c)
         c->last_step = c->now;
 }
 
-static void begin_step(struct cluster *c, instant now, struct cluster_output *todo)
+static void begin_step(struct cluster *c, instant now, struct cluster_output *output)
 {
-        todo->send_to = 0;
-        todo->save = todo->exit = todo->renumber = false;
-        todo->arbiter_request.type = ARBITER_NO_REQUEST;
-        todo->action_count = todo->log_count = todo->completed_count = 0;
-        c->output = todo;
+        output->send_to = 0;
+        output->save = output->exit = output->renumber = false;
+        output->arbiter_request.type = ARBITER_NO_REQUEST;
+        output->action_count = output->log_count = output->completed_count = 0;
+        c->output = output;
         c->now = instant_max(now, c->last_step);
         c->edited = c->changed = false;
 }
 
-void cluster_init_group(struct cluster *c, uint8_t g, struct group_ownership tenure)
+void cluster_init_group(struct cluster *c, uint8_t g, struct group_ownership ownership)
 {
-        c->ownership[g] = tenure;
+        c->ownership[g] = ownership;
         c->tracking[g] = (struct group_tracking){.refused_node = NODE_NONE};
         c->replication[g] = (struct group_replication){.former_owner = NODE_NONE};
         memset(c->facts[g], 0, sizeof(c->facts[g]));
@@ -388,9 +388,9 @@ static void detect_own_pause(struct cluster *c)
                 duration_format(gap, text));
 }
 
-void cluster_step(struct cluster *c, const struct cluster_event *event, struct cluster_output *ret_todo)
+void cluster_step(struct cluster *c, const struct cluster_event *event, struct cluster_output *ret_output)
 {
-        begin_step(c, event->now, ret_todo);
+        begin_step(c, event->now, ret_output);
         tuning_measure_wakeup_delay(c);
         restart_cost_record_pause(c);
         if (event->type == CLUSTER_EV_DUPLICATE) {
@@ -516,8 +516,8 @@ int cluster_reconfigure(struct cluster *c, const struct cluster_settings *given)
 {
         struct cluster_settings next = *given;
         const struct cluster_settings *old = c->settings, *settings = &next;
-        struct group_ownership tenure[CLUSTER_GROUPS_MAX];
-        struct group_tracking care[CLUSTER_GROUPS_MAX];
+        struct group_ownership ownership[CLUSTER_GROUPS_MAX];
+        struct group_tracking tracking[CLUSTER_GROUPS_MAX];
         struct group_replication copies[CLUSTER_GROUPS_MAX];
 
         assert(settings->node_count == old->node_count && settings->self == old->self);
@@ -545,15 +545,15 @@ int cluster_reconfigure(struct cluster *c, const struct cluster_settings *given)
         }
         for (uint8_t j = 0; j < settings->group_count; j++) {
                 int i = cluster_group_index(c, settings->group[j].id);
-                tenure[j] = i >= 0 ? c->ownership[i] : ownership_initial_state(c, &settings->group[j]);
+                ownership[j] = i >= 0 ? c->ownership[i] : ownership_initial_state(c, &settings->group[j]);
                 if (i < 0)
-                        unconfigured_restore_group(c, settings->group[j].id, &tenure[j]);
-                care[j] = i >= 0 ? c->tracking[i] : (struct group_tracking){.refused_node = NODE_NONE};
+                        unconfigured_restore_group(c, settings->group[j].id, &ownership[j]);
+                tracking[j] = i >= 0 ? c->tracking[i] : (struct group_tracking){.refused_node = NODE_NONE};
                 copies[j] =
                         i >= 0 ? c->replication[i] : (struct group_replication){.former_owner = NODE_NONE};
         }
-        memcpy(c->ownership, tenure, sizeof(tenure[0]) * settings->group_count);
-        memcpy(c->tracking, care, sizeof(care[0]) * settings->group_count);
+        memcpy(c->ownership, ownership, sizeof(ownership[0]) * settings->group_count);
+        memcpy(c->tracking, tracking, sizeof(tracking[0]) * settings->group_count);
         memcpy(c->replication, copies, sizeof(copies[0]) * settings->group_count);
         renumber_peer_reports(c, settings);
         c->own_settings = next;

@@ -315,7 +315,7 @@ struct cluster_event {
          * `group` is ignored. Otherwise 0. */
         uint32_t lock;
         struct epoch epoch;
-        bool yes;       /* ELIGIBILITY, FENCED, ARBITER (weak), and others as described above */
+        bool yes; /* ELIGIBILITY, FENCED, ARBITER (weak), and others as described above */
         bool not_ready; /* ELIGIBILITY without `yes`: a carrier, an interface or the node's own address is missing */
         bool files_missing; /* ELIGIBILITY without `yes`: the node lacks files that it needs first */
         /* ARBITER: the time of the request, read from the clock before any part of the request was sent
@@ -451,12 +451,12 @@ struct cluster_output {
 struct cluster; /* opaque; the caller provides cluster_size() bytes */
 
 size_t cluster_size(void);
-/* Initializes the state machine with a copy of `settings`. Fills `todo` with the actions that the shared
+/* Initializes the state machine with a copy of `settings`. Fills `output` with the actions that the shared
  * memory state requires: adopting the groups that are running, and completing the stops that had begun. */
 void cluster_init(struct cluster *c, const struct cluster_settings *settings,
-                  const struct cluster_start_params *start, struct cluster_output *todo);
+                  const struct cluster_start_params *start, struct cluster_output *output);
 /* Processes one event, and overwrites *ret_todo with what the caller must do. */
-void cluster_step(struct cluster *c, const struct cluster_event *event, struct cluster_output *ret_todo);
+void cluster_step(struct cluster *c, const struct cluster_event *event, struct cluster_output *ret_output);
 
 /* Returns the latest time at which the caller must deliver CLUSTER_EV_TIME. */
 instant cluster_deadline(const struct cluster *c);

@@ -247,10 +247,10 @@ struct cluster {
         uint8_t unsupported_level; /* the unsupported feature level that was last logged */
         /* leader: its first version, or the last one that changed the timing */
         struct version timing_version;
-        uint64_t timing_known;       /* bit i: node i has `timing_version` committed and on disk */
-        instant timing_common;       /* since when all voters have had `timing_version`; INSTANT_NEVER: not yet */
-        instant deferred_since;      /* since when a timing or voter change is deferred; LONG_AGO: none is */
-        instant renumber_due;        /* when to restart haven-core to renumber nodes; LONG_AGO: not needed */
+        uint64_t timing_known;  /* bit i: node i has `timing_version` committed and on disk */
+        instant timing_common;  /* since when all voters have had `timing_version`; INSTANT_NEVER: not yet */
+        instant deferred_since; /* since when a timing or voter change is deferred; LONG_AGO: none is */
+        instant renumber_due;   /* when to restart haven-core to renumber nodes; LONG_AGO: not needed */
         const char *deferral_reason; /* the reason for the deferral that was last logged */
         uint8_t deferral_node;       /* the node that caused the deferral */
         bool has_newest_state;       /* this node knows that no node can have a newer replicated state (K3) */
@@ -270,7 +270,7 @@ struct cluster {
 };
 
 /* Initializes the state for a new group with index `g`. */
-void cluster_init_group(struct cluster *c, uint8_t g, struct group_ownership tenure);
+void cluster_init_group(struct cluster *c, uint8_t g, struct group_ownership ownership);
 
 /* --- Basic queries and helpers (cluster.c) --- */
 static inline bool is_self(const struct cluster *c, uint8_t node)

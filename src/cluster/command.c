@@ -7,11 +7,11 @@
 
 static void complete_command(struct cluster *c, uint8_t i, enum command_error error)
 {
-        struct cluster_output *todo = c->output;
+        struct cluster_output *output = c->output;
 
-        if (todo->completed_count == CLUSTER_COMMANDS_MAX)
+        if (output->completed_count == CLUSTER_COMMANDS_MAX)
                 return; /* The result is reported in a later step. */
-        todo->completed[todo->completed_count++] =
+        output->completed[output->completed_count++] =
                 (struct completed_command){.id = c->command[i].id, .error = error};
         c->command_applied = false;
         for (uint8_t j = i; j + 1 < c->command_count; j++) {

@@ -104,10 +104,10 @@ static void get_unconfirmed_stops(struct reader *r, struct assignment *a)
                         r->failed = true;
                         return;
                 }
-                struct unconfirmed_stop *debt = &a->unconfirmed[a->unconfirmed_count++];
-                debt->node = get_node(r);
-                debt->boot = reader_get_u64(r);
-                debt->epoch = get_epoch(r);
+                struct unconfirmed_stop *unconfirmed = &a->unconfirmed[a->unconfirmed_count++];
+                unconfirmed->node = get_node(r);
+                unconfirmed->boot = reader_get_u64(r);
+                unconfirmed->epoch = get_epoch(r);
         }
 }
 

@@ -393,7 +393,7 @@ int config_renumber_nodes(struct config *c, const uint32_t *ids, size_t count)
         return 0;
 }
 
-static struct config *build_and_validate(struct config_tree *t, const char *path, config_error_fn *on_mistake,
+static struct config *build_and_validate(struct config_tree *t, const char *path, config_error_fn *on_error,
                                          void *user)
 {
         struct config *c = config_xcalloc(1, sizeof(*c));
@@ -404,7 +404,7 @@ static struct config *build_and_validate(struct config_tree *t, const char *path
                 c->file[i] = config_xstrdup(t->file[i]);
         config_build(t, c);
         config_validate(t, c);
-        config_report_errors(t, on_mistake, user);
+        config_report_errors(t, on_error, user);
         if (t->error_count) {
                 config_free(c);
                 c = NULL;
@@ -422,18 +422,18 @@ static void ignore_error(void *user, const char *file, int line, const char *tex
 {
 }
 
-struct config *config_load(const char *path, config_error_fn *on_mistake, void *user)
+struct config *config_load(const char *path, config_error_fn *on_error, void *user)
 {
         struct config_tree t;
 
         config_tree_init(&t, "root");
         config_tree_parse_file(&t, path);
-        return build_and_validate(&t, path, on_mistake, user);
+        return build_and_validate(&t, path, on_error, user);
 }
 
-struct config *config_load_lenient(const char *path, config_error_fn *on_mistake, void *user, bool *ret_good)
+struct config *config_load_lenient(const char *path, config_error_fn *on_error, void *user, bool *ret_good)
 {
-        struct config *c = config_load(path, on_mistake, user);
+        struct config *c = config_load(path, on_error, user);
 
         *ret_good = c != NULL;
         if (c)
@@ -444,11 +444,11 @@ struct config *config_load_lenient(const char *path, config_error_fn *on_mistake
         return c;
 }
 
-struct config *config_parse(const char *text, const char *name, config_error_fn *on_mistake, void *user)
+struct config *config_parse(const char *text, const char *name, config_error_fn *on_error, void *user)
 {
         struct config_tree t;
 
         config_tree_init(&t, "root");
         config_tree_parse_text(&t, name, text);
-        return build_and_validate(&t, name, on_mistake, user);
+        return build_and_validate(&t, name, on_error, user);
 }

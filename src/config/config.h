@@ -395,14 +395,14 @@ typedef void config_error_fn(void *user, const char *file, int line, const char 
 
 /* Reads and validates `path`. Reports all errors in file order, although a syntax error may hide later ones.
  * Returns NULL if there was any error. The caller frees the result with config_free(). */
-struct config *config_load(const char *path, config_error_fn *on_mistake, void *user);
+struct config *config_load(const char *path, config_error_fn *on_error, void *user);
 /* Loads the configuration when havend starts or is upgraded. This function is more tolerant than
  * config_load(): a file that an earlier release accepted is loaded with its earlier meaning, even if this
  * release finds errors in it (strict.h). Any errors are still reported, and set `*ret_good` to false. Returns
  * NULL if the file is invalid under the earlier rules too. */
-struct config *config_load_lenient(const char *path, config_error_fn *on_mistake, void *user, bool *ret_good);
+struct config *config_load_lenient(const char *path, config_error_fn *on_error, void *user, bool *ret_good);
 /* Like config_load(), but parses a string. `name` is the file name used in errors. */
-struct config *config_parse(const char *text, const char *name, config_error_fn *on_mistake, void *user);
+struct config *config_parse(const char *text, const char *name, config_error_fn *on_error, void *user);
 void config_free(struct config *c);
 
 /* Writes the full configuration, including defaults. config_load() reads the output back to an equal

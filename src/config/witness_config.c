@@ -129,7 +129,7 @@ static void build_witness_config(struct config_tree *t, struct witness_config *c
                              "no clusters are defined; add cluster NAME { key = /etc/haven/NAME.key }");
 }
 
-int witness_config_load(const char *path, struct witness_config *ret_config, config_error_fn *on_mistake,
+int witness_config_load(const char *path, struct witness_config *ret_config, config_error_fn *on_error,
                         void *user)
 {
         struct config_tree t;
@@ -139,7 +139,7 @@ int witness_config_load(const char *path, struct witness_config *ret_config, con
         config_tree_parse_file(&t, path);
         if (!t.incomplete)
                 build_witness_config(&t, ret_config);
-        config_report_errors(&t, on_mistake, user);
+        config_report_errors(&t, on_error, user);
         int error = t.error_count ? -EINVAL : 0;
         config_tree_destroy(&t);
         return error;

@@ -26,5 +26,5 @@ struct witness_config {
 };
 
 /* Reads and validates `path`, and reports every error. Returns 0, or -EINVAL if there was any. */
-int witness_config_load(const char *path, struct witness_config *ret_config, config_error_fn *on_mistake,
+int witness_config_load(const char *path, struct witness_config *ret_config, config_error_fn *on_error,
                         void *user);

@@ -40,9 +40,9 @@ bool havend_is_running(const char *socket_path)
         return read && strcmp(name, "havend") == 0;
 }
 
-int havend_connect(int fd, const char *socket_path, span patience)
+int havend_connect(int fd, const char *socket_path, span timeout)
 {
-        instant until = instant_add(instant_now(), patience);
+        instant until = instant_add(instant_now(), timeout);
         struct sockaddr_un to = {.sun_family = AF_UNIX};
 
         if (!text_copy(to.sun_path, sizeof(to.sun_path), socket_path))

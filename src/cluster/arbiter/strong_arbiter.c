@@ -63,11 +63,11 @@ void arbiter_prepare_request(struct cluster *c)
         bool keep = (ask == ARBITER_RENEW || (without && c->arbiter.state_lost)) &&
                     !version_equal(c->arbiter.stored, d->version);
         struct version to_keep = keep ? d->version : (struct version){0};
-        bool news =
+        bool changed =
                 ask != ARBITER_PROBE && (ask != c->arbiter.request_type || term != c->arbiter.request_term ||
                                          (keep && !version_equal(to_keep, c->arbiter.request_version)));
 
-        if ((!news && !instant_reached(c->now, c->arbiter_due)) || is_already_granted(c, ask))
+        if ((!changed && !instant_reached(c->now, c->arbiter_due)) || is_already_granted(c, ask))
                 return;
         *q = (struct arbiter_request){.type = ask,
                                       .term = term,

@@ -33,18 +33,18 @@ struct witness_request witness_convert_request(const struct arbiter_request *q, 
 
 struct arbiter_reply witness_convert_reply(const struct witness_reply *a, struct document *document)
 {
-        struct arbiter_reply told = {.type = a->type,
-                                     .term = a->term,
-                                     .granted = a->granted,
-                                     .state_lost = a->state_lost,
-                                     .state_outdated = a->state_outdated,
-                                     .highest_term = a->highest_term,
-                                     .age = a->age,
-                                     .stored = a->stored};
+        struct arbiter_reply reply = {.type = a->type,
+                                      .term = a->term,
+                                      .granted = a->granted,
+                                      .state_lost = a->state_lost,
+                                      .state_outdated = a->state_outdated,
+                                      .highest_term = a->highest_term,
+                                      .age = a->age,
+                                      .stored = a->stored};
 
         if (a->document && document_decode(a->document, a->document_size, document) == 0)
-                told.document = document;
-        return told;
+                reply.document = document;
+        return reply;
 }
 
 void witness_state_copy(struct witness_state *to, const struct witness_state *from)

@@ -198,8 +198,9 @@ static bool has_inherited_failover(const struct cluster *c)
                 const struct assignment *a = &d->group[i];
                 int g = cluster_group_index(c, a->group);
                 for (uint8_t j = 0; j < a->unconfirmed_count; j++) {
-                        const struct unconfirmed_stop *debt = &a->unconfirmed[j];
-                        if (g < 0 || !peer_has_released(c, debt->node, (uint8_t)g, debt->boot, debt->epoch))
+                        const struct unconfirmed_stop *unconfirmed = &a->unconfirmed[j];
+                        if (g < 0 || !peer_has_released(c, unconfirmed->node, (uint8_t)g, unconfirmed->boot,
+                                                        unconfirmed->epoch))
                                 return true;
                 }
         }
@@ -335,8 +336,8 @@ static void renew_lease(struct cluster *c)
         }
         /* Step down after the failure timeout without a lease. While a slow arbiter is still responding, its
          * own, longer timeout applies. */
-        span patience = c->arbiter.outage_logged ? c->timing.dead : arbiter_failure_timeout(c);
-        if (span_between(c->lease_missed_since, c->now).us > patience.us)
+        span timeout = c->arbiter.outage_logged ? c->timing.dead : arbiter_failure_timeout(c);
+        if (span_between(c->lease_missed_since, c->now).us > timeout.us)
                 election_step_down(
                         c,
                         "a majority of the voting members did not respond within the failure timeout"); /* rule 3 */

@@ -277,20 +277,20 @@ static void log_start_blocked(struct cluster *c, uint8_t g, const struct assignm
  * failover. */
 static bool awaits_address_expiry(struct cluster *c, uint8_t g, const struct assignment *a)
 {
-        struct group_tracking *care = &c->tracking[g];
+        struct group_tracking *tracking = &c->tracking[g];
 
         if (a->unconfirmed_count == 0 || c->settings->ungated_wait.us == 0 || is_lock(c, g) ||
             freeze_covers_unconfirmed_stops(c, g, a))
                 return false;
-        if (!epoch_equal(care->ungated_wait_epoch, a->epoch)) {
-                care->ungated_wait_epoch = a->epoch;
-                care->ungated_wait_since = c->now;
+        if (!epoch_equal(tracking->ungated_wait_epoch, a->epoch)) {
+                tracking->ungated_wait_epoch = a->epoch;
+                tracking->ungated_wait_since = c->now;
                 cluster_log(
                         c, EVENT_TRACE, CODE_NONE, group_name_at(c, g),
                         "delaying the start, because %s might still answer on the virtual IP for a short time",
                         cluster_node_name(c, a->unconfirmed[0].node));
         }
-        return !instant_reached(c->now, instant_add(care->ungated_wait_since, c->settings->ungated_wait));
+        return !instant_reached(c->now, instant_add(tracking->ungated_wait_since, c->settings->ungated_wait));
 }
 
 static void try_start_group(struct cluster *c, uint8_t g, const struct assignment *a)

@@ -232,15 +232,15 @@ void leader_expire_failures(struct cluster *c, uint8_t g, const struct assignmen
 
 static void back_off_after_conflict(struct cluster *c, uint8_t g, uint8_t node)
 {
-        struct group_tracking *care = &c->tracking[g];
+        struct group_tracking *tracking = &c->tracking[g];
 
-        care->refusals = care->refusals < 5 ? care->refusals + 1 : 5;
-        care->refused_node = node;
-        care->refused_until = instant_add(c->now, span_s(care->refusals));
+        tracking->refusals = tracking->refusals < 5 ? tracking->refusals + 1 : 5;
+        tracking->refused_node = node;
+        tracking->refused_until = instant_add(c->now, span_s(tracking->refusals));
         cluster_log(
                 c, EVENT_SPLIT_BRAIN, CODE_ADDRESS_CONFLICT, c->settings->group[g].name,
                 "duplicate IP address: another host uses the group's address, so %s does not start the group; remove the address from that host; retrying in %u s",
-                cluster_node_name(c, node), care->refusals);
+                cluster_node_name(c, node), tracking->refusals);
 }
 
 /* Records any failure that the owner reports for its current epoch. */

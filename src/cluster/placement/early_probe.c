@@ -52,28 +52,28 @@ static void start_probes(struct cluster *c)
 
 void early_probe_update(struct cluster *c)
 {
-        bool news = false;
+        bool changed = false;
 
         if (c->state.document.maintenance)
                 return;
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
                 const struct assignment *a = failover_candidate(c, g);
-                struct group_tracking *care = &c->tracking[g];
+                struct group_tracking *tracking = &c->tracking[g];
                 if (a && is_silent(c, a->owner)) {
-                        if (!epoch_equal(care->early_probe_epoch, a->epoch)) {
-                                care->early_probe_epoch = a->epoch;
-                                care->probe_started = false;
-                                news = true;
+                        if (!epoch_equal(tracking->early_probe_epoch, a->epoch)) {
+                                tracking->early_probe_epoch = a->epoch;
+                                tracking->probe_started = false;
+                                changed = true;
                         }
                         continue;
                 }
-                if (a && care->probe_started)
+                if (a && tracking->probe_started)
                         cluster_add_action(c, ACTION_CANCEL_PROBE, g, a->epoch, false);
-                care->early_probe_epoch =
+                tracking->early_probe_epoch =
                         (struct epoch){0}; /* Probe again when the owner next falls silent. */
-                care->probe_started = false;
+                tracking->probe_started = false;
         }
-        if (news)
+        if (changed)
                 start_probes(c);
 }
 

@@ -55,7 +55,7 @@ static bool is_promotion_forbidden(const struct cluster *c, uint8_t g, const str
 enum eligibility replication_eligibility(const struct cluster *c, uint8_t g, const struct assignment *a,
                                          uint8_t node)
 {
-        const struct group_tracking *care = &c->tracking[g];
+        const struct group_tracking *tracking = &c->tracking[g];
 
         if (!replication_is_supported(c))
                 return ELIGIBILITY_OLD_RELEASE;
@@ -72,8 +72,8 @@ enum eligibility replication_eligibility(const struct cluster *c, uint8_t g, con
             (a->initial_data == INITIAL_DATA_MARKED ||
              (a->initial_data == INITIAL_DATA_EMPTY && state == REPLICA_DATA_STALE)))
                 return ELIGIBILITY_OUT_OF_SYNC;
-        if (care->exit_count && care->exit_node == node &&
-            !instant_reached(c->now, instant_add(care->exited_at, AVOID_NODE_AFTER_EXIT)))
+        if (tracking->exit_count && tracking->exit_node == node &&
+            !instant_reached(c->now, instant_add(tracking->exited_at, AVOID_NODE_AFTER_EXIT)))
                 return ELIGIBILITY_PRIMARY_EXITED;
         return ELIGIBILITY_OK;
 }
@@ -82,28 +82,28 @@ enum eligibility replication_eligibility(const struct cluster *c, uint8_t g, con
 
 void replication_record_primary_exit(struct cluster *c, uint8_t g, const struct assignment *a)
 {
-        struct group_tracking *care = &c->tracking[g];
+        struct group_tracking *tracking = &c->tracking[g];
 
-        if (epoch_equal(care->exit_epoch, a->epoch))
+        if (epoch_equal(tracking->exit_epoch, a->epoch))
                 return;
-        if (care->exit_node != a->owner ||
-            instant_reached(c->now, instant_add(care->exited_at, AVOID_NODE_AFTER_EXIT)))
-                care->exit_count = 0;
-        care->exit_epoch = a->epoch;
-        care->exit_node = a->owner;
-        care->exited_at = c->now;
-        care->exit_count = care->exit_count < 16 ? care->exit_count + 1 : 16;
+        if (tracking->exit_node != a->owner ||
+            instant_reached(c->now, instant_add(tracking->exited_at, AVOID_NODE_AFTER_EXIT)))
+                tracking->exit_count = 0;
+        tracking->exit_epoch = a->epoch;
+        tracking->exit_node = a->owner;
+        tracking->exited_at = c->now;
+        tracking->exit_count = tracking->exit_count < 16 ? tracking->exit_count + 1 : 16;
 }
 
 bool replication_is_restart_delayed(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
-        const struct group_tracking *care = &c->tracking[g];
+        const struct group_tracking *tracking = &c->tracking[g];
 
-        if (!is_replicated(c, g) || care->exit_count < 2 || !epoch_equal(care->exit_epoch, a->epoch))
+        if (!is_replicated(c, g) || tracking->exit_count < 2 || !epoch_equal(tracking->exit_epoch, a->epoch))
                 return false;
-        span pause = span_min(span_multiply(RESTART_DELAY_INITIAL, 1 << (care->exit_count - 2)),
+        span pause = span_min(span_multiply(RESTART_DELAY_INITIAL, 1 << (tracking->exit_count - 2)),
                               RESTART_DELAY_MAX);
-        return !instant_reached(c->now, instant_add(care->exited_at, pause));
+        return !instant_reached(c->now, instant_add(tracking->exited_at, pause));
 }
 
 /* --- The synchronous set --- */

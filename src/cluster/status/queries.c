@@ -387,14 +387,14 @@ static void append_nodes_in_state(const struct cluster *c, uint8_t g, enum group
         }
 }
 
-static void explain_unconfirmed_stop(const struct cluster *c, uint8_t g, const struct unconfirmed_stop *debt,
-                                     struct state_reason *r)
+static void explain_unconfirmed_stop(const struct cluster *c, uint8_t g,
+                                     const struct unconfirmed_stop *unconfirmed, struct state_reason *r)
 {
         char advice[CLUSTER_TEXT_SIZE];
 
-        fencing_unconfirmed_stop_advice(c, g, debt, advice, sizeof(advice));
+        fencing_unconfirmed_stop_advice(c, g, unconfirmed, advice, sizeof(advice));
         set_reason(r, CODE_RELEASE_UNCONFIRMED, "%s has not confirmed that it stopped this group; %s",
-                   cluster_node_name(c, debt->node), advice);
+                   cluster_node_name(c, unconfirmed->node), advice);
 }
 
 /* Explains that a group that is changing to `everywhere` waits for its former owner to stop it. Returns false

@@ -46,10 +46,10 @@ static void count_nodes(const struct cluster *c, uint64_t set, instant now, stru
  * counts as unavailable after two missed checks. */
 static bool is_arbiter_available(const struct cluster *c, instant now)
 {
-        span patience = span_max(span_s(3), span_multiply(c->timing.dead, 2));
+        span timeout = span_max(span_s(3), span_multiply(c->timing.dead, 2));
 
         return arbiter_is_strong(c) && !c->arbiter.state_lost && c->arbiter.answered.us != 0 &&
-               span_between(c->arbiter.answered, now).us < patience.us;
+               span_between(c->arbiter.answered, now).us < timeout.us;
 }
 
 /* Returns whether the status counts a weak arbiter's vote as available. A weak arbiter normally votes for any

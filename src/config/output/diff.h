@@ -25,5 +25,5 @@ bool config_link_is_unchanged(const struct config *old, const struct config *fre
 
 /* Returns true if a running cluster can reload `fresh`. Reports each change that requires a restart
  * instead. */
-bool config_can_reload(const struct config *old, const struct config *fresh, config_error_fn *on_mistake,
+bool config_can_reload(const struct config *old, const struct config *fresh, config_error_fn *on_error,
                        void *user);

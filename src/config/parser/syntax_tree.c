@@ -155,22 +155,21 @@ static int compare_errors_by_location(const void *a, const void *b)
         return x->order < y->order ? -1 : 1;
 }
 
-void config_report_errors(struct config_tree *t, config_error_fn *on_mistake, void *user)
+void config_report_errors(struct config_tree *t, config_error_fn *on_error, void *user)
 {
         char text[128];
 
         if (t->error_count > 1)
                 qsort(t->errors, t->error_count, sizeof(*t->errors), compare_errors_by_location);
         for (size_t i = 0; i < t->error_count; i++)
-                on_mistake(user, t->file[t->errors[i].place.file], t->errors[i].place.line,
-                           t->errors[i].text);
+                on_error(user, t->file[t->errors[i].place.file], t->errors[i].place.line, t->errors[i].text);
         if (config_error_limit_reached(t)) {
                 snprintf(
                         text, sizeof(text),
                         "stopped after %d errors; correct them and check the file again, because there might "
                         "be more",
                         CONFIG_ERRORS_MAX);
-                on_mistake(user, t->file[0], 0, text);
+                on_error(user, t->file[0], 0, text);
         }
 }
 

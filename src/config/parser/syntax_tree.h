@@ -68,7 +68,7 @@ const char *config_format_location(const struct config_tree *t, int from, struct
 /* Returns true once CONFIG_ERRORS_MAX errors have been recorded, so that the caller can stop looking for more. */
 bool config_error_limit_reached(const struct config_tree *t);
 /* Reports all errors, sorted by file and line. */
-void config_report_errors(struct config_tree *t, config_error_fn *on_mistake, void *user);
+void config_report_errors(struct config_tree *t, config_error_fn *on_error, void *user);
 
 struct config_entry *config_entry_new(const char *word, const char *title, struct config_location where);
 void config_entry_free(struct config_entry *e);

@@ -103,10 +103,10 @@ static bool try_free_removed_group(struct core *core, size_t i)
         return shared_group_mark_free(g);
 }
 
-static void read_shared_state(struct core *core, struct cluster_shared_state *ret_promise)
+static void read_shared_state(struct core *core, struct cluster_shared_state *ret_shared)
 {
         struct shared_state *l = core->inherited.shared;
-        struct cluster_shared_state *p = ret_promise;
+        struct cluster_shared_state *p = ret_shared;
 
         memset(p, 0, sizeof(*p));
         p->term = l->term;
@@ -195,36 +195,36 @@ static void leave_cluster(struct core *core)
 
 static void apply_cluster_output(struct core *core)
 {
-        const struct cluster_output *todo = &core->output;
+        const struct cluster_output *output = &core->output;
 
         write_shared_state(core);
-        for (uint8_t i = 0; i < todo->action_count; i++)
-                core_prepare_action(core, &todo->action[i]);
+        for (uint8_t i = 0; i < output->action_count; i++)
+                core_prepare_action(core, &output->action[i]);
         propagate_lease_expiry(core);
         core_status_file_write(core);
-        for (uint8_t i = 0; i < todo->log_count; i++)
-                core_log_cluster_event(core, &todo->log[i]);
+        for (uint8_t i = 0; i < output->log_count; i++)
+                core_log_cluster_event(core, &output->log[i]);
         for (uint8_t g = 0; g < (uint8_t)core->config->group_count; g++)
                 engine_forbid_start(core->engine, g, cluster_may_run_elsewhere(core->cluster, g));
         core_maintenance_update(core);
         core_replication_update(core);
         core_mirrors_update(core);
-        for (uint8_t i = 0; i < todo->action_count; i++)
-                core_execute_action(core, &todo->action[i]);
-        send_heartbeats(core, todo->send_to);
+        for (uint8_t i = 0; i < output->action_count; i++)
+                core_execute_action(core, &output->action[i]);
+        send_heartbeats(core, output->send_to);
         prepare_for_failover(core);
         core_notify_update(core);
-        for (uint8_t i = 0; i < todo->completed_count; i++)
-                core_on_command_done(core, &todo->completed[i]);
-        if (todo->save)
+        for (uint8_t i = 0; i < output->completed_count; i++)
+                core_on_command_done(core, &output->completed[i]);
+        if (output->save)
                 core_save_state(core);
-        if (todo->arbiter_request.type != ARBITER_NO_REQUEST)
+        if (output->arbiter_request.type != ARBITER_NO_REQUEST)
                 core_arbiter_send_request(core);
-        if (todo->renumber)
+        if (output->renumber)
                 core_schedule_restart(core, "the cluster membership has changed");
-        if (todo->exit && cluster_detach_progress(core->cluster)->state == DETACH_EXITING)
+        if (output->exit && cluster_detach_progress(core->cluster)->state == DETACH_EXITING)
                 core_detach_exit(core);
-        else if (todo->exit)
+        else if (output->exit)
                 leave_cluster(core);
 }
 

@@ -220,14 +220,14 @@ static struct delivery_history read_delivery_history(const struct alert_queue *d
         return s;
 }
 
-/* Informational notifications (`news`) may use only three quarters of the messages that the rate limit
+/* Informational notifications (`changed`) may use only three quarters of the messages that the rate limit
  * (`most`) allows. The rest is reserved for failures. Otherwise the many notifications that a large cluster
  * produces at startup could delay the report of a node failure shortly afterwards. */
-span alert_queue_rate_limit_delay(const struct alert_queue *d, const struct config_alert *a, bool news)
+span alert_queue_rate_limit_delay(const struct alert_queue *d, const struct config_alert *a, bool changed)
 {
         const struct delivery_history s = read_delivery_history(d, a->name);
 
-        return delivery_history_wait_time(&s, news ? a->most - a->most / 4 : a->most, a->most_window,
+        return delivery_history_wait_time(&s, changed ? a->most - a->most / 4 : a->most, a->most_window,
                                           instant_wall_clock_us());
 }
 
@@ -442,8 +442,8 @@ static span deliver_if_due(struct alert_destination *t, const struct config_aler
                 t->count = 0;
         if (read_batch(t, unused) == 0) {
                 size_t waiting = collect_pending(t, list);
-                size_t room = delivery_max_batch_size(a),
-                       most = t->batch_limit > 0 && t->batch_limit < room ? t->batch_limit : room;
+                size_t capacity = delivery_max_batch_size(a),
+                       most = t->batch_limit > 0 && t->batch_limit < capacity ? t->batch_limit : capacity;
                 int64_t age =
                         waiting > 0 ? instant_wall_clock_us() - alert_pending_oldest_time(list, waiting) : 0;
 
@@ -542,7 +542,7 @@ void alert_queue_set_role(struct alert_queue *d, enum alert_queue_role role)
 
 /* --- Creation, reload and destruction --- */
 
-int alert_queue_new(uv_loop_t *loop, const struct config *config, int self, struct alert_state *board,
+int alert_queue_new(uv_loop_t *loop, const struct config *config, int self, struct alert_state *alerts,
                     const char *program, const struct alert_queue_hooks *hooks, struct alert_queue **ret_desk)
 {
         struct alert_queue *d = calloc(1, sizeof(*d));
@@ -556,7 +556,7 @@ int alert_queue_new(uv_loop_t *loop, const struct config *config, int self, stru
                 return -ENOMEM;
         }
         d->loop = loop;
-        d->alert_state = board;
+        d->alert_state = alerts;
         d->hooks = *hooks;
         d->first_retry_delay = span_s(1);
         alert_queue_reload(d, config, self);

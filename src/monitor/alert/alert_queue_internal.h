@@ -48,6 +48,6 @@ struct alert_queue {
 
 /* Returns the alert with this name, or NULL if the configuration has none. */
 const struct config_alert *alert_queue_find_alert(const struct alert_queue *d, const char *name);
-/* Returns the time until the rate limit allows the next message. `news` means that the message is only
+/* Returns the time until the rate limit allows the next message. `changed` means that the message is only
  * informational. */
-span alert_queue_rate_limit_delay(const struct alert_queue *d, const struct config_alert *a, bool news);
+span alert_queue_rate_limit_delay(const struct alert_queue *d, const struct config_alert *a, bool changed);

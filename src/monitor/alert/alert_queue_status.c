@@ -100,10 +100,10 @@ static void append_status_error(struct alert_queue_status *v, const char *alert,
 }
 
 /* Adds a message to the view if the rate limit is delaying the alert's notifications. */
-static void append_rate_limit_status(const struct alert_queue *d, const struct config_alert *a, bool news,
+static void append_rate_limit_status(const struct alert_queue *d, const struct config_alert *a, bool changed,
                                      struct alert_queue_status *v)
 {
-        span wait = alert_queue_rate_limit_delay(d, a, news);
+        span wait = alert_queue_rate_limit_delay(d, a, changed);
         time_t next = (time_t)((instant_wall_clock_us() + wait.us) / 1000000);
         char text[128], at[16], window[DURATION_TEXT_SIZE];
         struct tm tm;
@@ -112,7 +112,7 @@ static void append_rate_limit_status(const struct alert_queue *d, const struct c
                 return;
         strftime(at, sizeof(at), "%H:%M", localtime_r(&next, &tm));
         snprintf(text, sizeof(text), "rate limit of %d messages in %s reached%s; next delivery at %s",
-                 a->most, duration_format(a->most_window, window), news ? " for informational alerts" : "",
+                 a->most, duration_format(a->most_window, window), changed ? " for informational alerts" : "",
                  at);
         append_status_error(v, a->name, text);
 }

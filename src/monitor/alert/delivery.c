@@ -388,17 +388,17 @@ static const char *prefix_program_path(const struct delivery *d, const char *why
 static void on_child_exit(void *user, int status)
 {
         struct delivery *d = user;
-        char how[CHILD_STATUS_TEXT_SIZE], said[HELPER_OUTPUT_MAX];
+        char how[CHILD_STATUS_TEXT_SIZE], message[HELPER_OUTPUT_MAX];
         enum delivery_result end = result_from_wait_status(d, status);
         delivery_done_fn *on_done = d->on_done;
         void *to = d->user;
-        const char *left = read_helper_output(d, said), *why = said;
+        const char *left = read_helper_output(d, message), *why = message;
 
         if (d->timed_out)
                 why = "the delivery process timed out and was killed, because the destination or the alert program did not finish in time";
         else if (child_status_error(status))
-                why = prefix_program_path(d, strerror(child_status_error(status)), said);
-        else if (end != DELIVERY_SUCCEEDED && said[0] == '\0')
+                why = prefix_program_path(d, strerror(child_status_error(status)), message);
+        else if (end != DELIVERY_SUCCEEDED && message[0] == '\0')
                 why = child_status_format(status, how);
         delivery_free(d);
         on_done(to, end, why, end == DELIVERY_SUCCEEDED ? left : "");
@@ -422,7 +422,7 @@ static int spawn_child(const struct delivery_setup *s, struct invocation *c, str
                                     .extra_fd = -1,
                                     .on_exit = on_child_exit,
                                     .user = d};
-        span patience = delivery_timeout(s);
+        span timeout = delivery_timeout(s);
 
         add_variable(c, "HOME", "/");
         snprintf(c->variable[c->variable_count], VARIABLE_SIZE, "%s", CHILD_PATH_VARIABLE);
@@ -432,8 +432,8 @@ static int spawn_child(const struct delivery_setup *s, struct invocation *c, str
         if (r != 0)
                 return r;
         if (is_probe(s) || delivery_supports_batching(s->alert->type))
-                patience = span_add(patience, TIMEOUT_GRACE);
-        loop_timer_start(d->timer, patience, SPAN_ZERO);
+                timeout = span_add(timeout, TIMEOUT_GRACE);
+        loop_timer_start(d->timer, timeout, SPAN_ZERO);
         return 0;
 }
 

@@ -35,7 +35,7 @@ static void free_last_trap(struct probe_outcome *past)
 }
 
 /* Stores the last trap message. If allocation fails, the previous message is kept. */
-static void set_last_trap(struct checker_entry *w, instant told, int detail, const char *said)
+static void set_last_trap(struct checker_entry *w, instant told, int detail, const char *message)
 {
         struct probe_outcome *past = calloc(1, sizeof(*past));
 
@@ -43,7 +43,7 @@ static void set_last_trap(struct checker_entry *w, instant told, int detail, con
                 return;
         past->trap_at = told;
         past->detail = detail;
-        past->message = said == NULL ? NULL : strdup(said);
+        past->message = message == NULL ? NULL : strdup(message);
         free_last_trap(w->last_trap);
         w->last_trap = past;
 }
@@ -59,11 +59,11 @@ static void free_check_entry(struct checker_entry *w)
         free(w);
 }
 
-static void set_outcome(struct checker_entry *w, const struct probe_outcome *o, const char *said)
+static void set_outcome(struct checker_entry *w, const struct probe_outcome *o, const char *message)
 {
         free((char *)w->outcome.message);
         w->outcome = *o;
-        w->outcome.message = said == NULL || said[0] == '\0' ? NULL : strdup(said);
+        w->outcome.message = message == NULL || message[0] == '\0' ? NULL : strdup(message);
 }
 
 static void fill_result(const struct checker_entry *w, bool changed, struct check_result *ret_result,
@@ -551,13 +551,13 @@ int checker_start_check(struct checker *c, uint32_t id, const struct config_chec
         return start_check(as_user ? c->user_checker : c, id, check);
 }
 
-void checker_restore_trap(struct checker *c, uint32_t id, instant told, int detail, const char *said)
+void checker_restore_trap(struct checker *c, uint32_t id, instant told, int detail, const char *message)
 {
         struct checker_entry *w = check_map_find(&c->checks, id);
 
         if (w != NULL && !w->start_sent &&
             (w->last_trap == NULL || instant_before(w->last_trap->trap_at, told)))
-                set_last_trap(w, told, detail, said);
+                set_last_trap(w, told, detail, message);
 }
 
 void checker_report_each_failure(struct checker *c, uint32_t id, int failures)

@@ -63,10 +63,10 @@ void checker_free(struct checker *c);
  * REASON_NO_CHECKER. The call takes a few microseconds, regardless of the number of checks. */
 int checker_start_check(struct checker *c, uint32_t id, const struct config_check *check);
 /* Gives a trap check the last message that it had received before a restart or on another node. `told`,
- * `detail` and `said` are the fields of the same names in an earlier struct check_result. Call this directly
+ * `detail` and `message` are the fields of the same names in an earlier struct check_result. Call this directly
  * after checker_start_check(). If the check already has a newer message, the call has no effect. If haven-checker
  * is restarted, this module passes the message to the new process automatically. */
-void checker_restore_trap(struct checker *c, uint32_t id, instant told, int detail, const char *said);
+void checker_restore_trap(struct checker *c, uint32_t id, instant told, int detail, const char *message);
 /* Makes the check report each failed probe individually, until `failures` probes in a row have failed.
  * Otherwise repeated failures with the same reason are reported only occasionally, so a caller could not
  * count them. The default is 0. */

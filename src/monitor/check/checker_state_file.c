@@ -141,14 +141,14 @@ struct check_health checker_take_saved_state(struct checker *c, const struct che
 {
         struct saved_check_state *saved = check_map_remove(&get_main_checker(c)->saved, w->id);
         instant now = instant_now();
-        struct check_health verdict = check_health_new(now);
+        struct check_health health = check_health_new(now);
 
         if (saved != NULL && saved->identity == checker_identity_hash(w) &&
             instant_before(now, instant_add(get_main_checker(c)->saved_at,
                                             span_max(saved_state_lifetime, interval))))
-                verdict = saved->health;
+                health = saved->health;
         free(saved);
-        return verdict;
+        return health;
 }
 
 void checker_discard_stale_state(struct checker *c, uint32_t id, bool fails)

@@ -75,14 +75,14 @@ static struct ping_socket **socket_for_family(struct pinger *p, int family)
         return family == AF_INET6 ? &p->v6 : &p->v4;
 }
 
-static void close_socket(struct ping_socket **door)
+static void close_socket(struct ping_socket **endpoint)
 {
-        if (*door == NULL)
+        if (*endpoint == NULL)
                 return;
-        uv_poll_stop(&(*door)->poll);
-        close((*door)->fd);
-        uv_close((uv_handle_t *)&(*door)->poll, loop_free_data);
-        *door = NULL;
+        uv_poll_stop(&(*endpoint)->poll);
+        close((*endpoint)->fd);
+        uv_close((uv_handle_t *)&(*endpoint)->poll, loop_free_data);
+        *endpoint = NULL;
 }
 
 static bool is_family_in_use(const struct pinger *p, int family)
@@ -133,19 +133,19 @@ static void send_echo_requests(struct ping_query *ask)
         ask->sent_at[n] = now;
         for (size_t i = 0; i < ask->count; i++) {
                 const struct ip *ip = &ask->target[i];
-                const struct ping_socket *door = *socket_for_family(ask->pinger, ip->family);
+                const struct ping_socket *endpoint = *socket_for_family(ask->pinger, ip->family);
                 struct echo_message echo = {.type = ip->family == AF_INET6 ? ICMP6_ECHO_REQUEST : ICMP_ECHO,
                                             .id = ask->id,
                                             .sequence = htons((uint16_t)n)};
 
-                if (door == NULL)
+                if (endpoint == NULL)
                         continue;
                 memcpy(echo.cookie, ask->cookie, COOKIE_SIZE);
                 if (ip->family == AF_INET)
                         echo.checksum = icmp_checksum(&echo, sizeof(echo));
                 /* Ignore a send error, such as a missing route. The target then simply does not reply, and
                  * the next attempt may succeed. */
-                (void)vrf_send(door->fd, vrf_for_destination(ip, &ask->pinger->local_ip), ip, &echo,
+                (void)vrf_send(endpoint->fd, vrf_for_destination(ip, &ask->pinger->local_ip), ip, &echo,
                                sizeof(echo));
         }
 }
@@ -199,13 +199,13 @@ static void handle_echo_reply(struct pinger *p, const struct echo_message *echo,
 }
 
 /* Extracts the echo reply from a packet. Returns false if the packet is not one. */
-static bool parse_echo_reply(const struct ping_socket *door, const uint8_t *bytes, size_t n,
+static bool parse_echo_reply(const struct ping_socket *endpoint, const uint8_t *bytes, size_t n,
                              struct echo_message *ret_echo)
 {
         size_t skip = 0;
-        uint8_t wanted = door->family == AF_INET6 ? ICMP6_ECHO_REPLY : ICMP_ECHOREPLY;
+        uint8_t wanted = endpoint->family == AF_INET6 ? ICMP6_ECHO_REPLY : ICMP_ECHOREPLY;
 
-        if (door->raw && door->family == AF_INET)
+        if (endpoint->raw && endpoint->family == AF_INET)
                 /* IPv4 header length in 32-bit words (RFC 791). */
                 skip = n > 0 ? (size_t)(bytes[0] & 0x0f) * 4 : 0;
         if (n < skip + sizeof(*ret_echo))
@@ -216,18 +216,19 @@ static bool parse_echo_reply(const struct ping_socket *door, const uint8_t *byte
 
 static void on_readable(uv_poll_t *poll, int status, int events)
 {
-        struct ping_socket *door = poll->data; /* Stays valid during this call, even if it is closed. */
-        struct pinger *p = door->pinger;
+        struct ping_socket *endpoint = poll->data; /* Stays valid during this call, even if it is closed. */
+        struct pinger *p = endpoint->pinger;
         uint8_t bytes[PACKET_SIZE];
         struct sockaddr_storage from;
         struct echo_message echo;
         struct ip ip;
 
         poll_restart_after_error(poll, status, UV_READABLE, on_readable);
-        for (int i = 0; i < PACKETS_PER_ITERATION && *socket_for_family(p, door->family) == door; i++) {
+        for (int i = 0; i < PACKETS_PER_ITERATION && *socket_for_family(p, endpoint->family) == endpoint;
+             i++) {
                 socklen_t size = sizeof(from);
-                ssize_t n = recvfrom(door->fd, bytes, sizeof(bytes), MSG_DONTWAIT, (struct sockaddr *)&from,
-                                     &size);
+                ssize_t n = recvfrom(endpoint->fd, bytes, sizeof(bytes), MSG_DONTWAIT,
+                                     (struct sockaddr *)&from, &size);
 
                 if (n == -1) {
                         if (errno == EAGAIN)
@@ -235,40 +236,40 @@ static void on_readable(uv_poll_t *poll, int status, int events)
                         continue; /* A pending ICMP error, which the call has cleared. */
                 }
                 ip_from_sockaddr((struct sockaddr *)&from, &ip);
-                if (parse_echo_reply(door, bytes, (size_t)n, &echo))
-                        handle_echo_reply(p, &echo, &ip, door->raw);
+                if (parse_echo_reply(endpoint, bytes, (size_t)n, &echo))
+                        handle_echo_reply(p, &echo, &ip, endpoint->raw);
         }
 }
 
 static int open_socket(struct pinger *p, int family)
 {
         struct ping_socket **place = socket_for_family(p, family);
-        struct ping_socket *door;
+        struct ping_socket *endpoint;
         int r;
 
         if (*place != NULL)
                 return 0;
-        door = calloc(1, sizeof(*door));
-        if (door == NULL)
+        endpoint = calloc(1, sizeof(*endpoint));
+        if (endpoint == NULL)
                 return -ENOMEM;
-        door->pinger = p;
-        door->family = family;
-        door->fd = icmp_socket_open(family);
-        if (door->fd < 0) {
-                r = door->fd;
-                free(door);
+        endpoint->pinger = p;
+        endpoint->family = family;
+        endpoint->fd = icmp_socket_open(family);
+        if (endpoint->fd < 0) {
+                r = endpoint->fd;
+                free(endpoint);
                 return r;
         }
-        door->raw = icmp_socket_is_raw(door->fd);
-        r = uv_poll_init(p->loop, &door->poll, door->fd);
+        endpoint->raw = icmp_socket_is_raw(endpoint->fd);
+        r = uv_poll_init(p->loop, &endpoint->poll, endpoint->fd);
         if (r != 0) {
-                close(door->fd);
-                free(door);
+                close(endpoint->fd);
+                free(endpoint);
                 return r;
         }
-        door->poll.data = door;
-        uv_poll_start(&door->poll, UV_READABLE, on_readable);
-        *place = door;
+        endpoint->poll.data = endpoint;
+        uv_poll_start(&endpoint->poll, UV_READABLE, on_readable);
+        *place = endpoint;
         return 0;
 }
 

@@ -42,7 +42,7 @@ struct probe_result {
  * text_sanitize() and truncated. */
 void probe_set_message(struct probe_result *e, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
-typedef void probe_done_fn(void *user, const struct probe_result *ending);
+typedef void probe_done_fn(void *user, const struct probe_result *result);
 
 struct probe; /* Defined separately by each check type. */
 

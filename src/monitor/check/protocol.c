@@ -35,17 +35,17 @@ void check_health_decode(struct reader *r, struct check_health *v)
                 r->failed = true;
 }
 
-static void encode_outcome(struct writer *w, const struct probe_outcome *o, const char *said)
+static void encode_outcome(struct writer *w, const struct probe_outcome *o, const char *message)
 {
         writer_put_u8(w, (uint8_t)o->reason);
         writer_put_u32(w, (uint32_t)o->detail);
         writer_put_u64(w, (uint64_t)o->duration.us);
         writer_put_u64(w, (uint64_t)o->trap_at.us);
         writer_put_u32(w, (uint32_t)o->failures);
-        writer_put_text(w, said);
+        writer_put_text(w, message);
 }
 
-static void decode_outcome(struct reader *r, struct probe_outcome *o, char said[static PROBE_MESSAGE_SIZE])
+static void decode_outcome(struct reader *r, struct probe_outcome *o, char message[static PROBE_MESSAGE_SIZE])
 {
         uint8_t reason = reader_get_u8(r);
 
@@ -54,8 +54,8 @@ static void decode_outcome(struct reader *r, struct probe_outcome *o, char said[
         o->duration.us = (int64_t)reader_get_u64(r);
         o->trap_at.us = (int64_t)reader_get_u64(r);
         o->failures = (int)reader_get_u32(r);
-        reader_get_text(r, said, PROBE_MESSAGE_SIZE);
-        if (r->failed || !probe_message_is_valid(said, strlen(said)) || reason >= PROBE_REASON_COUNT ||
+        reader_get_text(r, message, PROBE_MESSAGE_SIZE);
+        if (r->failed || !probe_message_is_valid(message, strlen(message)) || reason >= PROBE_REASON_COUNT ||
             o->detail < 0 || o->duration.us < 0 || o->trap_at.us < 0 || o->failures < 0 ||
             o->failures > FAILURES_MAX)
                 r->failed = true;

@@ -88,9 +88,9 @@ enum probe_reason reason_from_errno(int error, bool connected)
         }
 }
 
-bool probe_message_is_valid(const char *said, size_t n)
+bool probe_message_is_valid(const char *message, size_t n)
 {
-        return n < PROBE_MESSAGE_SIZE && text_is_sanitized(said);
+        return n < PROBE_MESSAGE_SIZE && text_is_sanitized(message);
 }
 
 int probe_utf8_prefix_length(const char *text, int most)

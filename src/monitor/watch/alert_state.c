@@ -144,15 +144,15 @@ static struct alert_record *store_record(struct alert_state *b, const struct ale
         if (r == NULL)
                 return NULL;
         if (!there && b->count == b->capacity) {
-                size_t room = b->capacity ? b->capacity * 2 : 64;
-                struct alert_record **grown = realloc(b->record, room * sizeof(struct alert_record *));
+                size_t capacity = b->capacity ? b->capacity * 2 : 64;
+                struct alert_record **grown = realloc(b->record, capacity * sizeof(struct alert_record *));
 
                 if (grown == NULL) {
                         free(r);
                         return NULL;
                 }
                 b->record = grown;
-                b->capacity = room;
+                b->capacity = capacity;
         }
         *r = *like;
         r->from_peer = from;

@@ -27,7 +27,7 @@ size_t trap_record_encode(const struct trap_record *p, uint8_t bytes[static TRAP
         return (size_t)(w.at - bytes);
 }
 
-int trap_record_decode(const uint8_t *bytes, size_t n, struct trap_record *ret_past)
+int trap_record_decode(const uint8_t *bytes, size_t n, struct trap_record *ret_history)
 {
         struct trap_record p = {0};
         struct reader r;
@@ -40,7 +40,7 @@ int trap_record_decode(const uint8_t *bytes, size_t n, struct trap_record *ret_p
         reader_get_text(&r, p.message, sizeof(p.message));
         if (r.failed || version != RECORD_VERSION || p.wall_us <= 0)
                 return -EBADMSG;
-        *ret_past = p;
+        *ret_history = p;
         return 0;
 }
 

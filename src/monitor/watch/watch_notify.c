@@ -191,7 +191,7 @@ static void notify_failure(const struct notify_context *s, struct watch_target *
                 return;
         /* Notify the alert if it has not been told of this failure yet. Also notify it again if it was told
          * "unknown" and the service is now known to be down. */
-        bool news = !told->notified || (told->uncheckable && !blind);
+        bool changed = !told->notified || (told->uncheckable && !blind);
         if (acknowledged) {
                 if (told->notified && !told->ack_notified) {
                         send_notification(s, t, alert, ALERT_ACKNOWLEDGED, t->since_wall_us);
@@ -201,12 +201,12 @@ static void notify_failure(const struct notify_context *s, struct watch_target *
         }
         if (!period_list_contains(a->period, a->period_count, s->time->weekday, s->time->minute))
                 return;
-        if (news && is_alert_due(a, t, now)) {
+        if (changed && is_alert_due(a, t, now)) {
                 send_notification(s, t, alert, blind ? ALERT_UNKNOWN : ALERT_DOWN, t->since_wall_us);
                 *told = (struct watch_notify_state){
                         .notified = true, .uncheckable = blind, .notified_at = now};
                 t->changed = true;
-        } else if (!news && a->every.us > 0 &&
+        } else if (!changed && a->every.us > 0 &&
                    instant_reached(now, instant_add(told->notified_at, a->every))) {
                 told->reminder_count++;
                 send_notification(s, t, alert, ALERT_FAILING, t->since_wall_us);

@@ -19,12 +19,12 @@ void key_choice_on_keys_changed(struct key_choice *c, const struct packet_cipher
 void key_choice_on_message(struct key_choice *c, const struct packet_cipher *seal, uint32_t key,
                            uint32_t echo)
 {
-        bool news = echo != c->echoed;
+        bool changed = echo != c->echoed;
 
         c->heard = true;
         c->key = key;
         c->echoed = echo;
-        c->unanswered = news ? 0 : c->unanswered + 1;
+        c->unanswered = changed ? 0 : c->unanswered + 1;
         if (key == seal->key[0].id || (echo != 0 && echo == c->trial_seq))
                 c->has_first = true;
         else if (c->unanswered >= UNANSWERED_MAX)

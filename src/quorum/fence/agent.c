@@ -352,7 +352,7 @@ static void finish_metadata_call(struct fence_agent_call *call)
 static void on_exit_status(void *user, int status)
 {
         struct fence_agent_call *call = user;
-        char said[FENCE_AGENT_TEXT_SIZE], how[CHILD_STATUS_TEXT_SIZE], text[FENCE_AGENT_TEXT_SIZE];
+        char message[FENCE_AGENT_TEXT_SIZE], how[CHILD_STATUS_TEXT_SIZE], text[FENCE_AGENT_TEXT_SIZE];
         enum fence_agent_result result = AGENT_FAILED;
 
         call->child = NULL;
@@ -369,9 +369,9 @@ static void on_exit_status(void *user, int status)
                 finish_list_call(call);
                 return;
         }
-        extract_error_message(call, said);
-        text_format(text, sizeof(text), "%s%s%s", child_status_format(status, how), said[0] ? ": " : "",
-                    said);
+        extract_error_message(call, message);
+        text_format(text, sizeof(text), "%s%s%s", child_status_format(status, how), message[0] ? ": " : "",
+                    message);
         finish_call(call, result, text);
 }
 

@@ -176,25 +176,25 @@ static void sleep_ms(long ms)
  * TARGET_BOOT_ID_DIFFERS does not prove a reset, because the new boot may have begun before the pill was written. */
 enum target_change { TARGET_UNCHANGED, TARGET_ACCEPTED_PILL, TARGET_REBOOTED, TARGET_BOOT_ID_DIFFERS };
 
-/* Reads the target's status block again and compares it with `life`, the content seen earlier. Sets `*alive`
+/* Reads the target's status block again and compares it with `status`, the content seen earlier. Sets `*alive`
  * once the block's counter has changed, which shows that the target is running under that boot ID.
  *
  * Only a change that is observed here says anything about the present. The content that was read first may be
  * left over from an earlier boot, if the current boot cannot reach the disk or has not written yet. */
-static enum target_change poll_target_status(const struct pill_agent *g, struct pill_node_status *life,
+static enum target_change poll_target_status(const struct pill_agent *g, struct pill_node_status *status,
                                              bool *alive)
 {
         struct pill_node_status now;
 
         if (read_target_status(g, &now) != DISK_OK)
                 return TARGET_UNCHANGED; /* The block may be torn, so wait for the next read. */
-        if (memcmp(now.boot, life->boot, PILL_BOOT_ID_SIZE) != 0)
+        if (memcmp(now.boot, status->boot, PILL_BOOT_ID_SIZE) != 0)
                 return *alive ? TARGET_REBOOTED : TARGET_BOOT_ID_DIFFERS;
-        if (now.count == life->count)
+        if (now.count == status->count)
                 return TARGET_UNCHANGED;
         *alive = true;
-        life->count = now.count;
-        life->watchdog = span_max(life->watchdog, now.watchdog);
+        status->count = now.count;
+        status->watchdog = span_max(status->watchdog, now.watchdog);
         /* Without an armed watchdog, accepting the pill does not guarantee a reset, so keep waiting. The node
          * may still reset itself, and then shows another boot ID. */
         return now.taken && now.watchdog.us ? TARGET_ACCEPTED_PILL : TARGET_UNCHANGED;
@@ -203,15 +203,15 @@ static enum target_change poll_target_status(const struct pill_agent *g, struct 
 /* Waits until the target is certain to have been reset, after it has accepted the pill. The target stops the
  * watchdog keepalives before it acknowledges a pill, so the watchdog fires within its timeout from this
  * moment. Returns earlier if the target shows a new boot ID. Always returns 0 (success). */
-static int wait_for_watchdog_reset(const struct pill_agent *g, struct pill_node_status *life)
+static int wait_for_watchdog_reset(const struct pill_agent *g, struct pill_node_status *status)
 {
         bool alive = true;
-        span wait = span_add(timing_add_drift(life->watchdog), g->params->reset);
+        span wait = span_add(timing_add_drift(status->watchdog), g->params->reset);
         instant over = instant_add(instant_now(), span_add(wait, span_s(1)));
         char text[DURATION_TEXT_SIZE];
 
         while (instant_before(instant_now(), over)) {
-                if (poll_target_status(g, life, &alive) == TARGET_REBOOTED)
+                if (poll_target_status(g, status, &alive) == TARGET_REBOOTED)
                         return print_result(0, "the node accepted the poison pill and has rebooted");
                 sleep_ms(POLL_INTERVAL_MS);
         }
@@ -220,19 +220,19 @@ static int wait_for_watchdog_reset(const struct pill_agent *g, struct pill_node_
 }
 
 /* Returns the time from the acknowledgment of a pill until the reset is certain. */
-static span time_until_reset(const struct pill_agent *g, const struct pill_node_status *life)
+static span time_until_reset(const struct pill_agent *g, const struct pill_node_status *status)
 {
-        return span_add(span_add(timing_add_drift(life->watchdog), g->params->reset), span_s(3));
+        return span_add(span_add(timing_add_drift(status->watchdog), g->params->reset), span_s(3));
 }
 
 /* Returns true if a pill can fence the node reliably: the node has an armed watchdog, and the fence device's
  * timeout is long enough to wait for that watchdog. Otherwise prints the reason. */
-static bool is_watchdog_sufficient(const struct pill_agent *g, const struct pill_node_status *life)
+static bool is_watchdog_sufficient(const struct pill_agent *g, const struct pill_node_status *status)
 {
-        span needs = span_add(time_until_reset(g, life), STATUS_UPDATE_TIMEOUT);
+        span needs = span_add(time_until_reset(g, status), STATUS_UPDATE_TIMEOUT);
         char text[DURATION_TEXT_SIZE], least[SPAN_TEXT_SIZE];
 
-        if (life->watchdog.us == 0)
+        if (status->watchdog.us == 0)
                 print_result(
                         1,
                         "the node has no armed watchdog, so a poison pill cannot guarantee a reset; check the watchdog section and the watchdog device of that node");
@@ -240,33 +240,33 @@ static bool is_watchdog_sufficient(const struct pill_agent *g, const struct pill
                 print_result(
                         1,
                         "the node's watchdog timeout is %s; set the timeout of the fence device to %s or more",
-                        duration_format(life->watchdog, text),
+                        duration_format(status->watchdog, text),
                         span_format(span_s(needs.us / 1000000 + 2), least));
         else
                 return true;
         return false;
 }
 
-static int send_pill(const struct pill_agent *g, struct pill_node_status *life)
+static int send_pill(const struct pill_agent *g, struct pill_node_status *status)
 {
         const struct pill_agent_params *t = g->params;
         struct poison_pill pill = {.written = (uint64_t)time(NULL)};
-        instant until = instant_add(instant_now(), span_sub(t->timeout, time_until_reset(g, life)));
+        instant until = instant_add(instant_now(), span_sub(t->timeout, time_until_reset(g, status)));
         enum target_change sign = TARGET_UNCHANGED;
         bool alive = false;
 
         while (pill.number == 0)
                 randombytes_buf(&pill.number, sizeof(pill.number));
-        memcpy(pill.boot, life->boot, PILL_BOOT_ID_SIZE);
+        memcpy(pill.boot, status->boot, PILL_BOOT_ID_SIZE);
         int error = pill_write(g, &pill);
         if (error)
                 return print_result(1, "cannot write the poison pill: %s", strerror(-error));
         while (sign != TARGET_BOOT_ID_DIFFERS && instant_before(instant_now(), until)) {
-                sign = poll_target_status(g, life, &alive);
+                sign = poll_target_status(g, status, &alive);
                 if (sign == TARGET_REBOOTED)
                         return print_result(0, "the node has rebooted");
                 if (sign == TARGET_ACCEPTED_PILL)
-                        return wait_for_watchdog_reset(g, life);
+                        return wait_for_watchdog_reset(g, status);
                 sleep_ms(POLL_INTERVAL_MS);
         }
         pill_write(g, &(struct poison_pill){.number = 0});
@@ -281,8 +281,8 @@ static int send_pill(const struct pill_agent *g, struct pill_node_status *life)
 
 static int run_off_action(const struct pill_agent *g)
 {
-        struct pill_node_status life;
-        enum disk_decode_result is = read_target_status(g, &life);
+        struct pill_node_status status;
+        enum disk_decode_result is = read_target_status(g, &status);
 
         if (is != DISK_OK)
                 return print_result(
@@ -290,7 +290,7 @@ static int run_off_action(const struct pill_agent *g)
                         "cannot confirm that the node checks the disk for poison pills (reset requests), "
                         "because its status block on the disk is not valid: %s",
                         disk_decode_result_text(is));
-        return is_watchdog_sufficient(g, &life) ? send_pill(g, &life) : 1;
+        return is_watchdog_sufficient(g, &status) ? send_pill(g, &status) : 1;
 }
 
 /* Implements the action "status". Succeeds if a pill would work: this node can write to the disk, the target

@@ -180,7 +180,7 @@ static bool find_exit_reason(const char *output, char *text, size_t size)
         return text[0] != '\0';
 }
 
-const char *agent_describe_result(int status, const char *output, const char *said,
+const char *agent_describe_result(int status, const char *output, const char *message,
                                   char text[static AGENT_TEXT_SIZE])
 {
         const char *means =
@@ -193,8 +193,8 @@ const char *agent_describe_result(int status, const char *output, const char *sa
         else if (given)
                 snprintf(text, AGENT_TEXT_SIZE, "%s", reason);
         else if (means)
-                snprintf(text, AGENT_TEXT_SIZE, "%s (%.*s)", means, AGENT_TEXT_SIZE - 64, said);
+                snprintf(text, AGENT_TEXT_SIZE, "%s (%.*s)", means, AGENT_TEXT_SIZE - 64, message);
         else
-                snprintf(text, AGENT_TEXT_SIZE, "%.*s", AGENT_TEXT_SIZE - 1, said);
+                snprintf(text, AGENT_TEXT_SIZE, "%.*s", AGENT_TEXT_SIZE - 1, message);
         return text;
 }

@@ -58,6 +58,6 @@ bool agent_exit_is_permanent_error(int status);
 /* Writes a description of an agent call's result to `text`, for operators, and returns `text`. The
  * description combines the last error reason in the agent's `output` with the meaning of the exit status.
  * `status` is a wait status as from waitpid(), or -1 if there is none. If `output` contains no reason, the
- * fallback message `said` is used instead; this can be the last lines of the output, for example. */
-const char *agent_describe_result(int status, const char *output, const char *said,
+ * fallback message `message` is used instead; this can be the last lines of the output, for example. */
+const char *agent_describe_result(int status, const char *output, const char *message,
                                   char text[static AGENT_TEXT_SIZE]);

@@ -44,12 +44,12 @@ static void report_server_state(const struct director *d, size_t check, const st
 
 /* Parses the weight that a check command printed: "75%", as load balancer agents print it, or "75". The rest
  * of the line is ignored. A server that reports no valid percentage gets its full weight. */
-static uint8_t parse_weight_percent(const char *said)
+static uint8_t parse_weight_percent(const char *message)
 {
         char *end;
-        long percent = said ? strtol(said, &end, 10) : 100;
+        long percent = message ? strtol(message, &end, 10) : 100;
 
-        if (!said || end == said || percent < 0 || percent > 100 || !strchr("% \t", *end))
+        if (!message || end == message || percent < 0 || percent > 100 || !strchr("% \t", *end))
                 return 100;
         return (uint8_t)percent;
 }

@@ -55,15 +55,15 @@ static int compare_servers(const void *one, const void *two)
 
 /* Makes room for one more element, and returns the array. Returns NULL if out of memory, in which case the
  * array is unchanged. */
-static void *grow_array(void *array, size_t *room, size_t count, size_t size)
+static void *grow_array(void *array, size_t *capacity, size_t count, size_t size)
 {
-        size_t wanted = *room ? 2 * *room : 8;
+        size_t wanted = *capacity ? 2 * *capacity : 8;
 
-        if (count < *room)
+        if (count < *capacity)
                 return array;
         void *grown = reallocarray(array, wanted, size);
         if (grown)
-                *room = wanted;
+                *capacity = wanted;
         return grown;
 }
 

@@ -162,10 +162,10 @@ int plan_take_or_build(const struct config_director *d, struct director_plan *re
 
 struct ldirectord_error;
 /* Reads a file, and returns its contents, which the caller frees, and their digest. Returns 0, or a negative
- * errno with `ret_mistake` set. The digest is set even if the contents are invalid, and is 0 if the file is
+ * errno with `ret_error` set. The digest is set even if the contents are invalid, and is 0 if the file is
  * unreadable. Never blocks on a pipe or a device. */
 int plan_read_file(const char *path, char **ret_text, uint32_t *ret_digest,
-                   struct ldirectord_error *ret_mistake);
+                   struct ldirectord_error *ret_error);
 /* Adds the services of the files in `paths`, a NULL-terminated array that can itself be NULL. Every file gets
  * an entry in plan.file, even if it is faulty. Returns 0, or a negative errno with one line per faulty file
  * in `why`. -ENOENT means that the only errors are missing files. */

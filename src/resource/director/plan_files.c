@@ -23,18 +23,18 @@
 
 /* Opens a regular file, without blocking if the path is a pipe or a device. Returns a descriptor or a
  * negative errno. */
-static int open_regular_file(const char *path, struct stat *ret_stat, struct ldirectord_error *ret_mistake)
+static int open_regular_file(const char *path, struct stat *ret_stat, struct ldirectord_error *ret_error)
 {
         int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
         int error = fd == -1 || fstat(fd, ret_stat) == -1 ? -errno : 0;
-        char *text = ret_mistake->text;
+        char *text = ret_error->text;
 
         if (error)
-                snprintf(text, sizeof(ret_mistake->text), "%s", strerror(-error));
+                snprintf(text, sizeof(ret_error->text), "%s", strerror(-error));
         else if (!S_ISREG(ret_stat->st_mode))
-                snprintf(text, sizeof(ret_mistake->text), "it is not a regular file");
+                snprintf(text, sizeof(ret_error->text), "it is not a regular file");
         else if (ret_stat->st_size > PLAN_FILE_MAX)
-                snprintf(text, sizeof(ret_mistake->text), "it is larger than %d MiB", PLAN_FILE_MAX >> 20);
+                snprintf(text, sizeof(ret_error->text), "it is larger than %d MiB", PLAN_FILE_MAX >> 20);
         else
                 return fd;
         if (fd != -1)
@@ -72,25 +72,25 @@ static uint32_t hash_contents(const char *bytes, size_t n)
 }
 
 int plan_read_file(const char *path, char **ret_text, uint32_t *ret_digest,
-                   struct ldirectord_error *ret_mistake)
+                   struct ldirectord_error *ret_error)
 {
         struct stat st = {0};
         size_t n = 0;
 
         *ret_text = NULL;
         *ret_digest = 0;
-        *ret_mistake = (struct ldirectord_error){0};
-        int fd = open_regular_file(path, &st, ret_mistake);
+        *ret_error = (struct ldirectord_error){0};
+        int fd = open_regular_file(path, &st, ret_error);
         if (fd < 0)
                 return fd;
         int error = read_bytes(fd, (size_t)st.st_size, ret_text, &n);
         close(fd);
         if (error) {
-                snprintf(ret_mistake->text, sizeof(ret_mistake->text), "%s", strerror(-error));
+                snprintf(ret_error->text, sizeof(ret_error->text), "%s", strerror(-error));
                 return error;
         }
         *ret_digest = hash_contents(*ret_text, n);
-        error = ldirectord_validate_text(*ret_text, n, ret_mistake);
+        error = ldirectord_validate_text(*ret_text, n, ret_error);
         if (error) {
                 free(*ret_text);
                 *ret_text = NULL;
@@ -222,14 +222,14 @@ static struct plan_file *add_file(struct director_plan *to, const char *path)
 
 static int parse_into_plan(const char *text, const struct ldirectord_callbacks *lookup,
                            struct plan_file *to_file, size_t number, struct director_plan *to,
-                           struct ldirectord_error *ret_mistake)
+                           struct ldirectord_error *ret_error)
 {
         struct ldirectord_file file = {0};
         struct director_plan plan = {0};
-        int error = ldirectord_parse(text, lookup, &file, ret_mistake);
+        int error = ldirectord_parse(text, lookup, &file, ret_error);
 
         if (!error)
-                error = ldirectord_build_plan(&file, lookup, &plan, ret_mistake);
+                error = ldirectord_build_plan(&file, lookup, &plan, ret_error);
         to_file->parsed = !error;
         to_file->autoreload = file.autoreload;
         for (size_t i = 0; i < plan.service_count; i++)
@@ -241,19 +241,19 @@ static int parse_into_plan(const char *text, const struct ldirectord_callbacks *
         return error;
 }
 
-/* Reads one file and adds its services to the plan. Returns 0, or a negative errno with `ret_mistake` set. */
-static int load_file(struct director_plan *to, const char *path, struct ldirectord_error *ret_mistake)
+/* Reads one file and adds its services to the plan. Returns 0, or a negative errno with `ret_error` set. */
+static int load_file(struct director_plan *to, const char *path, struct ldirectord_error *ret_error)
 {
         const struct ldirectord_callbacks lookup = plan_parser_callbacks(path);
         struct plan_file *file = add_file(to, path);
         char *text;
 
-        *ret_mistake = (struct ldirectord_error){0};
+        *ret_error = (struct ldirectord_error){0};
         if (!file)
                 return -ENOMEM;
-        int error = plan_read_file(path, &text, &file->digest, ret_mistake);
+        int error = plan_read_file(path, &text, &file->digest, ret_error);
         if (!error)
-                error = parse_into_plan(text, &lookup, file, to->file_count - 1, to, ret_mistake);
+                error = parse_into_plan(text, &lookup, file, to->file_count - 1, to, ret_error);
         if (!error && strlen(text) <= PLAN_TEXT_MAX)
                 file->text = text;
         else

@@ -36,12 +36,12 @@ int director_drains_set(struct drain_list *d, const struct ip *ip, uint16_t port
         if (d->count == DRAINS_MAX)
                 return -ENOSPC;
         if (d->count == d->capacity) {
-                size_t room = d->capacity ? 2 * d->capacity : 16;
-                struct drain_entry *grown = reallocarray(d->server, room, sizeof(*grown));
+                size_t capacity = d->capacity ? 2 * d->capacity : 16;
+                struct drain_entry *grown = reallocarray(d->server, capacity, sizeof(*grown));
                 if (!grown)
                         return -ENOMEM;
                 d->server = grown;
-                d->capacity = room;
+                d->capacity = capacity;
         }
         d->server[d->count++] = (struct drain_entry){.ip = *ip, .port = port, .exception = !drain};
         return 0;

@@ -234,13 +234,13 @@ static const struct check_binding *next_check_binding(const struct farm *f, cons
         return u + 1 < f->binding + f->binding_count && u[1].check == u->check ? u + 1 : NULL;
 }
 
-bool farm_record_check_result(struct farm *f, size_t check, enum check_state verdict, instant now)
+bool farm_record_check_result(struct farm *f, size_t check, enum check_state health, instant now)
 {
         bool changed = false;
 
-        if (f->check_state[check] == verdict)
+        if (f->check_state[check] == health)
                 return false;
-        f->check_state[check] = verdict;
+        f->check_state[check] = health;
         for (const struct check_binding *u = first_check_binding(f, check); u; u = next_check_binding(f, u))
                 changed |= update_server_from_checks(f, u, now);
         return changed;

@@ -33,7 +33,7 @@ const struct director_plan *farm_get_plan(const struct farm *f);
 
 /* Records the result of a health check. Returns true if a server changed state. The caller must then update
  * the services that farm_pop_changed_service() returns. */
-bool farm_record_check_result(struct farm *f, size_t check, enum check_state verdict, instant now);
+bool farm_record_check_result(struct farm *f, size_t check, enum check_state health, instant now);
 /* Takes initial server states from `actual`, the kernel's current table, which must be sorted. A USE_ONCE_HEALTHY
  * server normally gets no connections until its checks succeed. If such a server already has a nonzero weight
  * in the kernel, it passed its checks under the program that added it. The server then stays in use until a

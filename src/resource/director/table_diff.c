@@ -18,12 +18,12 @@ static int append_change(struct lb_change_list *to, enum lb_change_type kind,
                          const struct virtual_service *service, const struct real_server *server)
 {
         if (to->count == to->capacity) {
-                size_t room = to->capacity ? 2 * to->capacity : 16;
-                struct lb_change *grown = reallocarray(to->change, room, sizeof(*grown));
+                size_t capacity = to->capacity ? 2 * to->capacity : 16;
+                struct lb_change *grown = reallocarray(to->change, capacity, sizeof(*grown));
                 if (!grown)
                         return -ENOMEM;
                 to->change = grown;
-                to->capacity = room;
+                to->capacity = capacity;
         }
         to->change[to->count++] = (struct lb_change){.type = kind, .service = service, .server = server};
         return 0;

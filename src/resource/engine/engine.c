@@ -226,10 +226,10 @@ void engine_set_ready(struct engine *e, int group, bool ready, bool held)
         resource_group_set_ready(group_at(e, group), ready, held);
 }
 
-void engine_set_replication(struct engine *e, int group, const struct replication_instructions *wish,
+void engine_set_replication(struct engine *e, int group, const struct replication_instructions *instructions,
                             bool rests)
 {
-        resource_group_set_replication(group_at(e, group), wish, rests);
+        resource_group_set_replication(group_at(e, group), instructions, rests);
 }
 
 void engine_set_replica_placement(struct engine *e, int group, const struct replica_placement *placement)

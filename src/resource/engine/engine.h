@@ -209,9 +209,9 @@ bool engine_in_maintenance(const struct engine *e, int group);
  * if it was an earlier haven-core that started the group. The call is idempotent. */
 void engine_set_ready(struct engine *e, int group, bool ready, bool held);
 /* Sets the desired state of this node's copy of the group's replicated data. Call it before each start and
- * whenever the state changes. `wish` is NULL if this node is to have no copy. With `rests`, no clients are to
+ * whenever the state changes. `instructions` is NULL if this node is to have no copy. With `rests`, no clients are to
  * be served and the database is shut down. The call is idempotent. */
-void engine_set_replication(struct engine *e, int group, const struct replication_instructions *wish,
+void engine_set_replication(struct engine *e, int group, const struct replication_instructions *instructions,
                             bool rests);
 /* Tells the group's mirrors which node owns the group (-1 for none), and under which epoch. `planned` means
  * that the node that holds the group is healthy, so a move is a switchover. Call it on the nodes of the

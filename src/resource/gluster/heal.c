@@ -50,8 +50,9 @@ void gluster_parse_brick_nodes(struct gluster_params *w, const char *info)
         size_t place = 0;
 
         for (const char *line = info; line; line = strchr(line, '\n') ? strchr(line, '\n') + 1 : NULL) {
-                const char *said = skip_prefix(line, "Brick");
-                const char *brick = said && isdigit((unsigned char)*said) ? strstr(said, ": ") : NULL;
+                const char *message = skip_prefix(line, "Brick");
+                const char *brick =
+                        message && isdigit((unsigned char)*message) ? strstr(message, ": ") : NULL;
                 int node = brick && place < BRICK_COUNT ? find_brick_node(w, brick + 2) : -1;
                 if (node >= (int)place)
                         move_node_to_index(w, place++, (size_t)node);
@@ -77,17 +78,17 @@ bool gluster_parse_heal_status(const struct gluster_params *w, const char *text,
 
         *ret = (struct heal_status){0};
         for (const char *line = text, *end; *line; line = *end ? end + 1 : end) {
-                const char *said;
+                const char *message;
                 end = line + strcspn(line, "\n");
-                if ((said = skip_prefix(line, "Brick "))) {
-                        node = find_brick_node(w, said);
+                if ((message = skip_prefix(line, "Brick "))) {
+                        node = find_brick_node(w, message);
                         copies++;
-                } else if ((said = skip_prefix(line, "Status: ")) && node >= 0) {
-                        ret->offline[node] = !skip_prefix(said, "Connected");
-                } else if ((said = skip_prefix(line, "Total Number of entries: "))) {
-                        update_maximum(&ret->unhealed_files, said);
-                } else if ((said = skip_prefix(line, "Number of entries in split-brain: "))) {
-                        update_maximum(&ret->split_brain_files, said);
+                } else if ((message = skip_prefix(line, "Status: ")) && node >= 0) {
+                        ret->offline[node] = !skip_prefix(message, "Connected");
+                } else if ((message = skip_prefix(line, "Total Number of entries: "))) {
+                        update_maximum(&ret->unhealed_files, message);
+                } else if ((message = skip_prefix(line, "Number of entries in split-brain: "))) {
+                        update_maximum(&ret->split_brain_files, message);
                 }
         }
         return copies > 0;

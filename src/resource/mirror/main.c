@@ -240,8 +240,8 @@ int main(int argc, char **argv)
                 uint64_t rings;
 
                 poll(fds, ARRAY_SIZE(fds), 200);
-                bool news = read(mirror_main.mirror.wakeup_fd, &rings, sizeof(rings)) > 0;
-                news |= receive_commands();
+                bool changed = read(mirror_main.mirror.wakeup_fd, &rings, sizeof(rings)) > 0;
+                changed |= receive_commands();
                 mirror_reconcile_role();
                 trash_attach(mirror_main.mirror.trash, &mirror_main.mirror.tree);
                 deletions_expire_problem(mirror_main.mirror.deletions);
@@ -249,7 +249,7 @@ int main(int argc, char **argv)
                         &(struct request_node_state){.role = mirror_main.running_role,
                                                      .tree_is_open = mirror_main.mirror.tree.root != -1,
                                                      .desired = mirror_main.desired});
-                if (news || mirror_now_ms() - mirror_main.status_sent_at >= STATUS_INTERVAL_MS)
+                if (changed || mirror_now_ms() - mirror_main.status_sent_at >= STATUS_INTERVAL_MS)
                         mirror_send_status();
         }
 }

@@ -88,21 +88,21 @@ void mirror_set_status_text(struct mirror *m, const char *format, ...)
         va_end(args);
         text_trim_partial_utf8(text);
         pthread_mutex_lock(&m->lock);
-        bool news = strcmp(m->status.error_text, text) != 0;
+        bool changed = strcmp(m->status.error_text, text) != 0;
         text_copy(m->status.error_text, sizeof(m->status.error_text), text);
         pthread_mutex_unlock(&m->lock);
-        if (news)
+        if (changed)
                 mirror_wake_main_thread(m);
 }
 
 void mirror_set_role_status(struct mirror *m, const struct mirror_role_status *is)
 {
         pthread_mutex_lock(&m->lock);
-        bool news = strcmp(m->status.error_text, is->error_text) != 0 ||
-                    m->status.position.timeline != is->position.timeline;
+        bool changed = strcmp(m->status.error_text, is->error_text) != 0 ||
+                       m->status.position.timeline != is->position.timeline;
         m->status = *is;
         m->status.last_message_ms = mirror_now_ms();
         pthread_mutex_unlock(&m->lock);
-        if (news)
+        if (changed)
                 mirror_wake_main_thread(m);
 }

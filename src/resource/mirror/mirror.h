@@ -126,19 +126,19 @@ int history_rebuild_manifest(struct mirror *m);
  * the node has since then neither published its entries as the primary nor compared them with a primary's
  * entries. */
 bool history_is_rebuilt(struct mirror *m);
-/* If the manifest was rebuilt, clears the tree's history and `*past` (M28). Rebuilt entries do not show which
+/* If the manifest was rebuilt, clears the tree's history and `*history` (M28). Rebuilt entries do not show which
  * files the disk has lost, so the primary cannot claim to have the changes of earlier timelines. The replicas
  * then quarantine every file that differs. Must be called in the transaction that ends a primary's first
  * scan. */
-void history_reset_if_rebuilt(struct mirror *m, struct timelines *past);
+void history_reset_if_rebuilt(struct mirror *m, struct timelines *history);
 /* Records that this replica has compared all entries with the primary's. */
 void history_clear_rebuilt_flag(struct mirror *m);
 /* Begins a new timeline when this node starts as the primary. Its number, `*ret_line`, is higher than
- * `heard`, the newest timeline that another node has reported. `*ret_past` receives the tree's history. If
+ * `heard`, the newest timeline that another node has reported. `*ret_history` receives the tree's history. If
  * only this process has restarted within the same epoch, `*ret_before` is the timeline that the new one
  * continues; otherwise it is 0. Returns 0 or a negative errno. */
-int history_begin_timeline(struct mirror *m, uint64_t heard, uint64_t *ret_line, struct timelines *ret_past,
-                           uint64_t *ret_before);
+int history_begin_timeline(struct mirror *m, uint64_t heard, uint64_t *ret_line,
+                           struct timelines *ret_history, uint64_t *ret_before);
 
 /* The main functions of the two roles (primary/primary.h, replica/replica.h). Both return when `stop` is set. primary_role_run() also
  * returns after the orderly shutdown that `shutdown_requested` requests. */

@@ -138,24 +138,24 @@ void layers_open(struct mount_params *w, const struct logical_volume *v)
 
 void layers_close(struct mount_params *w)
 {
-        char name[NAME_MAX], said[MOUNT_OUTPUT_SIZE];
+        char name[NAME_MAX], message[MOUNT_OUTPUT_SIZE];
 
         if (is_haven_luks_mapping(w->device_number)) {
                 dev_t under = layers_adjacent_device(w->device_number, "slaves", 0);
-                if (!luks_close(layers_dm_name(w->device_number, name), said))
+                if (!luks_close(layers_dm_name(w->device_number, name), message))
                         agent_fail(AGENT_FAILED,
                                    "cannot close the encrypted device %s (%s), which is still in use: %s",
-                                   w->device, w->source, said);
+                                   w->device, w->source, message);
                 w->device_number = under;
                 w->source = w->device;
                 mount_state_set_mounted(w);
         }
         if (layers_is_logical_volume(w->device_number) && config_lvm_prefix_length(w->device)) {
                 dev_t under = find_underlying_disk(w->device_number);
-                if (!logical_volume_deactivate(layers_dm_name(w->device_number, name), said))
+                if (!logical_volume_deactivate(layers_dm_name(w->device_number, name), message))
                         agent_log_event(
                                 "cannot deactivate the logical volume %s, which stays active on this node: %s",
-                                w->device, said);
+                                w->device, message);
                 w->device_number = under;
                 mount_state_set_mounted(w);
         }

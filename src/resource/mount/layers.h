@@ -30,20 +30,20 @@ dev_t logical_volume_get_disk(const struct logical_volume *v);
  * to the disk, so the reservation or disk heartbeat must be in place first. */
 void logical_volume_activate(const struct mount_params *w, const struct logical_volume *v);
 /* Deactivates a volume. `name` is its device-mapper name, such as "shop-data". Returns false with the reason
- * in `said`, typically because the volume is in use. */
-bool logical_volume_deactivate(const char *name, char said[static MOUNT_OUTPUT_SIZE]);
+ * in `message`, typically because the volume is in use. */
+bool logical_volume_deactivate(const char *name, char message[static MOUNT_OUTPUT_SIZE]);
 
 /* Returns true if a LUKS key is configured. */
 bool luks_is_configured(const struct mount_params *w);
 /* Opens the LUKS device as /dev/mapper/NAME with the configured key. */
 void luks_open(const struct mount_params *w, const char *name);
 #define LUKS_HEADER_SIZE 1024
-/* Tests the key file without unlocking the device. Returns false, with the reason in `said`, if the key would
+/* Tests the key file without unlocking the device. Returns false, with the reason in `message`, if the key would
  * not work. `header` is the beginning of the device. A conclusive result is reused until the key file or the
  * header changes. An inconclusive test is repeated after a minute. */
 bool luks_test_key(const struct mount_params *w, const uint8_t header[static LUKS_HEADER_SIZE],
-                   char said[static MOUNT_OUTPUT_SIZE]);
-bool luks_close(const char *name, char said[static MOUNT_OUTPUT_SIZE]);
+                   char message[static MOUNT_OUTPUT_SIZE]);
+bool luks_close(const char *name, char message[static MOUNT_OUTPUT_SIZE]);
 
 /* Returns the device-mapper UUID of a device, or "" if it is not a mapped device. Device numbers are reused,
  * so only the UUID identifies a volume. */

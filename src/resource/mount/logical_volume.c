@@ -14,12 +14,12 @@
 #define TARGET_ARG_INDEX 6 /* Index of the argument that names the volume or group in a report command. */
 
 /* Parses the output "GROUP|NAME|OWNER" of lvs. */
-static bool parse_lvs_output(const char *said, struct logical_volume *v)
+static bool parse_lvs_output(const char *message, struct logical_volume *v)
 {
         char group[128], name[128];
 
         v->system_id[0] = '\0';
-        if (sscanf(said, " %127[^| ]|%127[^| ]|%127[^| ]", group, name, v->system_id) < 2)
+        if (sscanf(message, " %127[^| ]|%127[^| ]|%127[^| ]", group, name, v->system_id) < 2)
                 return false;
         text_format(v->name, sizeof(v->name), "%s/%s", group, name);
         return true;
@@ -27,7 +27,7 @@ static bool parse_lvs_output(const char *said, struct logical_volume *v)
 
 bool logical_volume_find(const char *device, struct logical_volume *ret_volume)
 {
-        char said[MOUNT_OUTPUT_SIZE];
+        char message[MOUNT_OUTPUT_SIZE];
         char *argv[] = {LVM_PATH,       "lvs", "--foreign", "--noheadings",
                         "--separator",  "|",   "-o",        "vg_name,lv_name,vg_systemid",
                         (char *)device, NULL};
@@ -37,14 +37,14 @@ bool logical_volume_find(const char *device, struct logical_volume *ret_volume)
         if (config_lvm_prefix_length(device) == 0 || access(LVM_PATH, X_OK) == -1 ||
             (stat(device, &st) == 0 && !layers_is_logical_volume(st.st_rdev)))
                 return false;
-        if (mount_run_capture_stdout(argv, said) == 0 && parse_lvs_output(said, ret_volume))
+        if (mount_run_capture_stdout(argv, message) == 0 && parse_lvs_output(message, ret_volume))
                 return true;
         if (access(device, F_OK) == -1)
                 return false;
         /* The volume is active, but LVM cannot read its metadata. Fail instead of treating it as a plain
          * disk: another node may have changed the volume's layout, so the active mapping may be outdated. */
-        (void)mount_run_program(argv, said);
-        agent_fail(AGENT_FAILED, "cannot read the LVM metadata of %s: %s", device, said);
+        (void)mount_run_program(argv, message);
+        agent_fail(AGENT_FAILED, "cannot read the LVM metadata of %s: %s", device, message);
 }
 
 static const char *volume_group_name(const struct logical_volume *v, char group[static VOLUME_NAME_SIZE])
@@ -57,16 +57,16 @@ static const char *volume_group_name(const struct logical_volume *v, char group[
  * Stores the last one in `disk`. */
 static int count_disks(char *const *argv, char disk[static VOLUME_NAME_SIZE])
 {
-        char said[MOUNT_OUTPUT_SIZE], *save = NULL;
+        char message[MOUNT_OUTPUT_SIZE], *save = NULL;
         int count = 0;
 
         disk[0] = '\0';
-        if (mount_run_capture_stdout(argv, said) != 0) {
-                (void)mount_run_program(argv, said); /* Run it again to get the error message. */
+        if (mount_run_capture_stdout(argv, message) != 0) {
+                (void)mount_run_program(argv, message); /* Run it again to get the error message. */
                 agent_fail(AGENT_FAILED, "cannot determine the physical volume of %s: %s",
-                           argv[TARGET_ARG_INDEX], said);
+                           argv[TARGET_ARG_INDEX], message);
         }
-        for (char *word = strtok_r(said, " ,", &save); word; word = strtok_r(NULL, " ,", &save)) {
+        for (char *word = strtok_r(message, " ,", &save); word; word = strtok_r(NULL, " ,", &save)) {
                 word[strcspn(word, "(")] = '\0';
                 if (strncmp(word, "/dev/", 5) != 0 || strcmp(word, disk) == 0)
                         continue;
@@ -108,14 +108,14 @@ dev_t logical_volume_get_disk(const struct logical_volume *v)
  * volume, to this node. */
 static void take_over_volume_group(const struct mount_params *w, const struct logical_volume *v)
 {
-        char said[MOUNT_OUTPUT_SIZE], group[VOLUME_NAME_SIZE], before[VOLUME_NAME_SIZE + 32],
+        char message[MOUNT_OUTPUT_SIZE], group[VOLUME_NAME_SIZE], before[VOLUME_NAME_SIZE + 32],
                 own[VOLUME_NAME_SIZE] = "";
         char *ask[] = {LVM_PATH, "systemid", NULL};
         char *take[] = {LVM_PATH, "vgchange",   "-y", "--config",
                         before,   "--systemid", own,  (char *)volume_group_name(v, group),
                         NULL};
 
-        const char *at = mount_run_capture_stdout(ask, said) == 0 ? strstr(said, "system ID:") : NULL;
+        const char *at = mount_run_capture_stdout(ask, message) == 0 ? strstr(message, "system ID:") : NULL;
         if (at)
                 sscanf(at, "system ID: %127s", own);
         if (strcmp(own, v->system_id) == 0)
@@ -132,15 +132,15 @@ static void take_over_volume_group(const struct mount_params *w, const struct lo
                         "volume group %s has the system ID %s, which does not match any node of this cluster; change the system ID with 'vgchange --systemid'",
                         group, v->system_id);
         text_format(before, sizeof(before), "local/extra_system_ids=[\"%s\"]", v->system_id);
-        if (mount_run_program(take, said) != 0)
+        if (mount_run_program(take, message) != 0)
                 agent_fail(AGENT_FAILED, "cannot take over volume group %s from %s: %s", group, v->system_id,
-                           said);
+                           message);
         agent_log_event("took over volume group %s from %s", group, v->system_id);
 }
 
 void logical_volume_activate(const struct mount_params *w, const struct logical_volume *v)
 {
-        char said[MOUNT_OUTPUT_SIZE];
+        char message[MOUNT_OUTPUT_SIZE];
         char *activate[] = {LVM_PATH, "lvchange", "-ay", "-K", (char *)v->name, NULL};
         char *again[] = {LVM_PATH, "lvchange", "--refresh", (char *)v->name, NULL};
         char *make_names[] = {LVM_PATH, "vgmknodes", NULL};
@@ -148,24 +148,24 @@ void logical_volume_activate(const struct mount_params *w, const struct logical_
 
         if (v->system_id[0])
                 take_over_volume_group(w, v);
-        if (mount_run_program(activate, said) != 0)
-                agent_fail(AGENT_FAILED, "cannot activate the logical volume %s: %s", w->device, said);
+        if (mount_run_program(activate, message) != 0)
+                agent_fail(AGENT_FAILED, "cannot activate the logical volume %s: %s", w->device, message);
         /* Refresh an already active volume, even if it is in use, because another node may have changed its
          * layout. */
-        if (was_active && mount_run_program(again, said) != 0)
+        if (was_active && mount_run_program(again, message) != 0)
                 agent_fail(
                         AGENT_FAILED,
                         "cannot refresh the already active logical volume %s with 'lvchange --refresh': %s",
-                        w->device, said);
+                        w->device, message);
         if (access(w->device, F_OK) == -1) /* Without udev, nothing else creates the device node. */
-                (void)mount_run_program(make_names, said);
+                (void)mount_run_program(make_names, message);
 }
 
-bool logical_volume_deactivate(const char *name, char said[static MOUNT_OUTPUT_SIZE])
+bool logical_volume_deactivate(const char *name, char message[static MOUNT_OUTPUT_SIZE])
 {
         char path[VOLUME_NAME_SIZE + 16];
         char *argv[] = {LVM_PATH, "lvchange", "-an", path, NULL};
 
         text_format(path, sizeof(path), "/dev/mapper/%s", name);
-        return mount_run_program(argv, said) == 0;
+        return mount_run_program(argv, message) == 0;
 }

@@ -90,7 +90,7 @@ static void wait_for_key_command(const struct mount_params *w, pid_t pid)
 
 void luks_open(const struct mount_params *w, const char *name)
 {
-        char said[MOUNT_OUTPUT_SIZE];
+        char message[MOUNT_OUTPUT_SIZE];
         char *argv[] = {CRYPTSETUP_PATH,
                         "open",
                         "--type",
@@ -106,7 +106,7 @@ void luks_open(const struct mount_params *w, const char *name)
                 agent_fail(AGENT_NOT_INSTALLED, "%s is not installed; install the package cryptsetup-bin",
                            CRYPTSETUP_PATH);
         int key = start_key_command(w, &pid);
-        int status = mount_run_with_input(argv, key, said);
+        int status = mount_run_with_input(argv, key, message);
         if (key)
                 close(key);
         if (status == 0)
@@ -114,7 +114,7 @@ void luks_open(const struct mount_params *w, const char *name)
         wait_for_key_command(w, pid);
         agent_fail(status == EXIT_WRONG_KEY ? AGENT_INVALID_ARGUMENTS : AGENT_FAILED,
                    "cannot open the encrypted device %s: %s", w->device,
-                   said[0] ? said : "cryptsetup printed no error message");
+                   message[0] ? message : "cryptsetup printed no error message");
 }
 
 /* Limits the impact of the key test that follows, because deriving a key can take seconds and a gigabyte of
@@ -174,7 +174,7 @@ static bool is_cached_test_valid(const struct key_test *last, const struct key_t
 }
 
 bool luks_test_key(const struct mount_params *w, const uint8_t header[static LUKS_HEADER_SIZE],
-                   char said[static MOUNT_OUTPUT_SIZE])
+                   char message[static MOUNT_OUTPUT_SIZE])
 {
         char path[PATH_MAX];
         struct stat st;
@@ -199,13 +199,13 @@ bool luks_test_key(const struct mount_params *w, const uint8_t header[static LUK
                 /* If the result cannot be cached, the test is simply repeated next time. */
                 (void)file_replace(path, &test, sizeof(test), 0600);
         }
-        text_format(said, MOUNT_OUTPUT_SIZE, "%.*s", MOUNT_OUTPUT_SIZE - 1, test.output);
+        text_format(message, MOUNT_OUTPUT_SIZE, "%.*s", MOUNT_OUTPUT_SIZE - 1, test.output);
         return test.status == 0;
 }
 
-bool luks_close(const char *name, char said[static MOUNT_OUTPUT_SIZE])
+bool luks_close(const char *name, char message[static MOUNT_OUTPUT_SIZE])
 {
         char *argv[] = {CRYPTSETUP_PATH, "close", (char *)name, NULL};
 
-        return mount_run_program(argv, said) == 0;
+        return mount_run_program(argv, message) == 0;
 }

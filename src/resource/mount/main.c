@@ -33,7 +33,7 @@
 #define IO_BLOCK_SIZE      4096
 #define OUTPUT_BUFFER_SIZE 65536 /* Buffer size for the output of a program. */
 
-static int run_and_capture(char *const *argv, int input, bool errors, char said[static MOUNT_OUTPUT_SIZE])
+static int run_and_capture(char *const *argv, int input, bool errors, char message[static MOUNT_OUTPUT_SIZE])
 {
         static char all[OUTPUT_BUFFER_SIZE];
         struct child_run r = {.argv = argv,
@@ -49,25 +49,25 @@ static int run_and_capture(char *const *argv, int input, bool errors, char said[
         size_t n = strlen(text_sanitize(all));
         while (n > 0 && all[n - 1] == ' ')
                 all[--n] = '\0';
-        text_copy(said, MOUNT_OUTPUT_SIZE, all + (n < MOUNT_OUTPUT_SIZE ? 0 : n - MOUNT_OUTPUT_SIZE + 1));
+        text_copy(message, MOUNT_OUTPUT_SIZE, all + (n < MOUNT_OUTPUT_SIZE ? 0 : n - MOUNT_OUTPUT_SIZE + 1));
         if (error || r.status == -1)
                 return 127;
         return WIFEXITED(r.status) ? WEXITSTATUS(r.status) : 128 + WTERMSIG(r.status);
 }
 
-int mount_run_program(char *const *argv, char said[static MOUNT_OUTPUT_SIZE])
+int mount_run_program(char *const *argv, char message[static MOUNT_OUTPUT_SIZE])
 {
-        return run_and_capture(argv, 0, true, said);
+        return run_and_capture(argv, 0, true, message);
 }
 
-int mount_run_with_input(char *const *argv, int input, char said[static MOUNT_OUTPUT_SIZE])
+int mount_run_with_input(char *const *argv, int input, char message[static MOUNT_OUTPUT_SIZE])
 {
-        return run_and_capture(argv, input, true, said);
+        return run_and_capture(argv, input, true, message);
 }
 
-int mount_run_capture_stdout(char *const *argv, char said[static MOUNT_OUTPUT_SIZE])
+int mount_run_capture_stdout(char *const *argv, char message[static MOUNT_OUTPUT_SIZE])
 {
-        return run_and_capture(argv, 0, false, said);
+        return run_and_capture(argv, 0, false, message);
 }
 
 /* --- The record (the state file of this resource) --- */

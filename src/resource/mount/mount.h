@@ -36,13 +36,13 @@ struct mount_params {
 };
 
 #define MOUNT_OUTPUT_SIZE 512
-/* Runs a program and returns its exit status, or 128 plus the signal that killed it. `said` receives the end
+/* Runs a program and returns its exit status, or 128 plus the signal that killed it. `message` receives the end
  * of its output as one line, because the error message follows any warnings. */
-int mount_run_program(char *const *argv, char said[static MOUNT_OUTPUT_SIZE]);
+int mount_run_program(char *const *argv, char message[static MOUNT_OUTPUT_SIZE]);
 /* Like mount_run_program(), with the descriptor `input` as standard input, or 0 for none. */
-int mount_run_with_input(char *const *argv, int input, char said[static MOUNT_OUTPUT_SIZE]);
-/* Like mount_run_program(), but `said` excludes standard error. Use this for output that is parsed. */
-int mount_run_capture_stdout(char *const *argv, char said[static MOUNT_OUTPUT_SIZE]);
+int mount_run_with_input(char *const *argv, int input, char message[static MOUNT_OUTPUT_SIZE]);
+/* Like mount_run_program(), but `message` excludes standard error. Use this for output that is parsed. */
+int mount_run_capture_stdout(char *const *argv, char message[static MOUNT_OUTPUT_SIZE]);
 
 /* The start and stop actions. Each returns on success, and otherwise calls agent_fail(). */
 void mount_action_start(struct mount_params *w);

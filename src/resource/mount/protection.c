@@ -64,15 +64,15 @@ static enum mmp_activity observe_mmp_block(int device, const struct extfs_state 
  * stopped changing. */
 static void clear_stale_mmp(const struct mount_params *w, int device, const struct extfs_state *e)
 {
-        char said[MOUNT_OUTPUT_SIZE];
+        char message[MOUNT_OUTPUT_SIZE];
         char *argv[] = {"/sbin/tune2fs", "-f", "-E", "clear_mmp", (char *)w->source, NULL};
 
         /* If a SCSI reservation excludes the other host, that host cannot write, so skip the wait for a
          * change of the MMP block. */
-        enum mmp_activity sight = uses_scsi_reservation(w) ? MMP_UNCHANGED : observe_mmp_block(device, e);
-        if (sight == MMP_UNMOUNTED)
+        enum mmp_activity activity = uses_scsi_reservation(w) ? MMP_UNCHANGED : observe_mmp_block(device, e);
+        if (activity == MMP_UNMOUNTED)
                 return;
-        if (sight == MMP_ACTIVE)
+        if (activity == MMP_ACTIVE)
                 agent_fail(
                         AGENT_FAILED,
                         "%s is mounted on host %s, which is still writing to it; unmount it on that host first",
@@ -85,11 +85,11 @@ static void clear_stale_mmp(const struct mount_params *w, int device, const stru
                         w->device, e->owner);
                 return;
         }
-        if (mount_run_program(argv, said) != 0)
+        if (mount_run_program(argv, message) != 0)
                 agent_fail(
                         AGENT_FAILED,
                         "%s: cannot reset the multiple mount protection (MMP) marker that the failed node %s left on the file system: %s",
-                        w->device, e->owner, said);
+                        w->device, e->owner, message);
         agent_log_event("%s was still mounted by %s when that node failed; taking it over on this node",
                         w->device, e->owner);
 }

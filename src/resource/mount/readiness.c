@@ -75,7 +75,7 @@ static int read_device_header(const char *device, uint8_t *head)
  * it. With --readonly, LVM takes no locks. */
 static bool is_inactive_volume(const char *device)
 {
-        char said[MOUNT_OUTPUT_SIZE],
+        char message[MOUNT_OUTPUT_SIZE],
                 *argv[] = {LVM_PATH, "lvs", "--readonly", "--foreign", "-o", "lv_name", (char *)device, NULL};
 
         if (config_lvm_prefix_length(device) == 0 || access(device, F_OK) == 0)
@@ -84,16 +84,16 @@ static bool is_inactive_volume(const char *device)
                 FAIL_NOT_READY(PROBLEM_DEVICE,
                                "%s does not exist; if it is a logical volume, install the package lvm2",
                                device);
-        if (mount_run_program(argv, said) != 0)
+        if (mount_run_program(argv, message) != 0)
                 FAIL_NOT_READY(PROBLEM_DEVICE, "%s does not exist, and LVM does not find such a volume: %s",
-                               device, said);
+                               device, message);
         return true;
 }
 
 /* Returns the type of the file system on the device, or "" if it is unknown. */
 static const char *check_device(const struct mount_params *w, uint8_t *head, bool test_key)
 {
-        char user[2 * NAME_MAX + 100], said[MOUNT_OUTPUT_SIZE];
+        char user[2 * NAME_MAX + 100], message[MOUNT_OUTPUT_SIZE];
         const char *found = "";
         int fd = is_inactive_volume(w->device) ? -1 : read_device_header(w->device, head);
 
@@ -114,9 +114,9 @@ static const char *check_device(const struct mount_params *w, uint8_t *head, boo
                                 PROBLEM_FS_TYPE,
                                 "a key is configured, but %s is not encrypted with LUKS; correct 'device', or remove 'key' and 'key-command'",
                                 w->device);
-                if (test_key && !luks_test_key(w, head, said))
+                if (test_key && !luks_test_key(w, head, message))
                         FAIL_NOT_READY(PROBLEM_KEY, "cannot unlock %s with the key file %s: %s", w->device,
-                                       w->key, said);
+                                       w->key, message);
                 return "";
         }
         if (strcmp(found, "LUKS") == 0)
@@ -158,13 +158,13 @@ static bool is_fs_type_registered(const char *type)
  * the modules. */
 static bool can_load_module(const char *type)
 {
-        char alias[128], said[MOUNT_OUTPUT_SIZE], *argv[] = {MODPROBE_PATH, "--dry-run", alias, NULL};
+        char alias[128], message[MOUNT_OUTPUT_SIZE], *argv[] = {MODPROBE_PATH, "--dry-run", alias, NULL};
 
         if (access("/proc/modules", F_OK) == -1)
                 return false;
         text_format(alias, sizeof(alias), "fs-%s", type);
         return access("/lib/modules", F_OK) == -1 || access(MODPROBE_PATH, X_OK) == -1 ||
-               mount_run_program(argv, said) == 0;
+               mount_run_program(argv, message) == 0;
 }
 
 static void check_fs_type(const struct mount_params *w, const char *found)

@@ -158,7 +158,7 @@ static pid_t fork_progress_reader(const int progress[static 2])
  * has repaired all errors. A higher status means that an operator must repair the file system. */
 static void run_fsck(const struct mount_params *w)
 {
-        char said[MOUNT_OUTPUT_SIZE], to[16];
+        char message[MOUNT_OUTPUT_SIZE], to[16];
         char *argv[] = {"/sbin/e2fsck", "-p", "-C", to, (char *)w->source, NULL};
         int progress[2];
 
@@ -170,7 +170,7 @@ static void run_fsck(const struct mount_params *w)
         pid_t reader = fork_progress_reader(progress);
         snprintf(to, sizeof(to), "%d", progress[1]);
         close(progress[0]);
-        int status = mount_run_program(argv, said);
+        int status = mount_run_program(argv, message);
         close(progress[1]);
         while (reader != -1 && waitpid(reader, NULL, 0) == -1 && errno == EINTR)
                 ;
@@ -179,22 +179,22 @@ static void run_fsck(const struct mount_params *w)
                 agent_fail(
                         AGENT_INVALID_ARGUMENTS,
                         "%s has errors that cannot be repaired automatically; run 'e2fsck %s' (the automatic check reported: %s)",
-                        w->device, w->device, said);
-        agent_log_event("file system check finished: %s", said);
+                        w->device, w->device, message);
+        agent_log_event("file system check finished: %s", message);
 }
 
 /* Fails with a specific message if the cause of a failed mount can be identified, because the message of
  * mount(8) lists many possible causes. */
-static void diagnose_mount_failure(const struct mount_params *w, const char *said)
+static void diagnose_mount_failure(const struct mount_params *w, const char *message)
 {
         int fd = open(w->source, O_RDONLY | O_DIRECT | O_CLOEXEC);
 
-        if (strstr(said, "crypto_LUKS"))
+        if (strstr(message, "crypto_LUKS"))
                 agent_fail(
                         AGENT_INVALID_ARGUMENTS,
                         "%s is encrypted with LUKS; specify its key file in the filesystem section, such as 'key = /etc/haven/disk.key'",
                         w->device);
-        if (strstr(said, "LVM2_member"))
+        if (strstr(message, "LVM2_member"))
                 agent_fail(
                         AGENT_INVALID_ARGUMENTS,
                         "%s is an LVM physical volume; specify the logical volume instead, in the form device = /dev/GROUP/NAME",
@@ -213,7 +213,7 @@ static void diagnose_mount_failure(const struct mount_params *w, const char *sai
  * of the protections against a second mount would detect that. */
 static void mount_file_system(const struct mount_params *w)
 {
-        char said[MOUNT_OUTPUT_SIZE];
+        char message[MOUNT_OUTPUT_SIZE];
         char *argv[10];
         int n = 0;
 
@@ -231,7 +231,7 @@ static void mount_file_system(const struct mount_params *w)
         argv[n++] = (char *)w->source;
         argv[n++] = (char *)w->directory;
         argv[n] = NULL;
-        if (mount_run_program(argv, said) == 0)
+        if (mount_run_program(argv, message) == 0)
                 return;
         if (!privilege_has_capability(CAP_SYS_ADMIN)) {
                 char cause[PRIVILEGE_TEXT_SIZE];
@@ -239,11 +239,12 @@ static void mount_file_system(const struct mount_params *w)
                 agent_fail(AGENT_FAILED, "cannot mount %s: %s", w->device,
                            privilege_explain_error(CAP_SYS_ADMIN, -EPERM, cause));
         }
-        diagnose_mount_failure(w, said);
-        char *more = strstr(said, "dmesg(1)"); /* Cut off the generic hint about dmesg. */
+        diagnose_mount_failure(w, message);
+        char *more = strstr(message, "dmesg(1)"); /* Cut off the generic hint about dmesg. */
         if (more)
                 *more = '\0';
-        agent_fail(AGENT_FAILED, "%s", said[0] ? said : "mount failed without an error message; see dmesg");
+        agent_fail(AGENT_FAILED, "%s",
+                   message[0] ? message : "mount failed without an error message; see dmesg");
 }
 
 /* Adopts a file system that an earlier start has already mounted. Fails if the reservation has been lost in

@@ -61,11 +61,11 @@ static bool is_in_crypttab(const char *name)
 
 void layers_close_crypttab_mapping(const struct mount_params *w)
 {
-        char name[NAME_MAX], said[MOUNT_OUTPUT_SIZE];
+        char name[NAME_MAX], message[MOUNT_OUTPUT_SIZE];
         dev_t above = w->device_number ? layers_adjacent_device(w->device_number, "holders", 0) : 0;
 
         if (!above || !has_dm_uuid_prefix("CRYPT-", above) || !is_in_crypttab(layers_dm_name(above, name)) ||
-            !luks_close(name, said))
+            !luks_close(name, message))
                 return;
         agent_log_event(
                 "%s was opened as /dev/mapper/%s at boot; haven has closed it, because it must be open only on the active node. Remove the entry %s from " CRYPTTAB_PATH,

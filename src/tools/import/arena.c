@@ -21,12 +21,12 @@ void *arena_alloc(struct arena *a, size_t size)
 {
         size = (size + ARENA_ALIGNMENT - 1) / ARENA_ALIGNMENT * ARENA_ALIGNMENT;
         if (size > a->bytes_left || !a->chunk) {
-                size_t room = size > ARENA_CHUNK_SIZE ? size : ARENA_CHUNK_SIZE;
-                struct arena_chunk *c = config_xcalloc(1, sizeof(*c) + room);
+                size_t capacity = size > ARENA_CHUNK_SIZE ? size : ARENA_CHUNK_SIZE;
+                struct arena_chunk *c = config_xcalloc(1, sizeof(*c) + capacity);
                 c->previous = a->chunk;
                 a->chunk = c;
                 a->next_free = c->bytes;
-                a->bytes_left = room;
+                a->bytes_left = capacity;
         }
         void *result = a->next_free;
         a->next_free += size;

@@ -63,9 +63,9 @@ const char *directive_join_args(struct import *im, const struct directive *d)
 bool directive_is_enabled(struct directive *in, const char *keyword)
 {
         const struct directive *d = directive_lookup(in, keyword);
-        const char *said = d ? directive_word(d, 1) : "no";
+        const char *message = d ? directive_word(d, 1) : "no";
 
-        return strcmp(said, "no") != 0 && strcmp(said, "off") != 0 && strcmp(said, "false") != 0;
+        return strcmp(message, "no") != 0 && strcmp(message, "off") != 0 && strcmp(message, "false") != 0;
 }
 
 /* Returns true if a comment line might contain a password. A setting that was commented out may still have a

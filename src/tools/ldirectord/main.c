@@ -132,11 +132,11 @@ static int check_appendable(void *user, const char *path)
 
 uint32_t ldirectord_config_digest(const struct ldirectord_instance *s)
 {
-        struct ldirectord_error mistake;
+        struct ldirectord_error error;
         uint32_t digest;
         char *text;
 
-        plan_read_file(s->config, &text, &digest, &mistake);
+        plan_read_file(s->config, &text, &digest, &error);
         free(text);
         return digest;
 }

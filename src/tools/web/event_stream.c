@@ -136,14 +136,14 @@ static void on_havend_disconnected(void *user)
         on_event(l, (char *)lost, sizeof(lost) - 1);
 }
 
-struct event_stream_hub *web_stream_hub_new(const char *run_dir, int wires)
+struct event_stream_hub *web_stream_hub_new(const char *run_dir, int fds)
 {
         struct event_stream_hub *l = calloc(1, sizeof(*l));
 
         if (!l)
                 return NULL;
         l->run_dir = run_dir;
-        l->epoll_fd = wires;
+        l->epoll_fd = fds;
         l->status_connection = (struct web_ipc_connection){
                 .fd = -1, .on_line = on_status_update, .on_close = on_havend_disconnected, .user = l};
         l->event_connection = (struct web_ipc_connection){
@@ -174,7 +174,7 @@ static struct sse_message *next_message(struct event_stream *l)
         return l->count ? l->queue[0] : NULL;
 }
 
-static ssize_t on_stream_writable(void *user, uint64_t position, char *to, size_t room)
+static ssize_t on_stream_writable(void *user, uint64_t position, char *to, size_t capacity)
 {
         struct event_stream *l = user;
         struct sse_message *m = next_message(l);
@@ -187,7 +187,7 @@ static ssize_t on_stream_writable(void *user, uint64_t position, char *to, size_
                 MHD_suspend_connection(l->connection);
                 return 0;
         }
-        size_t n = m->length - l->sent < room ? m->length - l->sent : room;
+        size_t n = m->length - l->sent < capacity ? m->length - l->sent : capacity;
         memcpy(to, m->text + l->sent, n);
         l->sent += n;
         if (l->sent == m->length) {

@@ -34,19 +34,19 @@ static int connect_and_send(int fd, const char *run_dir, const char *request)
         return send(fd, request, n, MSG_NOSIGNAL) == (ssize_t)n ? 0 : -EPIPE;
 }
 
-int web_ipc_attach_fd(struct web_ipc_connection *w, int wires, int fd)
+int web_ipc_attach_fd(struct web_ipc_connection *w, int fds, int fd)
 {
         struct epoll_event event = {.events = EPOLLIN, .data.ptr = w};
 
         w->fd = fd;
-        if (epoll_ctl(wires, EPOLL_CTL_ADD, fd, &event) == 0)
+        if (epoll_ctl(fds, EPOLL_CTL_ADD, fd, &event) == 0)
                 return 0;
         int error = -errno;
         web_ipc_close(w);
         return error;
 }
 
-int web_ipc_open(struct web_ipc_connection *w, int wires, const char *run_dir, const char *request)
+int web_ipc_open(struct web_ipc_connection *w, int fds, const char *run_dir, const char *request)
 {
         int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 
@@ -54,7 +54,7 @@ int web_ipc_open(struct web_ipc_connection *w, int wires, const char *run_dir, c
                 return -errno;
         int error = connect_and_send(fd, run_dir, request);
         if (!error)
-                return web_ipc_attach_fd(w, wires, fd);
+                return web_ipc_attach_fd(w, fds, fd);
         close(fd);
         return error;
 }
@@ -72,15 +72,15 @@ void web_ipc_close(struct web_ipc_connection *w)
 /* Enlarges the buffer if it is full. Returns false if it cannot grow any further. */
 static bool grow_buffer(struct web_ipc_connection *w)
 {
-        size_t room = w->capacity ? 2 * w->capacity : INITIAL_BUFFER_SIZE;
+        size_t capacity = w->capacity ? 2 * w->capacity : INITIAL_BUFFER_SIZE;
 
         if (w->used < w->capacity)
                 return true;
-        char *text = room <= WEB_IPC_LINE_MAX ? realloc(w->buffer, room) : NULL;
+        char *text = capacity <= WEB_IPC_LINE_MAX ? realloc(w->buffer, capacity) : NULL;
         if (!text)
                 return false;
         w->buffer = text;
-        w->capacity = room;
+        w->capacity = capacity;
         return true;
 }
 
@@ -117,10 +117,10 @@ static void read_available_data(struct web_ipc_connection *w)
         }
 }
 
-void web_ipc_dispatch(int wires)
+void web_ipc_dispatch(int fds)
 {
         struct epoll_event event[EPOLL_BATCH_SIZE];
-        int n = epoll_wait(wires, event, EPOLL_BATCH_SIZE, 0);
+        int n = epoll_wait(fds, event, EPOLL_BATCH_SIZE, 0);
 
         for (int i = 0; i < n; i++) {
                 struct web_ipc_connection *w = event[i].data.ptr;

@@ -21,12 +21,12 @@ struct web_ipc_connection {
 /* Returns an epoll descriptor that is readable when web_ipc_dispatch() has work to do, or -1 on failure. */
 int web_ipc_create_epoll(void);
 /* Reads the available data on all wires, and calls their callbacks. */
-void web_ipc_dispatch(int wires);
+void web_ipc_dispatch(int fds);
 
 /* Connects to havend and sends `request`, which consists of complete lines. The wire must be closed, and its
  * callbacks must be set. Returns 0 or a negative errno. */
-int web_ipc_open(struct web_ipc_connection *w, int wires, const char *run_dir, const char *request);
+int web_ipc_open(struct web_ipc_connection *w, int fds, const char *run_dir, const char *request);
 /* Like web_ipc_open(), but uses a socket that is already connected. Takes ownership of `fd`. */
-int web_ipc_attach_fd(struct web_ipc_connection *w, int wires, int fd);
+int web_ipc_attach_fd(struct web_ipc_connection *w, int fds, int fd);
 /* Closes the wire. Safe to call on a closed wire. */
 void web_ipc_close(struct web_ipc_connection *w);

@@ -84,14 +84,14 @@ static void on_connection_closed(void *user)
         complete_query(user, NULL);
 }
 
-struct query_cache *query_cache_new(const char *run_dir, int wires)
+struct query_cache *query_cache_new(const char *run_dir, int fds)
 {
         struct query_cache *a = calloc(1, sizeof(*a));
 
         if (!a)
                 return NULL;
         a->run_dir = run_dir;
-        a->epoll_fd = wires;
+        a->epoll_fd = fds;
         for (size_t i = 0; i < QUERIES_MAX; i++)
                 a->query[i] = (struct cached_query){.cache = a,
                                                     .connection = {.fd = -1,
@@ -131,19 +131,19 @@ static bool get_response_or_suspend(struct cached_query *q, struct web_request *
         return false;
 }
 
-static void send_query(struct cached_query *q, const char *request, span patience)
+static void send_query(struct cached_query *q, const char *request, span timeout)
 {
         char line[REQUEST_SIZE + 1];
 
         memmove(q->request, request, strlen(request) + 1);
         snprintf(line, sizeof(line), "%s\n", request);
-        q->deadline = instant_add(instant_now(), patience);
+        q->deadline = instant_add(instant_now(), timeout);
         if (web_ipc_open(&q->connection, q->cache->epoll_fd, q->cache->run_dir, line) != 0)
                 complete_query(q, NULL);
 }
 
 bool query_cache_fetch(struct query_cache *a, struct web_request *v, const char *request, span fresh,
-                       span patience, const json_t **ret_answer)
+                       span timeout, const json_t **ret_answer)
 {
         struct cached_query *q = v->query;
 
@@ -161,12 +161,12 @@ bool query_cache_fetch(struct query_cache *a, struct web_request *v, const char 
                 bool known = strcmp(q->request, request) == 0 && q->completed_at.us != 0 &&
                              !instant_reached(instant_now(), instant_add(q->completed_at, fresh));
                 if (!is_query_pending(q) && !known)
-                        send_query(q, request, patience);
+                        send_query(q, request, timeout);
         }
         return get_response_or_suspend(q, v, ret_answer);
 }
 
-bool query_cache_fetch_from_fd(struct query_cache *a, struct web_request *v, int fd, span patience,
+bool query_cache_fetch_from_fd(struct query_cache *a, struct web_request *v, int fd, span timeout,
                                const json_t **ret_answer)
 {
         struct cached_query *q = v->query;
@@ -183,7 +183,7 @@ bool query_cache_fetch_from_fd(struct query_cache *a, struct web_request *v, int
                 v->query = q;
                 q->ref_count++;
                 text_copy(q->request, sizeof(q->request), name);
-                q->deadline = instant_add(instant_now(), patience);
+                q->deadline = instant_add(instant_now(), timeout);
                 if (web_ipc_attach_fd(&q->connection, a->epoll_fd, fd) != 0)
                         complete_query(q, NULL);
         }

@@ -39,10 +39,10 @@ static const struct connection_limits {
 /* Appends to the request body, and discards what does not fit. A full buffer marks the body as too large. */
 static void append_body(struct web_request *v, const char *data, size_t n)
 {
-        size_t room = sizeof(v->body) - v->body_size;
+        size_t capacity = sizeof(v->body) - v->body_size;
 
-        memcpy(v->body + v->body_size, data, n < room ? n : room);
-        v->body_size += n < room ? n : room;
+        memcpy(v->body + v->body_size, data, n < capacity ? n : capacity);
+        v->body_size += n < capacity ? n : capacity;
 }
 
 static enum MHD_Result on_request(void *user, struct MHD_Connection *c, const char *url, const char *method,
@@ -168,33 +168,33 @@ static int next_timeout(struct web_server *s)
 
 /* Applies the new contents of the certificate, key or users file. A new certificate and its key arrive in
  * separate messages, so the pair may briefly not match. The previous certificate then stays in use. */
-static void apply_secret_update(struct web_server *s, const struct secret_update *news)
+static void apply_secret_update(struct web_server *s, const struct secret_update *update)
 {
         static char *certificate, *key;
-        const char *path = s->secret_path[news->type];
-        char **kept = news->type == SECRET_KEY ? &key : &certificate, why[160];
+        const char *path = s->secret_path[update->type];
+        char **kept = update->type == SECRET_KEY ? &key : &certificate, why[160];
 
-        s->users_file_read |= news->type == SECRET_USERS;
-        if (news->type == SECRET_USERS && news->error == ENOENT) {
+        s->users_file_read |= update->type == SECRET_USERS;
+        if (update->type == SECRET_USERS && update->error == ENOENT) {
                 web_accounts_load(""); /* Deleting the file is taken as a request to disable all logins. */
                 log_warning(
                         "web: the password file %s is missing; all logins are disabled; create its entries with 'haven password NAME'",
                         path);
-        } else if (news->error) {
+        } else if (update->error) {
                 log_warning(
                         "web: cannot read %s: %s; the last version that could be read, if any, stays in effect",
-                        path, strerror(news->error));
-        } else if (news->type == SECRET_USERS && encoding_is_utf16(news->text, strlen(news->text))) {
+                        path, strerror(update->error));
+        } else if (update->type == SECRET_USERS && encoding_is_utf16(update->text, strlen(update->text))) {
                 web_accounts_load("");
                 log_warning(
                         "web: the password file %s is encoded in UTF-16; all logins are disabled; save the file as UTF-8",
                         path);
-        } else if (news->type == SECRET_USERS) {
-                int count = web_accounts_load(news->text);
+        } else if (update->type == SECRET_USERS) {
+                int count = web_accounts_load(update->text);
                 log_info("web: read the password file %s; users loaded: %d", path, count);
         } else {
                 free(*kept);
-                *kept = strdup(news->text);
+                *kept = strdup(update->text);
                 if (!certificate || !key)
                         return;
                 if (web_tls_install_certificate(certificate, key, why, sizeof(why)))
@@ -212,12 +212,12 @@ static void apply_secret_update(struct web_server *s, const struct secret_update
  * need to start another helper. */
 static bool receive_secret_updates(struct web_server *s)
 {
-        static struct secret_update news;
+        static struct secret_update update;
         int n;
 
-        while ((n = web_secrets_receive(s->secrets_fd, &news)) >= 0) {
-                apply_secret_update(s, &news);
-                explicit_bzero(news.text, (size_t)n);
+        while ((n = web_secrets_receive(s->secrets_fd, &update)) >= 0) {
+                apply_secret_update(s, &update);
+                explicit_bzero(update.text, (size_t)n);
         }
         return n == -EAGAIN || n == -EINTR;
 }

@@ -28,13 +28,13 @@ static void print_group_error(const struct config *c, const struct config_group 
 /* Prints each lock with the node that holds it, for example "nightly (alpha), reports". */
 static void print_locks(const struct core *core, FILE *to)
 {
-        const struct cluster_ownership *tenure = cluster_get_shared_state(core->cluster)->ownership;
+        const struct cluster_ownership *ownership = cluster_get_shared_state(core->cluster)->ownership;
         size_t first = core->config->group_count;
 
         fputs("locks: ", to);
         for (size_t i = first; i < cluster_group_count(core->cluster); i++) {
                 struct cluster_lock_info lock;
-                fprintf(to, "%s%s", i > first ? ", " : "", tenure[i].lock + 1);
+                fprintf(to, "%s%s", i > first ? ", " : "", ownership[i].lock + 1);
                 if (cluster_get_lock_info(core->cluster, (uint8_t)i, &lock) && lock.owner != NODE_NONE)
                         fprintf(to, " (%s)", core->config->node[lock.owner].name);
         }
@@ -79,11 +79,11 @@ static bool check_no_id_collision(const char *lock, uint32_t id, const struct co
 
 bool core_locks_allow_reload(const struct core *core, const struct config *fresh, FILE *to)
 {
-        const struct cluster_ownership *tenure = cluster_get_shared_state(core->cluster)->ownership;
+        const struct cluster_ownership *ownership = cluster_get_shared_state(core->cluster)->ownership;
         size_t first = core->config->group_count, end = cluster_group_count(core->cluster);
         bool fits = check_group_limit(core, fresh, end - first, to);
 
         for (size_t i = first; i < end; i++)
-                fits &= check_no_id_collision(tenure[i].lock + 1, tenure[i].group, fresh, to);
+                fits &= check_no_id_collision(ownership[i].lock + 1, ownership[i].group, fresh, to);
         return fits;
 }

@@ -179,7 +179,7 @@ static struct local_lock *init_lock_entry(struct lock_server *l, const struct cl
 
 static void grant_lock(struct lock_server *l, const struct cluster_action *a)
 {
-        struct shared_state *ledger = l->core->inherited.shared;
+        struct shared_state *shared = l->core->inherited.shared;
         struct shared_group *g = get_shared_lock(l, a->lock);
         struct local_lock *h = init_lock_entry(l, a);
 
@@ -187,8 +187,8 @@ static void grant_lock(struct lock_server *l, const struct cluster_action *a)
                 abort(); /* The table has an entry for every possible lock. */
         for (h->client = l->first; h->client && strcmp(h->client->name, h->name) != 0;)
                 h->client = h->client->next;
-        ledger->exclusive_data[g - ledger->group] = 0;
-        if (!h->client || !shared_group_mark_held(ledger, g, a->epoch)) {
+        shared->exclusive_data[g - shared->group] = 0;
+        if (!h->client || !shared_group_mark_held(shared, g, a->epoch)) {
                 h->client = NULL; /* The client has gone, or the lock cannot be held in this epoch. */
                 core_locks_post_event(l, h, CLUSTER_EV_EPOCH_ENDED);
                 return;

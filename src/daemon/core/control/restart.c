@@ -74,9 +74,10 @@ static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buffer
 {
         static char rest[256];
         struct restart_dry_run *r = handle->data;
-        size_t room = sizeof(r->text) - 1 - r->n;
+        size_t capacity = sizeof(r->text) - 1 - r->n;
 
-        *ret_buffer = room ? uv_buf_init(r->text + r->n, (unsigned)room) : uv_buf_init(rest, sizeof(rest));
+        *ret_buffer =
+                capacity ? uv_buf_init(r->text + r->n, (unsigned)capacity) : uv_buf_init(rest, sizeof(rest));
 }
 
 static void on_stderr_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buffer)

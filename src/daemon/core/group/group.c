@@ -463,12 +463,12 @@ static const char *event_kind_of_resource(enum resource_type_id kind)
 static void log_resource_failure(struct core *core, const struct engine_report *r)
 {
         bool *missed = &core->started[r->group].down_alerted;
-        bool news = !*missed && !core->started[r->group].down_checks &&
-                    !engine_in_maintenance(core->engine, r->group);
+        bool changed = !*missed && !core->started[r->group].down_checks &&
+                       !engine_in_maintenance(core->engine, r->group);
 
-        *missed |= news;
+        *missed |= changed;
         core_log_event(core, "group-broken", CODE_RESOURCE_FAILED, core->config->group[r->group].name,
-                       news ? ALERT_DOWN : 0, r->text);
+                       changed ? ALERT_DOWN : 0, r->text);
 }
 
 static void log_group_restarted(struct core *core, const struct engine_report *r)

@@ -29,12 +29,12 @@ static bool group_has_node(const struct config_group *g, int node)
 /* Returns whether the local database server should be stopped because the group is stopped (`haven stop`).
  * The primary stops first, and the replicas stop when there is no primary left to replicate from. */
 static bool should_stop_server(const struct core *core, const struct config_group *g,
-                               const struct replication_instructions *wish)
+                               const struct replication_instructions *instructions)
 {
         const struct assignment *a = document_find_group_const(cluster_document(core->cluster), g->id);
 
         return (a ? a->admin == GROUP_DISABLED : g->initial_state == INITIAL_STOPPED) &&
-               wish->upstream == NODE_NONE && !cluster_holds_group(core->cluster, g->id);
+               instructions->upstream == NODE_NONE && !cluster_holds_group(core->cluster, g->id);
 }
 
 static bool has_failover_target(const struct core *core, uint8_t group)
@@ -70,12 +70,13 @@ void core_replication_update(struct core *core)
                 const struct config_group *g = &core->config->group[i];
                 if (!core->settings->group[i].replicated)
                         continue;
-                struct replication_instructions wish =
+                struct replication_instructions instructions =
                         cluster_replication_instructions(core->cluster, (uint8_t)i);
                 struct replica_placement placement = get_replica_placement(core, (uint8_t)i);
                 engine_set_replica_placement(core->engine, (int)i, &placement);
-                engine_set_replication(core->engine, (int)i, group_has_node(g, core->self) ? &wish : NULL,
-                                       should_stop_server(core, g, &wish));
+                engine_set_replication(core->engine, (int)i,
+                                       group_has_node(g, core->self) ? &instructions : NULL,
+                                       should_stop_server(core, g, &instructions));
         }
 }
 

@@ -11,12 +11,12 @@
 
 #define TIME_TOLERANCE_US 100000
 
-static bool read_trap_record(const struct monitoring *w, const char *name, struct trap_record *ret_past)
+static bool read_trap_record(const struct monitoring *w, const char *name, struct trap_record *ret_history)
 {
         const struct alert_record *r =
                 alert_state_get(w->alert_state, alert_state_key(ALERT_RECORD_LAST_TRAP, name));
 
-        return r && trap_record_decode(r->bytes, r->size, ret_past) == 0;
+        return r && trap_record_decode(r->bytes, r->size, ret_history) == 0;
 }
 
 /* Returns whether both records describe the same trap. The times may differ slightly, because they are
@@ -34,18 +34,18 @@ void monitoring_record_trap(struct monitoring *w, const struct watch_check_id *k
 {
         const struct watch_target *t = watches_get_target(w->watches, k->watched);
         struct watch_time time = monitoring_now();
-        struct trap_record past = {.status = result->detail}, known;
+        struct trap_record history = {.status = result->detail}, known;
         uint8_t bytes[TRAP_RECORD_SIZE_MAX];
 
         if (result->trap_at.us == 0)
                 return;
-        trap_record_format_name(w->watches, t, k->check, past.name);
-        text_copy(past.message, sizeof(past.message), result->message ? result->message : "");
-        past.wall_us = time.wall_us - span_between(result->trap_at, time.now).us;
-        if (read_trap_record(w, past.name, &known) && is_same_trap(&past, &known))
+        trap_record_format_name(w->watches, t, k->check, history.name);
+        text_copy(history.message, sizeof(history.message), result->message ? result->message : "");
+        history.wall_us = time.wall_us - span_between(result->trap_at, time.now).us;
+        if (read_trap_record(w, history.name, &known) && is_same_trap(&history, &known))
                 return;
-        alert_state_put(w->alert_state, alert_state_key(ALERT_RECORD_LAST_TRAP, past.name),
-                        ALERT_RECORD_LAST_TRAP, bytes, trap_record_encode(&past, bytes),
+        alert_state_put(w->alert_state, alert_state_key(ALERT_RECORD_LAST_TRAP, history.name),
+                        ALERT_RECORD_LAST_TRAP, bytes, trap_record_encode(&history, bytes),
                         (uint32_t)(time.wall_us / 1000000));
         file_saver_mark_dirty(w->saver);
 }
@@ -55,11 +55,11 @@ void monitoring_restore_trap(struct monitoring *w, const struct watch_check_id *
         const struct watch_target *t = watches_get_target(w->watches, k->watched);
         struct watch_time time = monitoring_now();
         char name[TRAP_RECORD_NAME_SIZE];
-        struct trap_record past;
+        struct trap_record history;
 
-        if (read_trap_record(w, trap_record_format_name(w->watches, t, k->check, name), &past))
-                checker_restore_trap(w->core->checker, k->id, watch_wall_to_instant(past.wall_us, &time),
-                                     past.status, past.message);
+        if (read_trap_record(w, trap_record_format_name(w->watches, t, k->check, name), &history))
+                checker_restore_trap(w->core->checker, k->id, watch_wall_to_instant(history.wall_us, &time),
+                                     history.status, history.message);
 }
 
 void monitoring_prune_traps(struct monitoring *w)
@@ -69,10 +69,10 @@ void monitoring_prune_traps(struct monitoring *w)
 
         for (uint64_t from = 0; (r = alert_state_next(w->alert_state, ALERT_RECORD_LAST_TRAP, from));) {
                 uint64_t key = r->key;
-                struct trap_record past;
+                struct trap_record history;
 
-                if (trap_record_decode(r->bytes, r->size, &past) < 0 ||
-                    !trap_record_is_configured(w->core->config, past.name))
+                if (trap_record_decode(r->bytes, r->size, &history) < 0 ||
+                    !trap_record_is_configured(w->core->config, history.name))
                         alert_state_erase(w->alert_state, key, wall);
                 from = key + 1;
         }

@@ -67,7 +67,7 @@ static void fill_watch(const struct monitoring *w, int watch, struct view_watch 
 void core_watch_view(const struct core *core, struct view *v)
 {
         const struct monitoring *w = core->monitoring;
-        struct alert_queue_status desk;
+        struct alert_queue_status queue;
         char age[SPAN_TEXT_SIZE];
 
         if (!w)
@@ -75,14 +75,14 @@ void core_watch_view(const struct core *core, struct view *v)
         v->watch_count = (int)core->config->watch_count;
         for (int i = 0; i < v->watch_count; i++)
                 fill_watch(w, i, &v->watch[i]);
-        alert_queue_get_status(w->alert_queue, &desk);
-        v->alerts_waiting = (int)desk.waiting;
-        int64_t old = desk.oldest_wall_us ? monitoring_now().wall_us - desk.oldest_wall_us : 0;
-        if (old < 10000000 && desk.trouble[0] == '\0' && desk.dropped == 0)
+        alert_queue_get_status(w->alert_queue, &queue);
+        v->alerts_waiting = (int)queue.waiting;
+        int64_t old = queue.oldest_wall_us ? monitoring_now().wall_us - queue.oldest_wall_us : 0;
+        if (old < 10000000 && queue.trouble[0] == '\0' && queue.dropped == 0)
                 return; /* Delivery is working normally. */
-        text_format(v->alerts_text, sizeof(v->alerts_text), "%zu pending (oldest %s)%s%s%s", desk.waiting,
-                    duration_format(span_us(old), age), desk.trouble[0] ? "; " : "", desk.trouble,
-                    desk.dropped ? "; some alerts were dropped, see the log" : "");
+        text_format(v->alerts_text, sizeof(v->alerts_text), "%zu pending (oldest %s)%s%s%s", queue.waiting,
+                    duration_format(span_us(old), age), queue.trouble[0] ? "; " : "", queue.trouble,
+                    queue.dropped ? "; some alerts were dropped, see the log" : "");
 }
 
 static void set_json_string(json_t *object, const char *key, const char *text)
@@ -183,7 +183,7 @@ json_t *core_watch_to_json(void *user)
         const struct monitoring *w = core->monitoring;
         struct watch_time time = monitoring_now();
         json_t *report = json_object(), *watched = json_array(), *alerts = json_object();
-        struct alert_queue_status desk;
+        struct alert_queue_status queue;
         int blind[WATCHES_MAX];
 
         json_object_set_new(report, "own", core_health_to_json(core));
@@ -193,10 +193,10 @@ json_t *core_watch_to_json(void *user)
         for (size_t i = 0; i < watches_target_count(w->watches); i++)
                 json_array_append_new(watched,
                                       service_to_json(w, watches_get_target(w->watches, i), blind, &time));
-        alert_queue_get_status(w->alert_queue, &desk);
-        json_object_set_new(alerts, "waiting", json_integer((json_int_t)desk.waiting));
-        json_object_set_new(alerts, "dropped", json_integer((json_int_t)desk.dropped));
-        set_json_string(alerts, "text", desk.trouble);
+        alert_queue_get_status(w->alert_queue, &queue);
+        json_object_set_new(alerts, "waiting", json_integer((json_int_t)queue.waiting));
+        json_object_set_new(alerts, "dropped", json_integer((json_int_t)queue.dropped));
+        set_json_string(alerts, "text", queue.trouble);
         json_object_set_new(report, "others", monitoring_remote_checks_json(w));
         json_object_set_new(report, "watched", watched);
         json_object_set_new(report, "marks", suppressions_to_json(w, &time));

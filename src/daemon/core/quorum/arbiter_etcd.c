@@ -174,11 +174,11 @@ void core_arbiter_etcd_request(struct core *core, const struct arbiter_request *
 static void post_reply_event(struct etcd_arbiter *w)
 {
         static struct document document; /* Static because it is large; only the event loop uses it. */
-        struct arbiter_reply told = witness_convert_reply(&w->answer, &document);
+        struct arbiter_reply reply = witness_convert_reply(&w->answer, &document);
 
         core_dispatch_event(w->core, &(struct cluster_event){.type = CLUSTER_EV_ARBITER,
                                                              .requested_at = w->current.requested_at,
-                                                             .arbiter = &told,
+                                                             .arbiter = &reply,
                                                              .text = w->reply.text});
 }
 

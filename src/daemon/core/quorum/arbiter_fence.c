@@ -36,10 +36,10 @@ void core_arbiter_fence_request(struct core *core, const struct arbiter_request 
 {
         const char *name = core->config->node[peer_node(core)].name, *text;
         instant now = instant_now();
-        struct peer_liveness sight = cluster_get_peer_liveness(core->cluster, (uint8_t)peer_node(core));
+        struct peer_liveness liveness = cluster_get_peer_liveness(core->cluster, (uint8_t)peer_node(core));
         core->fence_arbiter.dead = cluster_timing(core->cluster).dead;
-        bool begin =
-                arbiter_fence_handle_request(&core->fence_arbiter, q, &sight, now, &core->fence_reply, &text);
+        bool begin = arbiter_fence_handle_request(&core->fence_arbiter, q, &liveness, now, &core->fence_reply,
+                                                  &text);
 
         core->fence_requested_at = now;
         if (q->type != ARBITER_PROBE)
@@ -62,8 +62,8 @@ void core_arbiter_on_fence_result(struct core *core, int node, bool off, instant
 
 void core_arbiter_on_confirm_off(struct core *core, int node)
 {
-        struct peer_liveness sight = cluster_get_peer_liveness(core->cluster, (uint8_t)node);
+        struct peer_liveness liveness = cluster_get_peer_liveness(core->cluster, (uint8_t)node);
 
         if (core->config->arbiter.type == ARBITER_FENCE && node == peer_node(core))
-                arbiter_fence_confirm_off(&core->fence_arbiter, &sight, instant_now());
+                arbiter_fence_confirm_off(&core->fence_arbiter, &liveness, instant_now());
 }

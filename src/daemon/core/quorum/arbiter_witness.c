@@ -195,7 +195,7 @@ static void handle_reply(struct witness_client *w, const struct witness_reply *a
                 send_request(w);
                 return;
         }
-        struct arbiter_reply told = witness_convert_reply(a, &document);
+        struct arbiter_reply reply = witness_convert_reply(a, &document);
         instant now = instant_now();
         ip_from_sockaddr(from, &ip);
         core_arbiter_set_status(
@@ -205,7 +205,7 @@ static void handle_reply(struct witness_client *w, const struct witness_reply *a
                 core_arbiter_vote_text(a->type, a->granted, a->state_lost, a->state_outdated));
         core_dispatch_event(w->core, &(struct cluster_event){.type = CLUSTER_EV_ARBITER,
                                                              .requested_at = asked->at,
-                                                             .arbiter = &told,
+                                                             .arbiter = &reply,
                                                              .text = text});
 }
 

@@ -43,26 +43,26 @@ static bool open_lease_gate(struct core *core)
 
 void core_lease_gate_configure(struct core *core, const struct config *old)
 {
-        enum lease_gate_policy wish = core->config->gate;
+        enum lease_gate_policy policy = core->config->gate;
 
         if (vip_gate_exclude_interfaces(core->vip_manager, core->config->gate_exclude) < 0)
                 log_warning("cannot apply the setting 'gate-exclude': out of memory; reload again");
-        if (old && old->gate == wish)
+        if (old && old->gate == policy)
                 return;
-        vip_gate_set_required(core->vip_manager, wish == LEASE_GATE_POLICY_REQUIRE);
+        vip_gate_set_required(core->vip_manager, policy == LEASE_GATE_POLICY_REQUIRE);
         core->gate_text[0] = '\0';
-        if (wish != LEASE_GATE_POLICY_OFF && open_lease_gate(core)) {
+        if (policy != LEASE_GATE_POLICY_OFF && open_lease_gate(core)) {
                 vip_gate_attach_all(core->vip_manager);
                 return;
         }
         /* Remove any filter that an earlier haven-core attached. Nothing would renew its lease, so it would
          * block the addresses permanently. */
         vip_gate_disable(core->vip_manager, core_lease_gate_id(core));
-        if (wish == LEASE_GATE_POLICY_REQUIRE)
+        if (policy == LEASE_GATE_POLICY_REQUIRE)
                 log_error(
                         "this node brings up no virtual IP, because the mandatory eBPF packet filter ('gate = require') is unavailable: %s; fix this and run 'haven restart', or set 'gate = try' to run without the filter",
                         core->gate_text);
-        else if (wish == LEASE_GATE_POLICY_TRY)
+        else if (policy == LEASE_GATE_POLICY_TRY)
                 log_warning(
                         "the packet filter that blocks virtual IPs if haven hangs is unavailable: %s. Without it, a hung node might still answer on its virtual IPs for up to 2 s after a failover",
                         core->gate_text);

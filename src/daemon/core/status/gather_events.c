@@ -287,13 +287,12 @@ static void send_merged_events(struct events_request *q)
 static void on_poll_timer(uv_timer_t *timer)
 {
         struct events_request *q = timer->data;
-        span patience =
-                span_max(CHUNK_TIMEOUT, span_multiply(cluster_timing(q->core->cluster).heartbeat, 20));
+        span timeout = span_max(CHUNK_TIMEOUT, span_multiply(cluster_timing(q->core->cluster).heartbeat, 20));
         instant now = instant_now();
 
         for (int i = 0; i < NODES_MAX; i++)
                 if (q->answer[i].wanted && !q->answer[i].complete &&
-                    instant_before(now, instant_add(q->answer[i].at, patience)))
+                    instant_before(now, instant_add(q->answer[i].at, timeout)))
                         return;
         send_merged_events(q);
 }

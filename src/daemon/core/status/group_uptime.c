@@ -165,7 +165,7 @@ static int find_unrecorded_group(const struct core *core, const struct cluster_o
 
 /* Adjusts this node's records after a step of the wall clock. For example, a machine without a real-time
  * clock boots in the year 2000 and gets the correct time later. */
-static void adjust_for_clock_step(struct core *core, const struct cluster_shared_state *promise)
+static void adjust_for_clock_step(struct core *core, const struct cluster_shared_state *shared)
 {
         struct monitoring *w = core->monitoring;
         struct watch_time t = monitoring_now();
@@ -176,9 +176,9 @@ static void adjust_for_clock_step(struct core *core, const struct cluster_shared
                 return;
         w->wall_offset_us = at_zero;
         for (int g = 0; step && g < (int)core->config->group_count; g++)
-                for (uint8_t i = 0; i < promise->ownership_count; i++)
-                        if (core->config->group[g].id == promise->ownership[i].group &&
-                            find_start_record(core, g, core->self, promise->ownership[i].epoch, &p)) {
+                for (uint8_t i = 0; i < shared->ownership_count; i++)
+                        if (core->config->group[g].id == shared->ownership[i].group &&
+                            find_start_record(core, g, core->self, shared->ownership[i].epoch, &p)) {
                                 p.wall_us += step;
                                 write_start_record(w, &p);
                         }
@@ -186,18 +186,18 @@ static void adjust_for_clock_step(struct core *core, const struct cluster_shared
 
 void core_group_uptime_update(struct core *core)
 {
-        const struct cluster_shared_state *promise = cluster_get_shared_state(core->cluster);
+        const struct cluster_shared_state *shared = cluster_get_shared_state(core->cluster);
 
         if (!core->monitoring)
                 return;
-        adjust_for_clock_step(core, promise);
+        adjust_for_clock_step(core, shared);
         /* In the first call, every group on this node was left running by the previous haven-core. Remember
          * these groups, because they were started earlier than now. */
         if (!core->has_adopted_state)
-                core->adopted_state = *promise;
+                core->adopted_state = *shared;
         core->has_adopted_state = true;
-        for (uint8_t i = 0; i < promise->ownership_count; i++) {
-                const struct cluster_ownership *t = &promise->ownership[i];
+        for (uint8_t i = 0; i < shared->ownership_count; i++) {
+                const struct cluster_ownership *t = &shared->ownership[i];
                 struct start_record p = {.epoch = t->epoch};
                 int group = find_unrecorded_group(core, t);
 

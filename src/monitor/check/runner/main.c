@@ -42,8 +42,8 @@ int main(int argc, char **argv)
         char directory[512];
         struct runner *runner;
         uv_loop_t loop;
-        struct probe_context house = {.loop = &loop,
-                                      .as_users = argc > 1 && strcmp(argv[1], CHECKER_AS_USERS_OPTION) == 0};
+        struct probe_context context = {
+                .loop = &loop, .as_users = argc > 1 && strcmp(argv[1], CHECKER_AS_USERS_OPTION) == 0};
         int type = 0, r;
         socklen_t size = sizeof(type);
 
@@ -53,17 +53,17 @@ int main(int argc, char **argv)
                 return 2;
         }
         close_range(CORE_FD + 1, ~0U, 0);
-        house.command_host_fd = command_host_start(house.as_users);
-        house.icmp4 = house.as_users ? -EPERM : icmp_socket_open(AF_INET);
-        house.icmp6 = house.as_users ? -EPERM : icmp_socket_open(AF_INET6);
-        house.directory = directory;
+        context.command_host_fd = command_host_start(context.as_users);
+        context.icmp4 = context.as_users ? -EPERM : icmp_socket_open(AF_INET);
+        context.icmp6 = context.as_users ? -EPERM : icmp_socket_open(AF_INET6);
+        context.directory = directory;
         r = get_program_directory(directory, sizeof(directory));
         if (r == 0)
                 r = sandbox_enter();
         /* In this mode, the process holds a socket to a haven-commands that runs any command as any user.
          * Make the process non-dumpable, so that other processes of the same user cannot take that socket
          * through ptrace or /proc. */
-        if (r == 0 && house.as_users && prctl(PR_SET_DUMPABLE, 0) == -1)
+        if (r == 0 && context.as_users && prctl(PR_SET_DUMPABLE, 0) == -1)
                 r = -errno;
         if (r != 0) {
                 char cause[PRIVILEGE_TEXT_SIZE];
@@ -74,17 +74,17 @@ int main(int argc, char **argv)
         }
         r = uv_loop_init(&loop);
         if (r == 0)
-                r = poller_new(&loop, &house.poller);
+                r = poller_new(&loop, &context.poller);
         if (r == 0)
-                r = runner_new(&house, CORE_FD, directory, &runner);
+                r = runner_new(&context, CORE_FD, directory, &runner);
         if (r != 0) {
                 log_error("checker: initialization failed: %s", uv_strerror(r));
                 return 1;
         }
         uv_run(&loop, UV_RUN_DEFAULT);
         runner_free(runner);
-        poller_free(house.poller);
+        poller_free(context.poller);
         uv_run(&loop, UV_RUN_DEFAULT);
-        close(house.command_host_fd); /* This makes haven-commands exit. */
+        close(context.command_host_fd); /* This makes haven-commands exit. */
         return uv_loop_close(&loop) == 0 ? 0 : 1;
 }

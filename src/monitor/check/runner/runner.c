@@ -169,16 +169,17 @@ void runner_poll_writable(struct runner *r, bool wanted)
 
 /* --- Creation and destruction --- */
 
-int runner_new(const struct probe_context *house, int fd, const char *object_dir, struct runner **ret_runner)
+int runner_new(const struct probe_context *context, int fd, const char *object_dir,
+               struct runner **ret_runner)
 {
-        uv_loop_t *loop = house->loop;
+        uv_loop_t *loop = context->loop;
         struct runner *r = calloc(1, sizeof(*r));
         int e;
 
         if (r == NULL)
                 return -ENOMEM;
         r->loop = loop;
-        r->context = *house;
+        r->context = *context;
         r->fd = fd;
         r->now = INSTANT_NEVER;
         r->timer_ms = UINT64_MAX;

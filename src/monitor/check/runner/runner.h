@@ -11,7 +11,8 @@ struct runner;
 
 /* Creates the runner, which stops the event loop when haven-core closes the socket. `object_dir` contains the
  * shared objects of the check types. Returns 0 or a negative errno. */
-int runner_new(const struct probe_context *house, int fd, const char *object_dir, struct runner **ret_runner);
+int runner_new(const struct probe_context *context, int fd, const char *object_dir,
+               struct runner **ret_runner);
 /* Aborts all probes and frees the runner. Afterwards the event loop must run once more, so that libuv can
  * close the handles. */
 void runner_free(struct runner *r);

@@ -101,14 +101,14 @@ static void choose_next_probe_time(struct scheduled_check *l)
         l->on_schedule = true;
 }
 
-static void set_outcome_message(struct scheduled_check *l, const char *said)
+static void set_outcome_message(struct scheduled_check *l, const char *message)
 {
         const char *before = l->outcome.message == NULL ? "" : l->outcome.message;
 
-        if (strcmp(before, said) == 0)
+        if (strcmp(before, message) == 0)
                 return;
         free((char *)l->outcome.message);
-        l->outcome.message = said[0] == '\0' ? NULL : strdup(said);
+        l->outcome.message = message[0] == '\0' ? NULL : strdup(message);
         l->message_changed = true;
 }
 
@@ -176,9 +176,9 @@ static void handle_probe_result(struct scheduled_check *l, const struct probe_re
 
 static void handle_probe_error(struct scheduled_check *l, int error)
 {
-        struct probe_result ending = {.reason = reason_from_errno(-error, false), .detail = -error};
+        struct probe_result result = {.reason = reason_from_errno(-error, false), .detail = -error};
 
-        handle_probe_result(l, &ending);
+        handle_probe_result(l, &result);
 }
 
 /* Attaches the check to an implementation, and opens the implementation on its first use. */
@@ -222,7 +222,7 @@ static int switch_to_plugin_backend(struct scheduled_check *l)
         return e != 0 ? e : attach_backend(l, door);
 }
 
-static void on_probe_done(void *user, const struct probe_result *ending);
+static void on_probe_done(void *user, const struct probe_result *result);
 
 static int start_backend_probe(struct scheduled_check *l)
 {
@@ -277,15 +277,15 @@ static bool retry_with_next_address(struct scheduled_check *l, const struct prob
         return false;
 }
 
-static void on_probe_done(void *user, const struct probe_result *ending)
+static void on_probe_done(void *user, const struct probe_result *result)
 {
         struct scheduled_check *l = user;
         int e;
 
         l->probe = NULL;
-        if (!ending->needs_plugin) {
-                if (!retry_with_next_address(l, ending))
-                        handle_probe_result(l, ending);
+        if (!result->needs_plugin) {
+                if (!retry_with_next_address(l, result))
+                        handle_probe_result(l, result);
                 return;
         }
         e = switch_to_plugin_backend(l);
@@ -297,16 +297,16 @@ static void on_probe_done(void *user, const struct probe_result *ending)
 
 static void abort_timed_out_probe(struct scheduled_check *l)
 {
-        struct probe_result ending = {.reason = REASON_LOOKUP_TIMEOUT};
+        struct probe_result result = {.reason = REASON_LOOKUP_TIMEOUT};
 
         if (l->lookup != NULL) {
                 l->runner->resolver->cancel(l->lookup);
                 l->lookup = NULL;
         } else {
-                ending.reason = REASON_RESPONSE_TIMEOUT;
-                l->backend->ops->abort(l->probe, &ending);
+                result.reason = REASON_RESPONSE_TIMEOUT;
+                l->backend->ops->abort(l->probe, &result);
         }
-        handle_probe_result(l, &ending);
+        handle_probe_result(l, &result);
 }
 
 /* Handles the expiry of the probe's timer. If the whole timeout has passed, the probe fails. Otherwise only

@@ -43,13 +43,13 @@ static void restore_heap_order(struct timer_heap *h, size_t place, struct timer_
 
 static int grow_heap(struct timer_heap *h)
 {
-        size_t room = h->capacity == 0 ? 16 : h->capacity * 2;
-        struct timer_heap_slot *at = reallocarray(h->slot, room, sizeof(*at));
+        size_t capacity = h->capacity == 0 ? 16 : h->capacity * 2;
+        struct timer_heap_slot *at = reallocarray(h->slot, capacity, sizeof(*at));
 
         if (at == NULL)
                 return -ENOMEM;
         h->slot = at;
-        h->capacity = room;
+        h->capacity = capacity;
         return 0;
 }
 

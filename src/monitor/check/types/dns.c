@@ -39,9 +39,9 @@ static void probe_free(struct probe *p)
         dns_loop_close(&p->ares, loop_free_data, p);
 }
 
-static void abort_probe(struct probe *p, struct probe_result *ret_ending)
+static void abort_probe(struct probe *p, struct probe_result *ret_result)
 {
-        ret_ending->reason = p->malformed ? REASON_BAD_RESPONSE : REASON_DATAGRAM_TIMEOUT;
+        ret_result->reason = p->malformed ? REASON_BAD_RESPONSE : REASON_DATAGRAM_TIMEOUT;
         probe_free(p);
 }
 
@@ -260,7 +260,7 @@ static int open_resolver_channel(struct probe *p, uv_loop_t *loop)
         return dns_loop_status_to_errno(r);
 }
 
-static int start_probe(void *shared, const struct probe_context *house, const struct config_check *check,
+static int start_probe(void *shared, const struct probe_context *context, const struct config_check *check,
                        probe_done_fn *on_done, void *user, struct probe **ret_probe)
 {
         struct probe *p = calloc(1, sizeof(*p));
@@ -271,7 +271,7 @@ static int start_probe(void *shared, const struct probe_context *house, const st
         p->check = check;
         p->on_done = on_done;
         p->user = user;
-        r = open_resolver_channel(p, house->loop);
+        r = open_resolver_channel(p, context->loop);
         if (r != 0) {
                 dns_loop_close(&p->ares, loop_free_data, p);
                 return r;
@@ -285,7 +285,7 @@ static int start_probe(void *shared, const struct probe_context *house, const st
         return 0;
 }
 
-static int init_dns_library(const struct probe_context *house, void **ret_shared)
+static int init_dns_library(const struct probe_context *context, void **ret_shared)
 {
         *ret_shared = NULL;
         return dns_loop_status_to_errno(ares_library_init(ARES_LIB_INIT_ALL));

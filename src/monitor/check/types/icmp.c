@@ -137,14 +137,14 @@ static int next_random_secret(struct icmp_shared *icmp, uint64_t *ret_secret)
 
 static void remove_from_send_queue(struct probe *p)
 {
-        struct echo_socket *door = socket_for_family(p->icmp, p->check->ip.family);
-        struct probe **at = &door->first;
+        struct echo_socket *endpoint = socket_for_family(p->icmp, p->check->ip.family);
+        struct probe **at = &endpoint->first;
 
         while (*at != p)
                 at = &(*at)->next;
         *at = p->next;
-        if (door->last == &p->next)
-                door->last = at;
+        if (endpoint->last == &p->next)
+                endpoint->last = at;
         p->queued = false;
 }
 
@@ -197,12 +197,12 @@ static void on_flush(uv_prepare_t *prepare);
 
 static void add_to_send_queue(struct probe *p)
 {
-        struct echo_socket *door = socket_for_family(p->icmp, p->check->ip.family);
+        struct echo_socket *endpoint = socket_for_family(p->icmp, p->check->ip.family);
 
         p->next = NULL;
         p->queued = true;
-        *door->last = p;
-        door->last = &p->next;
+        *endpoint->last = p;
+        endpoint->last = &p->next;
         uv_prepare_start(&p->icmp->flush, on_flush);
 }
 
@@ -269,64 +269,64 @@ static void build_echo_request(struct packet_batch *o, int i, const struct probe
 }
 
 /* Removes the first probe from the send queue and returns it. */
-static struct probe *pop_send_queue(struct echo_socket *door)
+static struct probe *pop_send_queue(struct echo_socket *endpoint)
 {
-        struct probe *p = door->first;
+        struct probe *p = endpoint->first;
 
         assert(p != NULL);
-        door->first = p->next;
-        if (door->first == NULL)
-                door->last = &door->first;
+        endpoint->first = p->next;
+        if (endpoint->first == NULL)
+                endpoint->last = &endpoint->first;
         p->queued = false;
         return p;
 }
 
-static void mark_queue_head_sent(struct echo_socket *door, instant now)
+static void mark_queue_head_sent(struct echo_socket *endpoint, instant now)
 {
-        struct probe *p = pop_send_queue(door);
+        struct probe *p = pop_send_queue(endpoint);
 
         p->sent_at[p->sent++] = now;
         if (p->sent == p->check->icmp.packets && p->send_timer != NULL)
                 loop_timer_cancel(p->send_timer);
 }
 
-static void fail_queue_head(struct echo_socket *door, int error)
+static void fail_queue_head(struct echo_socket *endpoint, int error)
 {
         struct probe_result e = {.reason = reason_from_errno(error, false), .detail = error};
 
-        finish_probe(pop_send_queue(door), &e);
+        finish_probe(pop_send_queue(endpoint), &e);
 }
 
 /* Sends one batch from the queue. Returns false if the socket's buffer is full. */
-static bool send_batch(struct echo_socket *door)
+static bool send_batch(struct echo_socket *endpoint)
 {
         static struct packet_batch o;
         instant now = instant_now();
         int count = 0, sent;
 
-        for (struct probe *p = door->first; p != NULL && count < BATCH_SIZE; p = p->next)
+        for (struct probe *p = endpoint->first; p != NULL && count < BATCH_SIZE; p = p->next)
                 build_echo_request(&o, count++, p);
-        sent = sendmmsg(door->fd, o.header, (unsigned)count, MSG_DONTWAIT | MSG_NOSIGNAL);
+        sent = sendmmsg(endpoint->fd, o.header, (unsigned)count, MSG_DONTWAIT | MSG_NOSIGNAL);
         if (sent == -1 && (errno == EAGAIN || errno == ENOBUFS))
                 return false;
         if (sent == -1) {
                 /* The error concerns only the first packet; the others are retried. */
-                fail_queue_head(door, errno);
+                fail_queue_head(endpoint, errno);
                 return true;
         }
         while (sent-- > 0)
-                mark_queue_head_sent(door, now);
+                mark_queue_head_sent(endpoint, now);
         return true;
 }
 
 static void on_socket(uv_poll_t *poll, int status, int events);
 
-static void flush_send_queue(struct echo_socket *door)
+static void flush_send_queue(struct echo_socket *endpoint)
 {
-        while (door->first != NULL && !door->full)
-                if (!send_batch(door)) {
-                        door->full = true;
-                        uv_poll_start(&door->poll, UV_READABLE | UV_WRITABLE, on_socket);
+        while (endpoint->first != NULL && !endpoint->full)
+                if (!send_batch(endpoint)) {
+                        endpoint->full = true;
+                        uv_poll_start(&endpoint->poll, UV_READABLE | UV_WRITABLE, on_socket);
                 }
 }
 
@@ -360,13 +360,13 @@ static void handle_echo_reply(struct icmp_shared *icmp, const struct echo_messag
 }
 
 /* Extracts the echo reply from a packet. Returns false if the packet is not one. */
-static bool parse_echo_reply(const struct echo_socket *door, const uint8_t *bytes, size_t n,
+static bool parse_echo_reply(const struct echo_socket *endpoint, const uint8_t *bytes, size_t n,
                              struct echo_message *ret_echo)
 {
-        uint8_t wanted = door->family == AF_INET6 ? ICMP6_ECHO_REPLY : ICMP_ECHOREPLY;
+        uint8_t wanted = endpoint->family == AF_INET6 ? ICMP6_ECHO_REPLY : ICMP_ECHOREPLY;
         size_t skip = 0;
 
-        if (door->raw && door->family == AF_INET)
+        if (endpoint->raw && endpoint->family == AF_INET)
                 /* IPv4 header length in 32-bit words (RFC 791). */
                 skip = n > 0 ? (size_t)(bytes[0] & 0x0f) * 4 : 0;
         if (n < skip + sizeof(*ret_echo))
@@ -376,7 +376,7 @@ static bool parse_echo_reply(const struct echo_socket *door, const uint8_t *byte
 }
 
 /* Receives one batch of replies. Returns false if there are no more. */
-static bool receive_batch(struct echo_socket *door)
+static bool receive_batch(struct echo_socket *endpoint)
 {
         static struct mmsghdr header[BATCH_SIZE];
         static struct iovec part[BATCH_SIZE];
@@ -394,7 +394,7 @@ static bool receive_batch(struct echo_socket *door)
                                                     .msg_name = &from[i],
                                                     .msg_namelen = sizeof(from[i])};
         }
-        count = recvmmsg(door->fd, header, BATCH_SIZE, MSG_DONTWAIT, NULL);
+        count = recvmmsg(endpoint->fd, header, BATCH_SIZE, MSG_DONTWAIT, NULL);
         if (count == -1)
                 /* EAGAIN means that nothing is left. Any other errno is an ICMP error that was pending on the
                  * socket. The call has cleared that error, and replies may still be waiting. */
@@ -402,29 +402,29 @@ static bool receive_batch(struct echo_socket *door)
         now = instant_now();
         for (int i = 0; i < count; i++) {
                 ip_from_sockaddr((struct sockaddr *)&from[i], &ip);
-                if (parse_echo_reply(door, bytes[i], header[i].msg_len, &echo))
-                        handle_echo_reply(door->icmp, &echo, &ip, now);
+                if (parse_echo_reply(endpoint, bytes[i], header[i].msg_len, &echo))
+                        handle_echo_reply(endpoint->icmp, &echo, &ip, now);
         }
         return count == BATCH_SIZE;
 }
 
 static void on_socket(uv_poll_t *poll, int status, int events)
 {
-        struct echo_socket *door = poll->data;
+        struct echo_socket *endpoint = poll->data;
 
         poll_restart_after_error(poll, status, UV_READABLE, on_socket);
-        if ((events & UV_WRITABLE) != 0 && door->full) {
-                door->full = false;
+        if ((events & UV_WRITABLE) != 0 && endpoint->full) {
+                endpoint->full = false;
                 uv_poll_start(poll, UV_READABLE, on_socket);
-                flush_send_queue(door);
+                flush_send_queue(endpoint);
         }
-        for (int i = 0; i < BATCHES_MAX && receive_batch(door); i++)
+        for (int i = 0; i < BATCHES_MAX && receive_batch(endpoint); i++)
                 ;
 }
 
 /* --- The probe_ops interface --- */
 
-static int start_probe(void *shared, const struct probe_context *house, const struct config_check *check,
+static int start_probe(void *shared, const struct probe_context *context, const struct config_check *check,
                        probe_done_fn *on_done, void *user, struct probe **ret_probe)
 {
         struct icmp_shared *icmp = shared;
@@ -452,7 +452,7 @@ static int start_probe(void *shared, const struct probe_context *house, const st
                  * replies. */
                 int64_t pace = span_to_ms(check->timeout) / (2 * check->icmp.packets) + 1;
 
-                p->send_timer = loop_timer_new(house->loop, on_send_timer, p);
+                p->send_timer = loop_timer_new(context->loop, on_send_timer, p);
                 if (p->send_timer == NULL) {
                         probe_free(p);
                         return -ENOMEM;
@@ -464,9 +464,9 @@ static int start_probe(void *shared, const struct probe_context *house, const st
         return 0;
 }
 
-static void abort_probe(struct probe *p, struct probe_result *ret_ending)
+static void abort_probe(struct probe *p, struct probe_result *ret_result)
 {
-        evaluate_replies(p, ret_ending);
+        evaluate_replies(p, ret_result);
         probe_free(p);
 }
 
@@ -490,26 +490,26 @@ static void on_flush_closed(uv_handle_t *handle)
 }
 
 static void init_echo_socket(struct icmp_shared *icmp, uv_loop_t *loop, int fd, int family,
-                             struct echo_socket *door)
+                             struct echo_socket *endpoint)
 {
-        door->icmp = icmp;
-        door->family = family;
-        door->last = &door->first;
-        door->fd = fd;
+        endpoint->icmp = icmp;
+        endpoint->family = family;
+        endpoint->last = &endpoint->first;
+        endpoint->fd = fd;
         if (fd < 0)
                 return;
-        door->raw = icmp_socket_is_raw(fd);
-        int r = uv_poll_init(loop, &door->poll, fd);
+        endpoint->raw = icmp_socket_is_raw(fd);
+        int r = uv_poll_init(loop, &endpoint->poll, fd);
         if (r != 0) {
-                door->fd = r;
+                endpoint->fd = r;
                 return;
         }
-        door->poll.data = door;
+        endpoint->poll.data = endpoint;
         icmp->handles++;
-        uv_poll_start(&door->poll, UV_READABLE, on_socket);
+        uv_poll_start(&endpoint->poll, UV_READABLE, on_socket);
 }
 
-static int open_icmp(const struct probe_context *house, void **ret_shared)
+static int open_icmp(const struct probe_context *context, void **ret_shared)
 {
         struct icmp_shared *icmp = calloc(1, sizeof(*icmp));
 
@@ -519,22 +519,22 @@ static int open_icmp(const struct probe_context *house, void **ret_shared)
                 free(icmp);
                 return -EAGAIN;
         }
-        uv_prepare_init(house->loop, &icmp->flush);
+        uv_prepare_init(context->loop, &icmp->flush);
         icmp->flush.data = icmp;
         icmp->handles = 1;
-        init_echo_socket(icmp, house->loop, house->icmp4, AF_INET, &icmp->v4);
-        init_echo_socket(icmp, house->loop, house->icmp6, AF_INET6, &icmp->v6);
+        init_echo_socket(icmp, context->loop, context->icmp4, AF_INET, &icmp->v4);
+        init_echo_socket(icmp, context->loop, context->icmp6, AF_INET6, &icmp->v6);
         *ret_shared = icmp;
         return 0;
 }
 
-static void close_echo_socket(struct echo_socket *door)
+static void close_echo_socket(struct echo_socket *endpoint)
 {
-        if (door->fd < 0)
+        if (endpoint->fd < 0)
                 return;
-        uv_poll_stop(&door->poll);
-        close(door->fd);
-        uv_close((uv_handle_t *)&door->poll, on_closed);
+        uv_poll_stop(&endpoint->poll);
+        close(endpoint->fd);
+        uv_close((uv_handle_t *)&endpoint->poll, on_closed);
 }
 
 static void close_icmp(void *shared)

@@ -225,7 +225,7 @@ static void on_transfer_done(void *user, CURL *easy, CURLcode code)
         struct probe *p = user;
         probe_done_fn *on_done = p->on_done;
         void *look = p->user;
-        struct probe_result ending = {0};
+        struct probe_result result = {0};
 
         if (code == CURLE_LOGIN_DENIED && p->offered != FALLBACK_NONE && p->used == FALLBACK_NONE) {
                 use_sasl_fallback(p, p->offered);
@@ -234,11 +234,11 @@ static void on_transfer_done(void *user, CURL *easy, CURLcode code)
         }
         if (code == CURLE_OK && p->used != FALLBACK_NONE)
                 tsearch(p->check, &fallback_checks[p->used], compare_pointers);
-        evaluate_transfer(p, code, &ending);
-        if (ending.reason == REASON_OK && p->check->login.days > 0)
-                probe_curl_check_cert_expiry(easy, p->check->login.days, &ending);
+        evaluate_transfer(p, code, &result);
+        if (result.reason == REASON_OK && p->check->login.days > 0)
+                probe_curl_check_cert_expiry(easy, p->check->login.days, &result);
         probe_free(p);
-        on_done(look, &ending);
+        on_done(look, &result);
 }
 
 /* Stores the first FTP_FILE_SIZE_MAX bytes of an FTP file. Aborts the transfer as soon as the buffer is full, rather
@@ -246,7 +246,7 @@ static void on_transfer_done(void *user, CURL *easy, CURLcode code)
 static size_t on_file_data(char *bytes, size_t size, size_t n, void *user)
 {
         struct probe *p = user;
-        size_t room = FTP_FILE_SIZE_MAX - p->file_bytes, take = n < room ? n : room;
+        size_t capacity = FTP_FILE_SIZE_MAX - p->file_bytes, take = n < capacity ? n : capacity;
 
         if (p->file == NULL)
                 p->file = malloc(FTP_FILE_SIZE_MAX + 1);
@@ -339,7 +339,7 @@ static void set_options(struct probe *p)
         curl_easy_setopt(e, CURLOPT_HEADERDATA, p);
 }
 
-static int start_probe(void *shared, const struct probe_context *house, const struct config_check *check,
+static int start_probe(void *shared, const struct probe_context *context, const struct config_check *check,
                        probe_done_fn *on_done, void *user, struct probe **ret_probe)
 {
         static const struct ip as_it_is;
@@ -359,7 +359,7 @@ static int start_probe(void *shared, const struct probe_context *house, const st
                 set_command(p);
                 p->connect_to =
                         probe_curl_set_addresses(p->easy, &check->source, is_named ? &check->ip : &as_it_is);
-                r = start_poll_timer(p, house->loop);
+                r = start_poll_timer(p, context->loop);
                 if (r == 0)
                         r = probe_curl_start_transfer(p->loop, p->easy, on_transfer_done, p);
         }
@@ -376,9 +376,9 @@ static bool is_probe_connecting(const struct probe *p)
         return probe_curl_timeout_reason(p->easy) == REASON_CONNECT_TIMEOUT;
 }
 
-static void abort_probe(struct probe *p, struct probe_result *ret_ending)
+static void abort_probe(struct probe *p, struct probe_result *ret_result)
 {
-        ret_ending->reason = probe_curl_timeout_reason(p->easy);
+        ret_result->reason = probe_curl_timeout_reason(p->easy);
         probe_free(p);
 }
 

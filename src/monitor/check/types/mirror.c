@@ -72,7 +72,7 @@ static void evaluate_response(const struct check_mirror *c, const char *line, st
 
 static bool on_response_data(struct probe *p, const char *bytes, size_t n, struct probe_result *e)
 {
-        size_t room = sizeof(p->line) - 1 - p->n, more = n < room ? n : room;
+        size_t capacity = sizeof(p->line) - 1 - p->n, more = n < capacity ? n : capacity;
 
         memcpy(p->line + p->n, bytes, more);
         p->n += more;
@@ -106,7 +106,7 @@ static void on_ready(struct polled_socket *polled, uint32_t events)
                 tcp_request_read_response(&p->connection, on_response_data);
 }
 
-static int start_probe(void *shared, const struct probe_context *house, const struct config_check *check,
+static int start_probe(void *shared, const struct probe_context *context, const struct config_check *check,
                        probe_done_fn *on_done, void *user, struct probe **ret_probe)
 {
         struct probe *p = calloc(1, sizeof(*p));
@@ -114,7 +114,7 @@ static int start_probe(void *shared, const struct probe_context *house, const st
 
         if (p == NULL)
                 return -ENOMEM;
-        p->connection = (struct tcp_request){.poller = house->poller, .on_done = on_done, .user = user};
+        p->connection = (struct tcp_request){.poller = context->poller, .on_done = on_done, .user = user};
         p->check = &check->mirror;
         r = tcp_request_connect(&p->connection, &check->ip, check->port, &check->source, on_ready);
         if (r != 0) {

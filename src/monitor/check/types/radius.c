@@ -20,16 +20,16 @@ struct probe {
 static bool on_radius_response(void *user, const uint8_t *bytes, size_t n, struct probe_result *e)
 {
         struct probe *p = user;
-        char said[RADIUS_REPLY_MESSAGE_SIZE];
+        char message[RADIUS_REPLY_MESSAGE_SIZE];
 
-        switch (radius_parse_response(&p->request, p->check->radius.secret, bytes, n, said)) {
+        switch (radius_parse_response(&p->request, p->check->radius.secret, bytes, n, message)) {
         case RADIUS_ACCEPT:
                 e->reason = REASON_OK;
-                probe_set_message(e, "%s", said);
+                probe_set_message(e, "%s", message);
                 return true;
         case RADIUS_REJECT:
                 e->reason = REASON_DENIED;
-                probe_set_message(e, "%s", said);
+                probe_set_message(e, "%s", message);
                 return true;
         case RADIUS_CHALLENGE:
                 e->reason = REASON_DENIED;
@@ -53,18 +53,18 @@ static void on_request_done(void *user, const struct probe_result *e)
         told(whose, e);
 }
 
-static void abort_probe(struct probe *p, struct probe_result *ret_ending)
+static void abort_probe(struct probe *p, struct probe_result *ret_result)
 {
-        ret_ending->reason = p->saw_bad_signature ? REASON_BAD_RESPONSE : REASON_DATAGRAM_TIMEOUT;
+        ret_result->reason = p->saw_bad_signature ? REASON_BAD_RESPONSE : REASON_DATAGRAM_TIMEOUT;
         if (p->saw_bad_signature)
                 probe_set_message(
-                        ret_ending,
+                        ret_result,
                         "the RADIUS response is not signed with the configured shared secret; check that the server uses the same secret");
         udp_request_free(p->udp);
         free(p);
 }
 
-static int start_probe(void *shared, const struct probe_context *house, const struct config_check *check,
+static int start_probe(void *shared, const struct probe_context *context, const struct config_check *check,
                        probe_done_fn *told, void *user, struct probe **ret_probe)
 {
         struct probe *p = calloc(1, sizeof(*p));
@@ -82,7 +82,7 @@ static int start_probe(void *shared, const struct probe_context *house, const st
                       getrandom(&p->request.id, sizeof(p->request.id), 0) == sizeof(p->request.id);
         r = random ? radius_encode_request(&p->request, &check->radius) : -EIO;
         if (r == 0)
-                r = udp_request_new(house->loop, &setup, &p->udp);
+                r = udp_request_new(context->loop, &setup, &p->udp);
         if (r != 0) {
                 free(p);
                 return r;

@@ -145,14 +145,14 @@ static bool verify_message_authenticator(const struct radius_request *r, const c
 /* Parses the attributes. Returns false if their lengths do not add up to the packet's length, or if a
  * Message-Authenticator is wrong. */
 static bool read_attributes(const struct radius_request *r, const char *secret, const uint8_t *bytes,
-                            size_t n, char said[static RADIUS_REPLY_MESSAGE_SIZE])
+                            size_t n, char message[static RADIUS_REPLY_MESSAGE_SIZE])
 {
         for (size_t at = HEADER_SIZE; at < n; at += bytes[at + 1]) {
                 if (n - at < 2 || bytes[at + 1] < 2 || bytes[at + 1] > n - at)
                         return false;
                 size_t size = bytes[at + 1] - 2U;
-                if (bytes[at] == REPLY_MESSAGE && !said[0])
-                        snprintf(said, RADIUS_REPLY_MESSAGE_SIZE, "%.*s", (int)size,
+                if (bytes[at] == REPLY_MESSAGE && !message[0])
+                        snprintf(message, RADIUS_REPLY_MESSAGE_SIZE, "%.*s", (int)size,
                                  (const char *)bytes + at + 2);
                 if (bytes[at] == MESSAGE_AUTHENTICATOR &&
                     (size != RADIUS_DIGEST_SIZE ||
@@ -164,18 +164,18 @@ static bool read_attributes(const struct radius_request *r, const char *secret, 
 
 enum radius_response radius_parse_response(const struct radius_request *r, const char *secret,
                                            const uint8_t *bytes, size_t n,
-                                           char said[static RADIUS_REPLY_MESSAGE_SIZE])
+                                           char message[static RADIUS_REPLY_MESSAGE_SIZE])
 {
         size_t length = n >= HEADER_SIZE ? (size_t)bytes[2] << 8 | bytes[3] : 0;
 
-        said[0] = '\0';
+        message[0] = '\0';
         if (length < HEADER_SIZE || length > n || length > RADIUS_PACKET_MAX || bytes[1] != r->id)
                 return RADIUS_UNRELATED;
         if (bytes[0] != ACCESS_ACCEPT && bytes[0] != ACCESS_REJECT && bytes[0] != ACCESS_CHALLENGE)
                 return RADIUS_UNRELATED;
         if (!verify_response_authenticator(r, secret, bytes, length) ||
-            !read_attributes(r, secret, bytes, length, said)) {
-                said[0] = '\0';
+            !read_attributes(r, secret, bytes, length, message)) {
+                message[0] = '\0';
                 return RADIUS_BAD_SIGNATURE;
         }
         switch ((enum radius_code)bytes[0]) {

@@ -29,7 +29,7 @@ enum radius_response {
 
 /* Encodes the request into `r->bytes`. Returns 0, or -ENOTSUP if MD5 is not available. */
 int radius_encode_request(struct radius_request *r, const struct check_radius *check);
-/* Classifies a response. `said` receives the server's Reply-Message, or is empty. */
+/* Classifies a response. `message` receives the server's Reply-Message, or is empty. */
 enum radius_response radius_parse_response(const struct radius_request *r, const char *secret,
                                            const uint8_t *bytes, size_t n,
-                                           char said[static RADIUS_REPLY_MESSAGE_SIZE]);
+                                           char message[static RADIUS_REPLY_MESSAGE_SIZE]);

@@ -37,7 +37,7 @@ static void on_ready(struct polled_socket *polled, uint32_t events)
                 tcp_request_read_response(&p->connection, on_response_data);
 }
 
-static int start_probe(void *shared, const struct probe_context *house, const struct config_check *check,
+static int start_probe(void *shared, const struct probe_context *context, const struct config_check *check,
                        probe_done_fn *on_done, void *user, struct probe **ret_probe)
 {
         struct probe *p = calloc(1, sizeof(*p));
@@ -45,7 +45,7 @@ static int start_probe(void *shared, const struct probe_context *house, const st
 
         if (p == NULL)
                 return -ENOMEM;
-        p->connection = (struct tcp_request){.poller = house->poller, .on_done = on_done, .user = user};
+        p->connection = (struct tcp_request){.poller = context->poller, .on_done = on_done, .user = user};
         p->login = &check->login;
         p->answer.awaiting_auth = check->login.password != NULL;
         r = tcp_request_connect(&p->connection, &check->ip, check->port, &check->source, on_ready);

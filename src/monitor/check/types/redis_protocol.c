@@ -4,10 +4,10 @@
 #include <stdio.h>
 #include <string.h>
 
-static bool set_probe_result(struct probe_result *e, enum probe_reason reason, const char *said)
+static bool set_probe_result(struct probe_result *e, enum probe_reason reason, const char *message)
 {
         e->reason = reason;
-        probe_set_message(e, "%.*s", probe_utf8_prefix_length(said, 120), said);
+        probe_set_message(e, "%.*s", probe_utf8_prefix_length(message, 120), message);
         return true;
 }
 
@@ -29,20 +29,20 @@ static bool evaluate_response_line(struct redis_response_parser *a, const char *
 }
 
 bool redis_parse_response(struct redis_response_parser *a, const char *bytes, size_t n,
-                          struct probe_result *ret_ending)
+                          struct probe_result *ret_result)
 {
         for (size_t i = 0; i < n; i++) {
                 if (bytes[i] == '\0')
-                        return set_probe_result(ret_ending, REASON_BAD_RESPONSE, "not a Redis response");
+                        return set_probe_result(ret_result, REASON_BAD_RESPONSE, "not a Redis response");
                 if (a->n == REDIS_LINE_MAX)
-                        return set_probe_result(ret_ending, REASON_BAD_RESPONSE,
+                        return set_probe_result(ret_result, REASON_BAD_RESPONSE,
                                                 "a response line is too long");
                 a->line[a->n++] = bytes[i];
                 if (bytes[i] != '\n' || a->n < 2 || a->line[a->n - 2] != '\r')
                         continue;
                 a->line[a->n - 2] = '\0';
                 a->n = 0;
-                if (evaluate_response_line(a, a->line, ret_ending))
+                if (evaluate_response_line(a, a->line, ret_result))
                         return true;
         }
         return false;

@@ -24,7 +24,7 @@ struct redis_response_parser {
         size_t n;
 };
 
-/* Parses the next bytes of the response. Returns true when the result is in `ret_ending`; nothing more needs
+/* Parses the next bytes of the response. Returns true when the result is in `ret_result`; nothing more needs
  * to be read then. */
 bool redis_parse_response(struct redis_response_parser *a, const char *bytes, size_t n,
-                          struct probe_result *ret_ending);
+                          struct probe_result *ret_result);

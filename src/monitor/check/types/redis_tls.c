@@ -72,15 +72,16 @@ static void on_handshake_done(struct probe *p)
                 uv_poll_start(&p->poll, UV_READABLE, on_readable);
 }
 
-static int start_probe(void *shared, const struct probe_context *house, const struct config_check *check,
+static int start_probe(void *shared, const struct probe_context *context, const struct config_check *check,
                        probe_done_fn *on_done, void *user, struct probe **ret_probe)
 {
-        const struct tls_session_options wish = {.name = check->login.name,
-                                                 .ca = check->login.ca,
-                                                 .certificate = check->login.certificate,
-                                                 .key = check->login.key};
+        const struct tls_session_options options = {.name = check->login.name,
+                                                    .ca = check->login.ca,
+                                                    .certificate = check->login.certificate,
+                                                    .key = check->login.key};
 
-        return tls_session_start(shared, house, check, &wish, on_handshake_done, on_done, user, ret_probe);
+        return tls_session_start(shared, context, check, &options, on_handshake_done, on_done, user,
+                                 ret_probe);
 }
 
 PROBE_EXPORT extern const struct probe_ops probe_redis;

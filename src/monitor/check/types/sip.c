@@ -204,9 +204,9 @@ static void on_connected(uv_poll_t *poll, int status, int events)
 
 /* --- The probe_ops interface --- */
 
-static void abort_probe(struct probe *p, struct probe_result *ret_ending)
+static void abort_probe(struct probe *p, struct probe_result *ret_result)
 {
-        ret_ending->reason = p->udp         ? REASON_DATAGRAM_TIMEOUT
+        ret_result->reason = p->udp         ? REASON_DATAGRAM_TIMEOUT
                              : p->connected ? REASON_RESPONSE_TIMEOUT
                                             : REASON_CONNECT_TIMEOUT;
         if (p->udp)
@@ -249,7 +249,7 @@ static int start_tcp_probe(struct probe *p, uv_loop_t *loop)
         return 0;
 }
 
-static int start_probe(void *shared, const struct probe_context *house, const struct config_check *check,
+static int start_probe(void *shared, const struct probe_context *context, const struct config_check *check,
                        probe_done_fn *on_done, void *user, struct probe **ret_probe)
 {
         struct probe *p = calloc(1, sizeof(*p));
@@ -260,8 +260,8 @@ static int start_probe(void *shared, const struct probe_context *house, const st
         *p = (struct probe){.check = check, .on_done = on_done, .user = user, .fd = -1};
         r = generate_branch_id(p);
         if (r == 0)
-                r = check->sip.transport == SIP_UDP ? start_udp_probe(p, house->loop)
-                                                    : start_tcp_probe(p, house->loop);
+                r = check->sip.transport == SIP_UDP ? start_udp_probe(p, context->loop)
+                                                    : start_tcp_probe(p, context->loop);
         if (r != 0) {
                 free(p);
                 return r;

@@ -36,13 +36,13 @@ static bool is_probe_connecting(const struct probe *probe)
         return !probe->connected;
 }
 
-static void abort_probe(struct probe *probe, struct probe_result *ret_ending)
+static void abort_probe(struct probe *probe, struct probe_result *ret_result)
 {
-        ret_ending->reason = probe->connected ? REASON_RESPONSE_TIMEOUT : REASON_CONNECT_TIMEOUT;
+        ret_result->reason = probe->connected ? REASON_RESPONSE_TIMEOUT : REASON_CONNECT_TIMEOUT;
         if (probe->response_size > 0) {
-                ret_ending->reason = REASON_MISMATCH;
+                ret_result->reason = REASON_MISMATCH;
                 probe->response[probe->response_size] = '\0';
-                probe_set_message(ret_ending, "received '%.*s'",
+                probe_set_message(ret_result, "received '%.*s'",
                                   probe_utf8_prefix_length(probe->response, 100), probe->response);
         }
         probe_free(probe);
@@ -50,15 +50,15 @@ static void abort_probe(struct probe *probe, struct probe_result *ret_ending)
 
 static void finish_probe(struct probe *probe, enum probe_reason reason, int detail)
 {
-        struct probe_result ending = {.reason = reason, .detail = detail};
+        struct probe_result result = {.reason = reason, .detail = detail};
         probe_done_fn *on_done = probe->on_done;
         void *user = probe->user;
 
         if (reason == REASON_MISMATCH)
-                probe_set_message(&ending, "received '%.*s'", probe_utf8_prefix_length(probe->response, 100),
+                probe_set_message(&result, "received '%.*s'", probe_utf8_prefix_length(probe->response, 100),
                                   probe->response);
         probe_free(probe);
-        on_done(user, &ending);
+        on_done(user, &result);
 }
 
 /* Returns true if the socket is connected to itself. If nothing listens on a local port in the ephemeral
@@ -178,7 +178,7 @@ static void on_ready(struct polled_socket *polled, uint32_t events)
                 read_response(probe);
 }
 
-static int start_probe(void *shared, const struct probe_context *house, const struct config_check *check,
+static int start_probe(void *shared, const struct probe_context *context, const struct config_check *check,
                        probe_done_fn *on_done, void *user, struct probe **ret_probe)
 {
         struct probe *probe = calloc(1, sizeof(*probe));
@@ -186,7 +186,7 @@ static int start_probe(void *shared, const struct probe_context *house, const st
 
         if (probe == NULL)
                 return -ENOMEM;
-        probe->poller = house->poller;
+        probe->poller = context->poller;
         probe->check = check;
         probe->on_done = on_done;
         probe->user = user;
@@ -194,7 +194,7 @@ static int start_probe(void *shared, const struct probe_context *house, const st
                 probe->response = malloc(RESPONSE_SIZE_MAX + 1);
         if (check->tcp.expect == NULL || probe->response != NULL)
                 fd = probe_connect(&check->ip, check->port, &check->source);
-        r = fd < 0 ? fd : poller_add(house->poller, &probe->polled, fd, on_ready);
+        r = fd < 0 ? fd : poller_add(context->poller, &probe->polled, fd, on_ready);
         if (r != 0) {
                 if (fd >= 0)
                         close(fd);

@@ -11,12 +11,13 @@ static void on_handshake_done(struct probe *p)
         tls_session_finish(p, &e);
 }
 
-static int start_probe(void *shared, const struct probe_context *house, const struct config_check *check,
+static int start_probe(void *shared, const struct probe_context *context, const struct config_check *check,
                        probe_done_fn *on_done, void *user, struct probe **ret_probe)
 {
-        const struct tls_session_options wish = {.name = check->tls.name, .ca = check->tls.ca};
+        const struct tls_session_options options = {.name = check->tls.name, .ca = check->tls.ca};
 
-        return tls_session_start(shared, house, check, &wish, on_handshake_done, on_done, user, ret_probe);
+        return tls_session_start(shared, context, check, &options, on_handshake_done, on_done, user,
+                                 ret_probe);
 }
 
 PROBE_EXPORT extern const struct probe_ops probe_tls;

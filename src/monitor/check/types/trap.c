@@ -257,11 +257,11 @@ static void on_result_timer(uv_timer_t *timer)
         on_done(user, &e);
 }
 
-static int start_probe(void *shared, const struct probe_context *house, const struct config_check *check,
+static int start_probe(void *shared, const struct probe_context *context, const struct config_check *check,
                        probe_done_fn *on_done, void *user, struct probe **ret_probe)
 {
         struct trap_state *told = find_or_add_trap_state(shared, check);
-        int r = told == NULL ? -ENOMEM : ensure_listener(shared, house->loop, check);
+        int r = told == NULL ? -ENOMEM : ensure_listener(shared, context->loop, check);
         struct probe *p = r == 0 ? calloc(1, sizeof(*p)) : NULL;
 
         if (p == NULL)
@@ -269,16 +269,16 @@ static int start_probe(void *shared, const struct probe_context *house, const st
         p->state = told;
         p->on_done = on_done;
         p->user = user;
-        uv_timer_init(house->loop, &p->timer);
+        uv_timer_init(context->loop, &p->timer);
         p->timer.data = p;
         uv_timer_start(&p->timer, on_result_timer, 0, 0);
         *ret_probe = p;
         return 0;
 }
 
-static void abort_probe(struct probe *p, struct probe_result *ret_ending)
+static void abort_probe(struct probe *p, struct probe_result *ret_result)
 {
-        evaluate_last_trap(p->state, instant_now(), ret_ending);
+        evaluate_last_trap(p->state, instant_now(), ret_result);
         uv_close((uv_handle_t *)&p->timer, loop_free_data);
 }
 
@@ -318,7 +318,7 @@ static void remove_trap_state(void *shared, const struct config_check *check)
         }
 }
 
-static int create_shared_state(const struct probe_context *house, void **ret_shared)
+static int create_shared_state(const struct probe_context *context, void **ret_shared)
 {
         *ret_shared = calloc(1, sizeof(struct trap_shared));
         return *ret_shared == NULL ? -ENOMEM : 0;

@@ -85,7 +85,7 @@ static __noinline bool read_packet_bytes(struct __sk_buff *skb, __u32 offset, vo
 }
 
 static __always_inline bool is_address_blocked(struct __sk_buff *skb, const struct gate_key *key,
-                                               enum direction way, enum packet_class matter)
+                                               enum direction direction, enum packet_class matter)
 {
         const struct gate_entry *e = bpf_map_lookup_elem(&gate_guarded, key);
 
@@ -100,28 +100,29 @@ static __always_inline bool is_address_blocked(struct __sk_buff *skb, const stru
         case GATE_REMOVED:
                 /* Drop only packets that this host itself sends. An outgoing packet that has an ingress
                  * interface is merely being forwarded, to or from the new owner of the address. */
-                return way == EGRESS && skb->ingress_ifindex == 0 && bpf_ktime_get_boot_ns() < e->until_ns;
+                return direction == EGRESS && skb->ingress_ifindex == 0 &&
+                       bpf_ktime_get_boot_ns() < e->until_ns;
         default: return true;
         }
 }
 
 /* Returns true if the packet must be dropped because of the IPv4 address at `offset`. */
-static __always_inline bool is_ipv4_address_blocked(struct __sk_buff *skb, __u32 offset, enum direction way,
-                                                    enum packet_class matter)
+static __always_inline bool is_ipv4_address_blocked(struct __sk_buff *skb, __u32 offset,
+                                                    enum direction direction, enum packet_class matter)
 {
         struct gate_key key = {.bytes = {[10] = 0xff, [11] = 0xff}};
 
         return read_packet_bytes(skb, offset, key.bytes + 12, 4) &&
-               is_address_blocked(skb, &key, way, matter);
+               is_address_blocked(skb, &key, direction, matter);
 }
 
-static __always_inline bool is_ipv6_address_blocked(struct __sk_buff *skb, __u32 offset, enum direction way,
-                                                    enum packet_class matter)
+static __always_inline bool is_ipv6_address_blocked(struct __sk_buff *skb, __u32 offset,
+                                                    enum direction direction, enum packet_class matter)
 {
         struct gate_key key;
 
         return read_packet_bytes(skb, offset, &key, sizeof(key)) &&
-               is_address_blocked(skb, &key, way, matter);
+               is_address_blocked(skb, &key, direction, matter);
 }
 
 static __always_inline bool should_drop_ipv4(struct __sk_buff *skb, __u32 at, enum direction way)
@@ -134,7 +135,7 @@ static __always_inline bool should_drop_ipv4(struct __sk_buff *skb, __u32 at, en
 /* Returns true if the ARP packet at offset `at` must be dropped. The positions of its IP addresses are
  * computed from the hardware address length in the packet. That field can be trusted, because the kernel
  * ignores an ARP packet in which it differs from the interface's address length. */
-static __always_inline bool should_drop_arp(struct __sk_buff *skb, __u32 at, enum direction way)
+static __always_inline bool should_drop_arp(struct __sk_buff *skb, __u32 at, enum direction direction)
 {
         struct arp_header arp;
 
@@ -143,7 +144,8 @@ static __always_inline bool should_drop_arp(struct __sk_buff *skb, __u32 at, enu
                 return false;
         __u32 sender = at + sizeof(arp) + arp.hardware_size, target = sender + 4 + arp.hardware_size;
 
-        return is_ipv4_address_blocked(skb, way == INGRESS ? target : sender, way, CLASS_DISCOVERY);
+        return is_ipv4_address_blocked(skb, direction == INGRESS ? target : sender, direction,
+                                       CLASS_DISCOVERY);
 }
 
 /* Finds the ICMPv6 header behind the IPv6 header at `at`. Returns false if there is none. Fragments and
@@ -189,24 +191,24 @@ static __always_inline bool should_drop_ipv6(struct __sk_buff *skb, __u32 at, en
 }
 
 /* Returns true if the frame is to or from a virtual MAC address that this node must not use. */
-static __always_inline bool is_mac_blocked(struct __sk_buff *skb, enum direction way)
+static __always_inline bool is_mac_blocked(struct __sk_buff *skb, enum direction direction)
 {
         struct gate_mac_key key = {.ifindex = skb->ifindex};
 
         if (!gate_shared.has_macs ||
-            bpf_skb_load_bytes(skb, way == INGRESS ? 0 : ETH_ALEN, key.mac, ETH_ALEN) != 0)
+            bpf_skb_load_bytes(skb, direction == INGRESS ? 0 : ETH_ALEN, key.mac, ETH_ALEN) != 0)
                 return false;
         const __u8 *mode = bpf_map_lookup_elem(&gate_macs, &key);
         return mode && (*mode != GATE_LEASED || bpf_ktime_get_boot_ns() >= gate_shared.lease_end_ns);
 }
 
-static __always_inline int filter_packet(struct __sk_buff *skb, enum direction way)
+static __always_inline int filter_packet(struct __sk_buff *skb, enum direction direction)
 {
         __be16 protocol = (__be16)skb->protocol, tag[2];
         bool shut = false;
         __u32 at = 0;
 
-        if (is_mac_blocked(skb, way))
+        if (is_mac_blocked(skb, direction))
                 return TC_ACT_SHOT;
         for (int i = 0; i < VLAN_TAGS_MAX; i++) {
                 if (protocol != bpf_htons(ETH_P_8021Q) && protocol != bpf_htons(ETH_P_8021AD))
@@ -217,11 +219,11 @@ static __always_inline int filter_packet(struct __sk_buff *skb, enum direction w
                 at += sizeof(tag);
         }
         if (protocol == bpf_htons(ETH_P_IP))
-                shut = should_drop_ipv4(skb, at, way);
+                shut = should_drop_ipv4(skb, at, direction);
         else if (protocol == bpf_htons(ETH_P_IPV6))
-                shut = should_drop_ipv6(skb, at, way);
+                shut = should_drop_ipv6(skb, at, direction);
         else if (protocol == bpf_htons(ETH_P_ARP))
-                shut = should_drop_arp(skb, at, way);
+                shut = should_drop_arp(skb, at, direction);
         /* Unlike TC_ACT_OK, TC_ACT_UNSPEC lets the filters of other software run after this one. */
         return shut ? TC_ACT_SHOT : TC_ACT_UNSPEC;
 }

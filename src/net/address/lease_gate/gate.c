@@ -182,11 +182,11 @@ static void delete_entry(struct lease_gate *g, const struct ip *ip)
         bpf_map_delete_elem(g->addresses, &key);
 }
 
-int lease_gate_test_frame(struct lease_gate *g, enum gate_direction way, const void *frame, size_t size,
+int lease_gate_test_frame(struct lease_gate *g, enum gate_direction direction, const void *frame, size_t size,
                           bool *ret_dropped)
 {
         struct bpf_test_run_opts run = {.sz = sizeof(run), .data_in = frame, .data_size_in = (uint32_t)size};
-        int r = bpf_prog_test_run_opts(g->program[way], &run);
+        int r = bpf_prog_test_run_opts(g->program[direction], &run);
 
         *ret_dropped = run.retval == TC_ACT_SHOT;
         return r;

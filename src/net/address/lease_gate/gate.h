@@ -56,7 +56,7 @@ int lease_gate_add_mac(struct lease_gate *g, unsigned ifindex, struct mac mac, b
 void lease_gate_remove_mac(struct lease_gate *g, unsigned ifindex, struct mac mac);
 
 /* Tests whether an Ethernet frame would be dropped now. Returns 0 or a negative errno. */
-int lease_gate_test_frame(struct lease_gate *g, enum gate_direction way, const void *frame, size_t size,
+int lease_gate_test_frame(struct lease_gate *g, enum gate_direction direction, const void *frame, size_t size,
                           bool *ret_dropped);
 
 /* Stores the descriptors of the two programs, which remain valid as long as `g` exists. */

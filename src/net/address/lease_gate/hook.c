@@ -20,9 +20,9 @@
 static const char *const program_names[GATE_DIRECTIONS] = {
         [GATE_INGRESS] = "haven_gate_in", [GATE_EGRESS] = "haven_gate_out"};
 
-static uint32_t tc_parent_for_direction(enum gate_direction way)
+static uint32_t tc_parent_for_direction(enum gate_direction direction)
 {
-        return TC_H_MAKE(TC_H_CLSACT, way == GATE_INGRESS ? TC_H_MIN_INGRESS : TC_H_MIN_EGRESS);
+        return TC_H_MAKE(TC_H_CLSACT, direction == GATE_INGRESS ? TC_H_MIN_INGRESS : TC_H_MIN_EGRESS);
 }
 
 static uint32_t make_filter_handle(uint32_t instance, uint32_t whose)
@@ -54,25 +54,25 @@ static int clsact_request(struct netlink *n, uint16_t type, uint16_t flags, unsi
         return netlink_transact(n, request, NULL, NULL);
 }
 
-static struct tcmsg make_filter_tcmsg(unsigned ifindex, enum gate_direction way, uint32_t handle)
+static struct tcmsg make_filter_tcmsg(unsigned ifindex, enum gate_direction direction, uint32_t handle)
 {
         return (struct tcmsg){.tcm_ifindex = (int)ifindex,
-                              .tcm_parent = tc_parent_for_direction(way),
+                              .tcm_parent = tc_parent_for_direction(direction),
                               .tcm_handle = handle,
                               .tcm_info = TC_H_MAKE(FILTER_PRIORITY << 16, htons(ETH_P_ALL))};
 }
 
-static int filter_set(struct netlink *n, unsigned ifindex, enum gate_direction way, uint32_t handle,
+static int filter_set(struct netlink *n, unsigned ifindex, enum gate_direction direction, uint32_t handle,
                       int program)
 {
-        const struct tcmsg place = make_filter_tcmsg(ifindex, way, handle);
+        const struct tcmsg place = make_filter_tcmsg(ifindex, direction, handle);
         char buffer[NETLINK_REQUEST_SIZE];
         struct nlmsghdr *request = begin_tc_request(n, buffer, RTM_NEWTFILTER, NLM_F_CREATE, &place);
 
         mnl_attr_put_strz(request, TCA_KIND, "bpf");
         struct nlattr *options = mnl_attr_nest_start(request, TCA_OPTIONS);
         mnl_attr_put_u32(request, TCA_BPF_FD, (uint32_t)program);
-        mnl_attr_put_strz(request, TCA_BPF_NAME, program_names[way]);
+        mnl_attr_put_strz(request, TCA_BPF_NAME, program_names[direction]);
         mnl_attr_put_u32(request, TCA_BPF_FLAGS, TCA_BPF_FLAG_ACT_DIRECT);
         mnl_attr_nest_end(request, options);
         return netlink_transact(n, request, NULL, NULL);
@@ -99,10 +99,10 @@ static int on_filter(const struct nlmsghdr *message, void *user)
         return MNL_CB_OK;
 }
 
-static int filter_get(struct netlink *n, unsigned ifindex, enum gate_direction way, uint32_t handle,
+static int filter_get(struct netlink *n, unsigned ifindex, enum gate_direction direction, uint32_t handle,
                       uint32_t *ret_id)
 {
-        const struct tcmsg place = make_filter_tcmsg(ifindex, way, handle);
+        const struct tcmsg place = make_filter_tcmsg(ifindex, direction, handle);
         char buffer[NETLINK_REQUEST_SIZE];
         struct nlmsghdr *request = begin_tc_request(n, buffer, RTM_GETTFILTER, 0, &place);
 
@@ -113,21 +113,23 @@ static int filter_get(struct netlink *n, unsigned ifindex, enum gate_direction w
 }
 
 /* Returns a descriptor of this instance's TCX program, or -ENOENT. */
-static int open_tcx_program(unsigned ifindex, enum gate_direction way, uint32_t instance)
+static int open_tcx_program(unsigned ifindex, enum gate_direction direction, uint32_t instance)
 {
         struct tcx_list list;
 
-        return tcx_list_programs(ifindex, way, &list) < 0 ? -ENOENT : tcx_find_gate(&list, instance);
+        return tcx_list_programs(ifindex, direction, &list) < 0 ? -ENOENT : tcx_find_gate(&list, instance);
 }
 
 int gate_hook_find_program(struct netlink *n, unsigned ifindex, uint32_t instance, bool tcx_too,
                            uint32_t *ret_id)
 {
-        for (enum gate_direction way = 0; way < GATE_DIRECTIONS; way++) {
-                if (filter_get(n, ifindex, way, make_filter_handle(instance, CLSACT_OWNED), ret_id) == 0 ||
-                    filter_get(n, ifindex, way, make_filter_handle(instance, CLSACT_FOREIGN), ret_id) == 0)
+        for (enum gate_direction direction = 0; direction < GATE_DIRECTIONS; direction++) {
+                if (filter_get(n, ifindex, direction, make_filter_handle(instance, CLSACT_OWNED), ret_id) ==
+                            0 ||
+                    filter_get(n, ifindex, direction, make_filter_handle(instance, CLSACT_FOREIGN), ret_id) ==
+                            0)
                         return 0;
-                int program = tcx_too ? open_tcx_program(ifindex, way, instance) : -ENOENT;
+                int program = tcx_too ? open_tcx_program(ifindex, direction, instance) : -ENOENT;
                 if (program < 0)
                         continue;
                 *ret_id = tcx_program_id(program);
@@ -138,23 +140,23 @@ int gate_hook_find_program(struct netlink *n, unsigned ifindex, uint32_t instanc
 }
 
 /* Returns 1 if the direction has a program, 0 if not, or a negative errno. */
-static int replace_in_direction(struct netlink *n, unsigned ifindex, enum gate_direction way,
+static int replace_in_direction(struct netlink *n, unsigned ifindex, enum gate_direction direction,
                                 uint32_t instance, int program)
 {
-        int old = open_tcx_program(ifindex, way, instance), r = 0;
+        int old = open_tcx_program(ifindex, direction, instance), r = 0;
         bool found = old >= 0;
         uint32_t id;
 
         if (old >= 0) {
                 if (tcx_program_id(old) != tcx_program_id(program))
-                        r = tcx_replace(ifindex, way, old, program);
+                        r = tcx_replace(ifindex, direction, old, program);
                 close(old);
         }
         for (uint32_t whose = CLSACT_FOREIGN; whose <= CLSACT_OWNED && r == 0; whose++) {
-                if (filter_get(n, ifindex, way, make_filter_handle(instance, whose), &id) < 0)
+                if (filter_get(n, ifindex, direction, make_filter_handle(instance, whose), &id) < 0)
                         continue;
                 found = true;
-                r = filter_set(n, ifindex, way, make_filter_handle(instance, whose), program);
+                r = filter_set(n, ifindex, direction, make_filter_handle(instance, whose), program);
         }
         return r < 0 ? r : found;
 }
@@ -182,8 +184,9 @@ int gate_hook_attach_clsact(struct netlink *n, unsigned ifindex, uint32_t instan
                 if (filter_get(n, ifindex, GATE_INGRESS, make_filter_handle(instance, CLSACT_OWNED), &id) < 0)
                         whose = CLSACT_FOREIGN;
         }
-        for (enum gate_direction way = 0; r == 0 && way < GATE_DIRECTIONS; way++)
-                r = filter_set(n, ifindex, way, make_filter_handle(instance, whose), program[way]);
+        for (enum gate_direction direction = 0; r == 0 && direction < GATE_DIRECTIONS; direction++)
+                r = filter_set(n, ifindex, direction, make_filter_handle(instance, whose),
+                               program[direction]);
         return r;
 }
 
@@ -200,9 +203,9 @@ static bool has_no_filters(struct netlink *n, unsigned ifindex)
         unsigned count = 0;
         int r = 0;
 
-        for (enum gate_direction way = 0; r == 0 && way < GATE_DIRECTIONS; way++) {
+        for (enum gate_direction direction = 0; r == 0 && direction < GATE_DIRECTIONS; direction++) {
                 const struct tcmsg place = {.tcm_ifindex = (int)ifindex,
-                                            .tcm_parent = tc_parent_for_direction(way)};
+                                            .tcm_parent = tc_parent_for_direction(direction)};
                 char buffer[NETLINK_REQUEST_SIZE];
                 struct nlmsghdr *request = begin_tc_request(n, buffer, RTM_GETTFILTER, NLM_F_DUMP, &place);
                 r = netlink_transact(n, request, count_filters, &count);
@@ -214,11 +217,11 @@ static int detach_tcx(unsigned ifindex, uint32_t instance)
 {
         int result = 0;
 
-        for (enum gate_direction way = 0; way < GATE_DIRECTIONS; way++) {
-                int old = open_tcx_program(ifindex, way, instance);
+        for (enum gate_direction direction = 0; direction < GATE_DIRECTIONS; direction++) {
+                int old = open_tcx_program(ifindex, direction, instance);
                 if (old < 0)
                         continue;
-                int r = tcx_detach(ifindex, way, old);
+                int r = tcx_detach(ifindex, direction, old);
                 close(old);
                 if (r < 0)
                         result = r;
@@ -232,11 +235,11 @@ int gate_hook_detach_clsact(struct netlink *n, unsigned ifindex, uint32_t instan
 
         for (uint32_t whose = CLSACT_FOREIGN; whose <= CLSACT_OWNED; whose++) {
                 bool was_there = false;
-                for (enum gate_direction way = 0; way < GATE_DIRECTIONS; way++) {
+                for (enum gate_direction direction = 0; direction < GATE_DIRECTIONS; direction++) {
                         uint32_t id, handle = make_filter_handle(instance, whose);
-                        const struct tcmsg place = make_filter_tcmsg(ifindex, way, handle);
+                        const struct tcmsg place = make_filter_tcmsg(ifindex, direction, handle);
                         char buffer[NETLINK_REQUEST_SIZE];
-                        if (filter_get(n, ifindex, way, handle, &id) < 0)
+                        if (filter_get(n, ifindex, direction, handle, &id) < 0)
                                 continue;
                         was_there = true;
                         struct nlmsghdr *request = begin_tc_request(n, buffer, RTM_DELTFILTER, 0, &place);

@@ -43,15 +43,15 @@ static int sys_bpf(int command, void *attributes, size_t size)
         return r < 0 ? -errno : (int)r;
 }
 
-static uint32_t to_attach_type(enum gate_direction way)
+static uint32_t to_attach_type(enum gate_direction direction)
 {
-        return way == GATE_INGRESS ? ATTACH_INGRESS : ATTACH_EGRESS;
+        return direction == GATE_INGRESS ? ATTACH_INGRESS : ATTACH_EGRESS;
 }
 
-int tcx_list_programs(unsigned ifindex, enum gate_direction way, struct tcx_list *ret_list)
+int tcx_list_programs(unsigned ifindex, enum gate_direction direction, struct tcx_list *ret_list)
 {
         struct query_attr query = {.ifindex = ifindex,
-                                   .type = to_attach_type(way),
+                                   .type = to_attach_type(direction),
                                    .ids = (uintptr_t)ret_list->id,
                                    .count = TCX_PROGRAMS_MAX};
         int r = sys_bpf(BPF_PROG_QUERY, &query, sizeof(query));
@@ -60,29 +60,29 @@ int tcx_list_programs(unsigned ifindex, enum gate_direction way, struct tcx_list
         return r == -ENOENT ? 0 : r;
 }
 
-int tcx_attach_first(unsigned ifindex, enum gate_direction way, int program)
+int tcx_attach_first(unsigned ifindex, enum gate_direction direction, int program)
 {
         struct attach_attr attach = {.ifindex = ifindex,
                                      .program = (uint32_t)program,
-                                     .type = to_attach_type(way),
+                                     .type = to_attach_type(direction),
                                      .flags = FLAG_BEFORE};
 
         return sys_bpf(BPF_PROG_ATTACH, &attach, sizeof(attach));
 }
 
-int tcx_detach(unsigned ifindex, enum gate_direction way, int program)
+int tcx_detach(unsigned ifindex, enum gate_direction direction, int program)
 {
         struct attach_attr attach = {
-                .ifindex = ifindex, .program = (uint32_t)program, .type = to_attach_type(way)};
+                .ifindex = ifindex, .program = (uint32_t)program, .type = to_attach_type(direction)};
 
         return sys_bpf(BPF_PROG_DETACH, &attach, sizeof(attach));
 }
 
-int tcx_replace(unsigned ifindex, enum gate_direction way, int old, int program)
+int tcx_replace(unsigned ifindex, enum gate_direction direction, int old, int program)
 {
         struct attach_attr attach = {.ifindex = ifindex,
                                      .program = (uint32_t)program,
-                                     .type = to_attach_type(way),
+                                     .type = to_attach_type(direction),
                                      .flags = BPF_F_REPLACE,
                                      .replace = (uint32_t)old};
 

@@ -19,10 +19,10 @@ struct tcx_list {
 
 /* Lists the attached programs. Returns 0, even if there are none, or a negative errno. -EINVAL means that the
  * kernel has no TCX. */
-int tcx_list_programs(unsigned ifindex, enum gate_direction way, struct tcx_list *ret_list);
-int tcx_attach_first(unsigned ifindex, enum gate_direction way, int program);
-int tcx_detach(unsigned ifindex, enum gate_direction way, int program);
-int tcx_replace(unsigned ifindex, enum gate_direction way, int old, int program);
+int tcx_list_programs(unsigned ifindex, enum gate_direction direction, struct tcx_list *ret_list);
+int tcx_attach_first(unsigned ifindex, enum gate_direction direction, int program);
+int tcx_detach(unsigned ifindex, enum gate_direction direction, int program);
+int tcx_replace(unsigned ifindex, enum gate_direction direction, int old, int program);
 
 /* Returns true if the kernel has TCX, and a later process with these privileges could replace or detach the
  * program. Opening an attached program requires CAP_SYS_ADMIN. */

@@ -66,8 +66,8 @@ static void pause_after_change(struct gate_worker *g)
 /* Attaches the lease filter at the front of the TCX list. If it is already further back, it is detached
  * first, because a program can be attached only once. A clsact filter covers that gap, also if the process is
  * killed in it. */
-static int attach_at_front(struct gate_worker *g, struct gate_worker_link *link, enum gate_direction way,
-                           const struct tcx_list *list)
+static int attach_at_front(struct gate_worker *g, struct gate_worker_link *link,
+                           enum gate_direction direction, const struct tcx_list *list)
 {
         int old = tcx_find_gate(list, g->instance), r = 0;
 
@@ -75,11 +75,11 @@ static int attach_at_front(struct gate_worker *g, struct gate_worker_link *link,
                 if (g->tcx_only)
                         gate_hook_attach_clsact(&g->requests, link->ifindex, g->instance, g->program);
                 link->cleaned_up = false;
-                r = tcx_detach(link->ifindex, way, old);
+                r = tcx_detach(link->ifindex, direction, old);
                 close(old);
         }
         if (r == 0)
-                r = tcx_attach_first(link->ifindex, way, g->program[way]);
+                r = tcx_attach_first(link->ifindex, direction, g->program[direction]);
         pause_after_change(g);
         return r;
 }
@@ -87,16 +87,16 @@ static int attach_at_front(struct gate_worker *g, struct gate_worker_link *link,
 /* Checks one direction of an interface, and attaches the filter at the front if necessary. Returns 0 or a
  * negative errno. If another program stays in front, writes a message to `text`. */
 static int ensure_first_in_chain(struct gate_worker *g, struct gate_worker_link *link,
-                                 enum gate_direction way, char text[static GATE_WORKER_TEXT_SIZE])
+                                 enum gate_direction direction, char text[static GATE_WORKER_TEXT_SIZE])
 {
         char name[TCX_NAME_SIZE];
         struct tcx_list list;
-        int r = tcx_list_programs(link->ifindex, way, &list);
+        int r = tcx_list_programs(link->ifindex, direction, &list);
 
         g->no_tcx = r == -EINVAL;
-        if (r < 0 || (list.count == 0 ? !g->tcx_only : list.id[0] == g->id[way]))
+        if (r < 0 || (list.count == 0 ? !g->tcx_only : list.id[0] == g->id[direction]))
                 return r;
-        r = attach_at_front(g, link, way, &list);
+        r = attach_at_front(g, link, direction, &list);
         if (r == 0 || r == -ENODEV || list.count == 0)
                 return r;
         tcx_program_name(list.id[0], name);
@@ -190,9 +190,9 @@ static void *worker_thread_main(void *user)
 
 static void destroy_worker(struct gate_worker *g)
 {
-        for (enum gate_direction way = 0; way < GATE_DIRECTIONS; way++)
-                if (g->program[way] >= 0)
-                        close(g->program[way]);
+        for (enum gate_direction direction = 0; direction < GATE_DIRECTIONS; direction++)
+                if (g->program[direction] >= 0)
+                        close(g->program[direction]);
         if (g->wake >= 0)
                 close(g->wake);
         netlink_close(&g->requests);
@@ -215,12 +215,13 @@ int gate_worker_new(uint32_t instance, const int program[static GATE_DIRECTIONS]
         g->wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
         if (g->wake == -1)
                 r = -errno;
-        for (enum gate_direction way = 0; way < GATE_DIRECTIONS; way++) {
-                g->program[way] = program[way] < 0 ? -1 : fcntl(program[way], F_DUPFD_CLOEXEC, 0);
-                if (g->program[way] == -1 && program[way] >= 0)
+        for (enum gate_direction direction = 0; direction < GATE_DIRECTIONS; direction++) {
+                g->program[direction] =
+                        program[direction] < 0 ? -1 : fcntl(program[direction], F_DUPFD_CLOEXEC, 0);
+                if (g->program[direction] == -1 && program[direction] >= 0)
                         r = -errno;
                 else
-                        g->id[way] = tcx_program_id(g->program[way]);
+                        g->id[direction] = tcx_program_id(g->program[direction]);
         }
         if (r == 0)
                 r = -pthread_create(&g->thread, NULL, worker_thread_main, g);

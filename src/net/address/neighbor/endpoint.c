@@ -42,13 +42,13 @@ int neighbor_open_send_socket(void)
         return fd;
 }
 
-static void on_packet(void *user, const struct neighbor_packet *said)
+static void on_packet(void *user, const struct neighbor_packet *packet)
 {
         struct neighbor_endpoint *w = user;
         struct neighbor_event heard =
                 w->ip.family == AF_INET
-                        ? neighbor_classify_arp(&said->arp, said->to_us, &w->ip, w->own)
-                        : neighbor_classify_ndp(&said->ndp, &said->source, &said->to, &w->ip, w->own);
+                        ? neighbor_classify_arp(&packet->arp, packet->to_us, &w->ip, w->own)
+                        : neighbor_classify_ndp(&packet->ndp, &packet->source, &packet->to, &w->ip, w->own);
 
         if (heard.type != NEIGHBOR_EVENT_NONE)
                 w->on_event(w->user, &heard); /* The callback might free the wire. */

@@ -50,78 +50,78 @@ struct neighbor_listener {
 };
 
 /* Returns the hash bucket of an address. Fibonacci hashing (Knuth 6.4) spreads consecutive addresses well. */
-static struct neighbor_subscription **hash_bucket(struct neighbor_listener *ears, const struct ip *ip)
+static struct neighbor_subscription **hash_bucket(struct neighbor_listener *listener, const struct ip *ip)
 {
-        return &ears->bucket[socket_filter_address_key(ip) * 2654435769U >> (32 - BUCKET_BITS)];
+        return &listener->bucket[socket_filter_address_key(ip) * 2654435769U >> (32 - BUCKET_BITS)];
 }
 
 /* Updates the socket filter. Errors are ignored: a filter that is too narrow only loses a verification, and
  * one that is too wide only causes extra wakeups. */
-static void update_socket_filter(const struct neighbor_listener *ears)
+static void update_socket_filter(const struct neighbor_listener *listener)
 {
-        struct filter_address_set claimed = {.lowest = ears->lowest, .highest = ears->highest},
+        struct filter_address_set claimed = {.lowest = listener->lowest, .highest = listener->highest},
                                   asking = claimed;
-        bool many = ears->count > FILTER_ADDRESSES_MAX;
+        bool many = listener->count > FILTER_ADDRESSES_MAX;
 
-        claimed.count = many && ears->active_count > 0 ? ears->count : 0;
-        asking.count = many && ears->listen_all_count > 0 ? ears->count : 0;
+        claimed.count = many && listener->active_count > 0 ? listener->count : 0;
+        asking.count = many && listener->listen_all_count > 0 ? listener->count : 0;
         for (size_t i = 0; !many && i < BUCKET_COUNT; i++)
-                for (const struct neighbor_subscription *e = ears->bucket[i]; e; e = e->next) {
+                for (const struct neighbor_subscription *e = listener->bucket[i]; e; e = e->next) {
                         if (e->mode != NEIGHBOR_LISTEN_NONE)
                                 claimed.key[claimed.count++] = socket_filter_address_key(&e->ip);
                         if (e->mode == NEIGHBOR_LISTEN_ALL)
                                 asking.key[asking.count++] = socket_filter_address_key(&e->ip);
                 }
-        (void)socket_filter_attach(ears->fd, ears->family, &claimed, &asking);
+        (void)socket_filter_attach(listener->fd, listener->family, &claimed, &asking);
 }
 
-static bool subscription_matches(const struct neighbor_subscription *e, const struct neighbor_packet *said)
+static bool subscription_matches(const struct neighbor_subscription *e, const struct neighbor_packet *packet)
 {
         if (e->mode == NEIGHBOR_LISTEN_ALL)
-                return ip_equal(&said->subject, &e->ip) || ip_equal(&said->to, &e->ip);
-        return e->mode == NEIGHBOR_LISTEN_CLAIMS && ip_equal(&said->subject, &e->ip);
+                return ip_equal(&packet->subject, &e->ip) || ip_equal(&packet->to, &e->ip);
+        return e->mode == NEIGHBOR_LISTEN_CLAIMS && ip_equal(&packet->subject, &e->ip);
 }
 
-static void dispatch_to_bucket(struct neighbor_listener *ears, struct neighbor_subscription *first,
-                               const struct neighbor_packet *said)
+static void dispatch_to_bucket(struct neighbor_listener *listener, struct neighbor_subscription *first,
+                               const struct neighbor_packet *packet)
 {
-        for (struct neighbor_subscription *e = first; e; e = ears->cursor) {
-                ears->cursor = e->next;
-                if (subscription_matches(e, said))
-                        e->on_packet(e->user, said);
+        for (struct neighbor_subscription *e = first; e; e = listener->cursor) {
+                listener->cursor = e->next;
+                if (subscription_matches(e, packet))
+                        e->on_packet(e->user, packet);
         }
 }
 
-static void dispatch_packet(struct neighbor_listener *ears, const struct neighbor_packet *said)
+static void dispatch_packet(struct neighbor_listener *listener, const struct neighbor_packet *packet)
 {
-        struct neighbor_subscription **of = hash_bucket(ears, &said->subject),
-                                     **to = hash_bucket(ears, &said->to);
+        struct neighbor_subscription **of = hash_bucket(listener, &packet->subject),
+                                     **to = hash_bucket(listener, &packet->to);
 
-        dispatch_to_bucket(ears, *of, said);
+        dispatch_to_bucket(listener, *of, packet);
         if (to != of)
-                dispatch_to_bucket(ears, *to, said);
+                dispatch_to_bucket(listener, *to, packet);
 }
 
-static void receive_packets(struct neighbor_listener *ears, int most)
+static void receive_packets(struct neighbor_listener *listener, int most)
 {
-        struct neighbor_packet said;
+        struct neighbor_packet packet;
 
-        if (ears->dispatching)
+        if (listener->dispatching)
                 return;
-        ears->dispatching = true;
-        for (int i = 0; i < most && ears->fd != -1; i++) {
-                int r = neighbor_socket_receive(ears->fd, ears->family, &said);
+        listener->dispatching = true;
+        for (int i = 0; i < most && listener->fd != -1; i++) {
+                int r = neighbor_socket_receive(listener->fd, listener->family, &packet);
                 if (r == -EAGAIN)
                         break;
                 if (r == 1)
-                        dispatch_packet(ears, &said);
+                        dispatch_packet(listener, &packet);
         }
-        ears->dispatching = false;
+        listener->dispatching = false;
 }
 
-void neighbor_listener_drain(struct neighbor_listener *ears)
+void neighbor_listener_drain(struct neighbor_listener *listener)
 {
-        receive_packets(ears, DRAIN_PACKETS_MAX);
+        receive_packets(listener, DRAIN_PACKETS_MAX);
 }
 
 static void on_readable(uv_poll_t *poll, int status, int events)
@@ -132,43 +132,43 @@ static void on_readable(uv_poll_t *poll, int status, int events)
         poll_restart_after_error(poll, status, UV_READABLE, on_readable);
 }
 
-static void close_listener(struct neighbor_listener *ears)
+static void close_listener(struct neighbor_listener *listener)
 {
-        struct neighbor_listener **at = ears->all;
+        struct neighbor_listener **at = listener->all;
 
-        while (*at != ears)
+        while (*at != listener)
                 at = &(*at)->next;
-        *at = ears->next;
-        uv_poll_stop(&ears->poll);
-        close(ears->fd);
-        ears->fd = -1;
-        while (ears->multicast_fd_count > 0)
-                close(ears->multicast_fd[--ears->multicast_fd_count]);
-        uv_close((uv_handle_t *)&ears->poll, loop_free_data);
+        *at = listener->next;
+        uv_poll_stop(&listener->poll);
+        close(listener->fd);
+        listener->fd = -1;
+        while (listener->multicast_fd_count > 0)
+                close(listener->multicast_fd[--listener->multicast_fd_count]);
+        uv_close((uv_handle_t *)&listener->poll, loop_free_data);
 }
 
 static int open_listener(uv_loop_t *loop, struct neighbor_listener **all, unsigned ifindex,
                          sa_family_t family)
 {
-        struct neighbor_listener *ears = calloc(1, sizeof(*ears));
+        struct neighbor_listener *listener = calloc(1, sizeof(*listener));
 
-        if (!ears)
+        if (!listener)
                 return -ENOMEM;
-        *ears = (struct neighbor_listener){
+        *listener = (struct neighbor_listener){
                 .next = *all, .all = all, .ifindex = ifindex, .family = family, .lowest = UINT32_MAX};
-        ears->fd = neighbor_socket_open(family, ifindex);
-        int r = ears->fd < 0 ? ears->fd : uv_poll_init(loop, &ears->poll, ears->fd);
+        listener->fd = neighbor_socket_open(family, ifindex);
+        int r = listener->fd < 0 ? listener->fd : uv_poll_init(loop, &listener->poll, listener->fd);
         if (r < 0) {
-                if (ears->fd >= 0)
-                        close(ears->fd);
-                free(ears);
+                if (listener->fd >= 0)
+                        close(listener->fd);
+                free(listener);
                 return r;
         }
-        ears->poll.data = ears;
-        *all = ears;
-        r = uv_poll_start(&ears->poll, UV_READABLE, on_readable);
+        listener->poll.data = listener;
+        *all = listener;
+        r = uv_poll_start(&listener->poll, UV_READABLE, on_readable);
         if (r < 0)
-                close_listener(ears);
+                close_listener(listener);
         return r;
 }
 
@@ -183,27 +183,27 @@ static struct neighbor_listener *find_listener(struct neighbor_listener *all, un
 int neighbor_listener_subscribe(uv_loop_t *loop, struct neighbor_listener **all, unsigned ifindex,
                                 struct neighbor_subscription *e)
 {
-        struct neighbor_listener *ears = find_listener(*all, ifindex, e->ip.family);
+        struct neighbor_listener *listener = find_listener(*all, ifindex, e->ip.family);
         uint32_t ip = socket_filter_address_key(&e->ip);
 
-        if (!ears) {
+        if (!listener) {
                 int r = open_listener(loop, all, ifindex, e->ip.family);
                 if (r < 0)
                         return r;
-                ears = *all;
+                listener = *all;
         }
-        bool wider = ip < ears->lowest || ip > ears->highest;
-        ears->lowest = ip < ears->lowest ? ip : ears->lowest;
-        ears->highest = ip > ears->highest ? ip : ears->highest;
-        e->listener = ears;
+        bool wider = ip < listener->lowest || ip > listener->highest;
+        listener->lowest = ip < listener->lowest ? ip : listener->lowest;
+        listener->highest = ip > listener->highest ? ip : listener->highest;
+        e->listener = listener;
         e->mode = NEIGHBOR_LISTEN_NONE;
         e->multicast_fd = -1;
-        e->next = *hash_bucket(ears, &e->ip);
-        *hash_bucket(ears, &e->ip) = e;
-        ears->count++;
-        if (ears->count == FILTER_ADDRESSES_MAX + 1 ||
-            (ears->count > FILTER_ADDRESSES_MAX && wider && ears->active_count > 0))
-                update_socket_filter(ears);
+        e->next = *hash_bucket(listener, &e->ip);
+        *hash_bucket(listener, &e->ip) = e;
+        listener->count++;
+        if (listener->count == FILTER_ADDRESSES_MAX + 1 ||
+            (listener->count > FILTER_ADDRESSES_MAX && wider && listener->active_count > 0))
+                update_socket_filter(listener);
         return 0;
 }
 
@@ -220,60 +220,60 @@ static bool set_multicast_membership(const struct neighbor_subscription *e, int 
  * so that reply still arrives. Only a simultaneous probe by another host would be missed. */
 void neighbor_listener_join_multicast(struct neighbor_subscription *e, bool early)
 {
-        struct neighbor_listener *ears = e->listener;
+        struct neighbor_listener *listener = e->listener;
 
-        if (early && ears->joined >= EARLY_PROBE_MEMBERSHIPS_MAX)
+        if (early && listener->joined >= EARLY_PROBE_MEMBERSHIPS_MAX)
                 return;
         for (size_t i = 0; e->multicast_fd == -1 && i < MULTICAST_SOCKETS_MAX; i++) {
-                if (i == ears->multicast_fd_count) {
-                        ears->multicast_fd[i] = socket(AF_INET6, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-                        if (ears->multicast_fd[i] == -1)
+                if (i == listener->multicast_fd_count) {
+                        listener->multicast_fd[i] = socket(AF_INET6, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+                        if (listener->multicast_fd[i] == -1)
                                 return;
-                        ears->multicast_fd_count++;
+                        listener->multicast_fd_count++;
                 }
-                if (set_multicast_membership(e, ears->multicast_fd[i], IPV6_JOIN_GROUP)) {
-                        e->multicast_fd = ears->multicast_fd[i];
-                        ears->joined++;
+                if (set_multicast_membership(e, listener->multicast_fd[i], IPV6_JOIN_GROUP)) {
+                        e->multicast_fd = listener->multicast_fd[i];
+                        listener->joined++;
                 }
         }
 }
 
 void neighbor_listener_set_mode(struct neighbor_subscription *e, enum neighbor_listen_mode attention)
 {
-        struct neighbor_listener *ears = e->listener;
-        bool any = ears->active_count > 0, all = ears->listen_all_count > 0;
+        struct neighbor_listener *listener = e->listener;
+        bool any = listener->active_count > 0, all = listener->listen_all_count > 0;
 
         if (e->mode == attention)
                 return;
         if (e->multicast_fd != -1) {
                 set_multicast_membership(e, e->multicast_fd, IPV6_LEAVE_GROUP);
-                ears->joined--;
+                listener->joined--;
                 e->multicast_fd = -1;
         }
-        ears->active_count -= e->mode != NEIGHBOR_LISTEN_NONE;
-        ears->listen_all_count -= e->mode == NEIGHBOR_LISTEN_ALL;
+        listener->active_count -= e->mode != NEIGHBOR_LISTEN_NONE;
+        listener->listen_all_count -= e->mode == NEIGHBOR_LISTEN_ALL;
         e->mode = attention;
-        ears->active_count += attention != NEIGHBOR_LISTEN_NONE;
-        ears->listen_all_count += attention == NEIGHBOR_LISTEN_ALL;
-        if (ears->count <= FILTER_ADDRESSES_MAX || any != (ears->active_count > 0) ||
-            all != (ears->listen_all_count > 0))
-                update_socket_filter(ears);
+        listener->active_count += attention != NEIGHBOR_LISTEN_NONE;
+        listener->listen_all_count += attention == NEIGHBOR_LISTEN_ALL;
+        if (listener->count <= FILTER_ADDRESSES_MAX || any != (listener->active_count > 0) ||
+            all != (listener->listen_all_count > 0))
+                update_socket_filter(listener);
 }
 
 void neighbor_listener_unsubscribe(struct neighbor_subscription *e)
 {
-        struct neighbor_listener *ears = e->listener;
-        struct neighbor_subscription **at = hash_bucket(ears, &e->ip);
+        struct neighbor_listener *listener = e->listener;
+        struct neighbor_subscription **at = hash_bucket(listener, &e->ip);
 
         neighbor_listener_set_mode(e, NEIGHBOR_LISTEN_NONE);
         while (*at != e)
                 at = &(*at)->next;
         *at = e->next;
-        if (ears->cursor == e)
-                ears->cursor = e->next;
-        ears->count--;
-        if (ears->count == 0)
-                close_listener(ears);
-        else if (ears->count == FILTER_ADDRESSES_MAX)
-                update_socket_filter(ears);
+        if (listener->cursor == e)
+                listener->cursor = e->next;
+        listener->count--;
+        if (listener->count == 0)
+                close_listener(listener);
+        else if (listener->count == FILTER_ADDRESSES_MAX)
+                update_socket_filter(listener);
 }

@@ -12,7 +12,7 @@
 struct neighbor_listener;
 
 /* Receives a packet. The callback may call neighbor_listener_unsubscribe() and free its `struct neighbor_subscription`. */
-typedef void neighbor_packet_fn(void *user, const struct neighbor_packet *said);
+typedef void neighbor_packet_fn(void *user, const struct neighbor_packet *packet);
 
 struct neighbor_subscription {
         struct ip ip;
@@ -40,4 +40,4 @@ void neighbor_listener_set_mode(struct neighbor_subscription *e, enum neighbor_l
  * addresses makes one node back off. */
 void neighbor_listener_join_multicast(struct neighbor_subscription *e, bool early);
 /* Processes the packets that have already arrived. */
-void neighbor_listener_drain(struct neighbor_listener *ears);
+void neighbor_listener_drain(struct neighbor_listener *listener);

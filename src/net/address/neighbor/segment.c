@@ -128,13 +128,13 @@ void segment_send_queries(struct network_segment *s, struct vip_manager *t)
 }
 
 static void record_reply(struct network_segment *s, const struct vip_manager *t,
-                         const struct neighbor_packet *said)
+                         const struct neighbor_packet *packet)
 {
-        bool ipv4 = s->family == AF_INET, has_mac = ipv4 || said->ndp.has_mac;
-        struct mac mac = ipv4 ? said->arp.sender_mac : said->ndp.mac;
-        struct neighbor_query *q = segment_find_query(s, &said->subject);
+        bool ipv4 = s->family == AF_INET, has_mac = ipv4 || packet->ndp.has_mac;
+        struct mac mac = ipv4 ? packet->arp.sender_mac : packet->ndp.mac;
+        struct neighbor_query *q = segment_find_query(s, &packet->subject);
 
-        if (!q || (ipv4 ? said->arp.operation != ARP_REPLY : said->ndp.type != NDP_ADVERTISEMENT))
+        if (!q || (ipv4 ? packet->arp.operation != ARP_REPLY : packet->ndp.type != NDP_ADVERTISEMENT))
                 return;
         if (has_mac && interfaces_has_mac(&t->interfaces, mac))
                 return; /* The reply is from another interface of this node on the same network. */
@@ -147,13 +147,13 @@ static void record_reply(struct network_segment *s, const struct vip_manager *t,
 
 void segment_receive_replies(struct network_segment *s, const struct vip_manager *t)
 {
-        struct neighbor_packet said;
+        struct neighbor_packet packet;
 
         for (int i = 0; s->listening && i < RECEIVE_MAX; i++) {
-                int r = neighbor_socket_receive(s->fd, s->family, &said);
+                int r = neighbor_socket_receive(s->fd, s->family, &packet);
                 if (r == -EAGAIN)
                         break;
                 if (r == 1)
-                        record_reply(s, t, &said);
+                        record_reply(s, t, &packet);
         }
 }

@@ -43,9 +43,9 @@ static void unlink_from_bucket(struct address_table *l, size_t i)
 
 static int grow_table(struct address_table *l)
 {
-        size_t room = l->capacity ? 2 * l->capacity : INITIAL_CAPACITY;
-        uint32_t *bucket = calloc(room, sizeof(*bucket));
-        struct local_address *list = bucket ? reallocarray(l->list, room, sizeof(*list)) : NULL;
+        size_t capacity = l->capacity ? 2 * l->capacity : INITIAL_CAPACITY;
+        uint32_t *bucket = calloc(capacity, sizeof(*bucket));
+        struct local_address *list = bucket ? reallocarray(l->list, capacity, sizeof(*list)) : NULL;
 
         if (!list) {
                 free(bucket);
@@ -54,7 +54,7 @@ static int grow_table(struct address_table *l)
         free(l->bucket);
         l->bucket = bucket;
         l->list = list;
-        l->capacity = room;
+        l->capacity = capacity;
         for (size_t i = 0; i < l->count; i++)
                 link_into_bucket(l, i);
         return 0;

@@ -25,15 +25,15 @@ void interfaces_free(struct interfaces *all)
 
 /* Returns `list`, reallocated if necessary to hold `count` + 1 elements. Returns NULL and leaves the list
  * unchanged if memory runs out. */
-static void *grow_array(void *list, size_t *room, size_t count, size_t size)
+static void *grow_array(void *list, size_t *capacity, size_t count, size_t size)
 {
-        size_t wanted = *room ? *room * 2 : 16;
+        size_t wanted = *capacity ? *capacity * 2 : 16;
 
-        if (count < *room)
+        if (count < *capacity)
                 return list;
         list = reallocarray(list, wanted, size);
         if (list)
-                *room = wanted;
+                *capacity = wanted;
         return list;
 }
 

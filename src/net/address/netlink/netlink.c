@@ -200,12 +200,12 @@ static int buffer_message(const struct nlmsghdr *message, void *user)
         size_t size = NLMSG_ALIGN(message->nlmsg_len);
 
         if (kept->size + size > kept->capacity) {
-                size_t room = 2 * kept->capacity + REPLY_SIZE;
-                char *bytes = realloc(kept->bytes, room);
+                size_t capacity = 2 * kept->capacity + REPLY_SIZE;
+                char *bytes = realloc(kept->bytes, capacity);
                 if (!bytes)
                         return MNL_CB_ERROR;
                 kept->bytes = bytes;
-                kept->capacity = room;
+                kept->capacity = capacity;
         }
         assert(kept->bytes);
         memcpy(kept->bytes + kept->size, message, message->nlmsg_len);

@@ -272,7 +272,7 @@ static bool is_rate_limited(uint64_t *next, unsigned pause)
 }
 
 static enum data_step_result promote_device(struct data_context *d, struct drbd_engine *m,
-                                            enum drbd_action deed)
+                                            enum drbd_action action)
 {
         if (m->failed_promotions >=
             ATTEMPTS_MAX) { /* End the epoch; the cluster must reassign the group (K5). */
@@ -289,7 +289,7 @@ static enum data_step_result promote_device(struct data_context *d, struct drbd_
         m->needs_mkfs = d->desired.begin == DATA_START_EMPTY && d->settings.filesystem[0] != '\0' &&
                         drbd_disk_is_blank(d->settings.disk, false) == 1;
         data_set_status(d, "promoting to primary");
-        return start_drbdadm(d, action_commands[deed].word, action_commands[deed].option);
+        return start_drbdadm(d, action_commands[action].word, action_commands[action].option);
 }
 
 static bool has_changed_since_probe(const struct drbd_engine *m)
@@ -415,7 +415,7 @@ static enum data_step_result enter_new_epoch(struct data_context *d, const struc
 static enum data_step_result step_toward_goal(struct data_context *d, enum data_goal goal)
 {
         struct drbd_engine *m = drbd_get_engine(d);
-        struct drbd_desired_state wish = drbd_build_desired_state(d, goal);
+        struct drbd_desired_state desired = drbd_build_desired_state(d, goal);
 
         if (data_job_is_running(d))
                 return DATA_STEP_PENDING;
@@ -431,7 +431,7 @@ static enum data_step_result step_toward_goal(struct data_context *d, enum data_
         if (goal == DATA_GOAL_DOWN && !m->state.exists)
                 return handle_steady_state(d, m);
         if (m->needs_adjust && m->state.exists &&
-            !(wish.in_sync_set && m->state.connection == DRBD_STANDALONE))
+            !(desired.in_sync_set && m->state.connection == DRBD_STANDALONE))
                 return start_drbdadm(d, "adjust", NULL);
         if ((!m->state.exists || m->never_synced) && !m->probed && data_now_ms() < m->probe_next)
                 return DATA_STEP_FAILED; /* The status text already has the reason. */
@@ -447,8 +447,8 @@ static enum data_step_result step_toward_goal(struct data_context *d, enum data_
                 return create_filesystem(d, m);
         if (goal == DATA_GOAL_PRIMARY && m->state.primary &&
             epoch_compare(d->desired.epoch, d->persistent.led) > 0)
-                return enter_new_epoch(d, m, &wish);
-        struct drbd_plan plan = drbd_plan_next_action(&m->state, &wish);
+                return enter_new_epoch(d, m, &desired);
+        struct drbd_plan plan = drbd_plan_next_action(&m->state, &desired);
         return execute_plan(d, m, &plan);
 }
 

@@ -153,9 +153,9 @@ int drbd_setup_init(struct data_context *d, struct drbd_setup *ret_setup);
 /* Size of the output buffer of drbd_run_program(). */
 #define DRBD_OUTPUT_SIZE 4096
 #define DRBD_PROC_PATH   "/proc/drbd"
-/* Runs a short-lived program and captures its output in `said`. Returns the exit status, or -1 if the program
+/* Runs a short-lived program and captures its output in `message`. Returns the exit status, or -1 if the program
  * could not be run, was killed or timed out. */
-int drbd_run_program(char *const argv[], char said[static DRBD_OUTPUT_SIZE]);
+int drbd_run_program(char *const argv[], char message[static DRBD_OUTPUT_SIZE]);
 /* Reads the state of the device (query_state.c). On failure, returns false and leaves `ret_state` unchanged. */
 bool drbd_query_state(const struct drbd_setup *at, const char *resource, struct drbd_state *ret_state);
 

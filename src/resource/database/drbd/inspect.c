@@ -66,10 +66,10 @@ struct drbd_desired_state drbd_build_desired_state(const struct data_context *d,
  * only after the cluster has committed the peer's removal from the synchronous set (K2). */
 static void reply_to_fence_requests(struct data_context *d, struct drbd_engine *m)
 {
-        struct drbd_desired_state wish = drbd_build_desired_state(d, d->desired.goal);
+        struct drbd_desired_state desired = drbd_build_desired_state(d, d->desired.goal);
         bool entered = epoch_equal(d->desired.epoch, d->persistent.led) && !d->persistent.left;
-        bool waits = d->desired.goal == DATA_GOAL_PRIMARY && !wish.peer_removed;
-        int said = drbd_choose_fence_reply(&m->state, &wish, entered);
+        bool waits = d->desired.goal == DATA_GOAL_PRIMARY && !desired.peer_removed;
+        int said = drbd_choose_fence_reply(&m->state, &desired, entered);
 
         m->peer_unreachable = d->desired.goal == DATA_GOAL_PRIMARY && m->state.connection == DRBD_CONNECTED &&
                               (m->peer_unreachable || (m->waited_for_peer && !waits));
@@ -83,7 +83,8 @@ static void reply_to_fence_requests(struct data_context *d, struct drbd_engine *
                 drbd_handler_reply_all(&m->handler, said);
                 m->suspended_since = data_now_ms();
         }
-        if (!m->state.primary || !m->state.io_suspended || !wish.peer_removed || m->handler.pending_count > 0)
+        if (!m->state.primary || !m->state.io_suspended || !desired.peer_removed ||
+            m->handler.pending_count > 0)
                 m->suspended_since = 0;
         else if (m->suspended_since == 0)
                 m->suspended_since = data_now_ms();

@@ -2,9 +2,9 @@
  * effects; drbd.c carries out the actions. */
 #include "resource/database/drbd/drbd.h"
 
-static struct drbd_plan plan_action(enum drbd_action deed)
+static struct drbd_plan plan_action(enum drbd_action action)
 {
-        return (struct drbd_plan){.action = deed};
+        return (struct drbd_plan){.action = action};
 }
 
 static struct drbd_plan plan_wait(const char *why)

@@ -7,32 +7,33 @@
 
 #define PROC_DRBD_BUFFER_SIZE (256 * 1024) /* /proc/drbd has 200 to 400 bytes for each device. */
 
-static bool is_unknown_resource_error(const char *said)
+static bool is_unknown_resource_error(const char *message)
 {
-        return strcasestr(said, "no such resource") != NULL || strcasestr(said, "unknown resource") != NULL;
+        return strcasestr(message, "no such resource") != NULL ||
+               strcasestr(message, "unknown resource") != NULL;
 }
 
 static bool query_drbdsetup(const struct drbd_setup *at, const char *resource, struct drbd_state *ret_state)
 {
-        char said[DRBD_OUTPUT_SIZE];
+        char message[DRBD_OUTPUT_SIZE];
         char *argv[] = {(char *)at->drbdsetup, "events2", "--now", "--statistics", (char *)resource, NULL};
-        int status = drbd_run_program(argv, said);
+        int status = drbd_run_program(argv, message);
 
-        if (status < 0 || (status > 0 && !is_unknown_resource_error(said)))
+        if (status < 0 || (status > 0 && !is_unknown_resource_error(message)))
                 return false;
-        drbd_state_parse_events(status == 0 ? said : "", ret_state);
+        drbd_state_parse_events(status == 0 ? message : "", ret_state);
         return true;
 }
 
 static bool read_proc_drbd(const struct drbd_setup *at, struct drbd_state *ret_state)
 {
-        static char said[PROC_DRBD_BUFFER_SIZE];
-        ssize_t n = file_read(DRBD_PROC_PATH, said, sizeof(said) - 1);
+        static char message[PROC_DRBD_BUFFER_SIZE];
+        ssize_t n = file_read(DRBD_PROC_PATH, message, sizeof(message) - 1);
 
         if (n <= 0)
                 return false;
-        said[n] = '\0';
-        drbd_state_parse_proc(said, at->minor, ret_state);
+        message[n] = '\0';
+        drbd_state_parse_proc(message, at->minor, ret_state);
         return true;
 }
 

@@ -33,9 +33,9 @@ static int report_error(struct data_context *d, const char *format, ...)
         return -1;
 }
 
-int drbd_run_program(char *const argv[], char said[static DRBD_OUTPUT_SIZE])
+int drbd_run_program(char *const argv[], char message[static DRBD_OUTPUT_SIZE])
 {
-        return child_run_tool(argv, span_ms(PROGRAM_TIMEOUT_MS), said, DRBD_OUTPUT_SIZE);
+        return child_run_tool(argv, span_ms(PROGRAM_TIMEOUT_MS), message, DRBD_OUTPUT_SIZE);
 }
 
 static bool find_program(const struct data_settings *s, const char *name, char path[static DATA_PATH_SIZE])
@@ -54,11 +54,11 @@ static bool find_program(const struct data_settings *s, const char *name, char p
  * unavailable. */
 static unsigned detect_module_version(void)
 {
-        char said[DRBD_OUTPUT_SIZE], *modprobe[] = {"/sbin/modprobe", "drbd", NULL};
+        char message[DRBD_OUTPUT_SIZE], *modprobe[] = {"/sbin/modprobe", "drbd", NULL};
         unsigned version = 0;
 
         if (access(DRBD_PROC_PATH, F_OK) == -1)
-                drbd_run_program(modprobe, said);
+                drbd_run_program(modprobe, message);
         FILE *file = fopen(DRBD_PROC_PATH, "re");
         if (file == NULL)
                 return 0;

@@ -33,14 +33,14 @@ static const struct known_error known_errors[] = {
         {"Can't lock aria control file", "another server is using the data directory; stop that server"},
 };
 
-static void explain_error(struct data_context *d, const char *said, const char *log,
+static void explain_error(struct data_context *d, const char *message, const char *log,
                           char why[static DATA_TEXT_SIZE])
 {
         const struct maria_engine *m = maria_get_engine(d);
         char means[DATA_TEXT_SIZE] = "";
 
         for (size_t i = 0; i < ARRAY_SIZE(known_errors) && means[0] == '\0'; i++)
-                if (strcasestr(said, known_errors[i].pattern) != NULL) {
+                if (strcasestr(message, known_errors[i].pattern) != NULL) {
                         if (strstr(known_errors[i].explanation, "%u") != NULL)
                                 text_format(
                                         means, sizeof(means),
@@ -52,7 +52,7 @@ static void explain_error(struct data_context *d, const char *said, const char *
         if (means[0] == '\0' && m->damaged)
                 text_copy(means, sizeof(means), "the data is damaged");
         text_format(why, DATA_TEXT_SIZE, "%s%s%s (see %s)", means,
-                    means[0] != '\0' ? ". The server logged: " : "", said, log);
+                    means[0] != '\0' ? ". The server logged: " : "", message, log);
 }
 
 void maria_explain_exit(struct data_context *d, char why[static DATA_TEXT_SIZE])

@@ -77,14 +77,15 @@ static bool parse_debian_data_path(const struct data_context *d, int *ret_versio
 /* Returns the major version of the postgres executable in `directory`, or 0 if there is none. */
 static int query_program_version(const char *directory)
 {
-        char path[DATA_PATH_SIZE + 16], said[256];
+        char path[DATA_PATH_SIZE + 16], message[256];
         char *argv[] = {path, (char[]){"-V"}, NULL};
         const char *number;
 
         text_format(path, sizeof(path), "%s/postgres", directory);
-        if (access(path, X_OK) == -1 || !pg_run_and_capture(argv, said, sizeof(said), PROGRAM_TIMEOUT_MS))
+        if (access(path, X_OK) == -1 ||
+            !pg_run_and_capture(argv, message, sizeof(message), PROGRAM_TIMEOUT_MS))
                 return 0;
-        number = strpbrk(said, "0123456789");
+        number = strpbrk(message, "0123456789");
         return number == NULL ? 0 : atoi(number);
 }
 
@@ -241,32 +242,32 @@ static uint64_t parse_lsn(const char *text)
 void pg_control_read(struct data_context *d)
 {
         struct pg_engine *pg = pg_get_engine(d);
-        char program[DATA_PATH_SIZE + 32], said[16384];
+        char program[DATA_PATH_SIZE + 32], message[16384];
         char *argv[] = {program, d->settings.data, NULL};
 
         pg->control = (struct pg_control_data){0};
         text_format(program, sizeof(program), "%s/pg_controldata", pg->install.bin_dir);
-        if (!pg_has_data(d) || !pg_run_and_capture(argv, said, sizeof(said), PROGRAM_TIMEOUT_MS))
+        if (!pg_has_data(d) || !pg_run_and_capture(argv, message, sizeof(message), PROGRAM_TIMEOUT_MS))
                 return;
-        const char *system = find_field_value(said, "Database system identifier"),
-                   *state = find_field_value(said, "Database cluster state");
-        const char *level = find_field_value(said, "wal_level setting");
+        const char *system = find_field_value(message, "Database system identifier"),
+                   *state = find_field_value(message, "Database cluster state");
+        const char *level = find_field_value(message, "wal_level setting");
         if (system == NULL || state == NULL)
                 return;
         pg->control = (struct pg_control_data){
                 .valid = true,
                 .system_id = strtoull(system, NULL, 10),
-                .next_oid = parse_numeric_field(said, "Latest checkpoint's NextOID"),
-                .checkpoint = parse_lsn(find_field_value(said, "Latest checkpoint location")),
-                .timeline = parse_numeric_field(said, "Latest checkpoint's TimeLineID"),
-                .min_recovery_lsn = parse_lsn(find_field_value(said, "Minimum recovery ending location")),
-                .min_recovery_timeline = parse_numeric_field(said, "Min recovery ending loc's timeline"),
+                .next_oid = parse_numeric_field(message, "Latest checkpoint's NextOID"),
+                .checkpoint = parse_lsn(find_field_value(message, "Latest checkpoint location")),
+                .timeline = parse_numeric_field(message, "Latest checkpoint's TimeLineID"),
+                .min_recovery_lsn = parse_lsn(find_field_value(message, "Minimum recovery ending location")),
+                .min_recovery_timeline = parse_numeric_field(message, "Min recovery ending loc's timeline"),
                 .in_production = strncmp(state, "shut down", strlen("shut down")) != 0,
-                .max_connections = parse_numeric_field(said, "max_connections setting"),
-                .max_workers = parse_numeric_field(said, "max_worker_processes setting"),
-                .max_wal_senders = parse_numeric_field(said, "max_wal_senders setting"),
-                .max_prepared_xacts = parse_numeric_field(said, "max_prepared_xacts setting"),
-                .max_locks = parse_numeric_field(said, "max_locks_per_xact setting"),
+                .max_connections = parse_numeric_field(message, "max_connections setting"),
+                .max_workers = parse_numeric_field(message, "max_worker_processes setting"),
+                .max_wal_senders = parse_numeric_field(message, "max_wal_senders setting"),
+                .max_prepared_xacts = parse_numeric_field(message, "max_prepared_xacts setting"),
+                .max_locks = parse_numeric_field(message, "max_locks_per_xact setting"),
                 .wal_minimal = level != NULL && strncmp(level, "minimal", strlen("minimal")) == 0,
         };
 }

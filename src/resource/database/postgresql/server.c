@@ -58,14 +58,14 @@ static void read_startup_error(const struct data_context *d, char *to, size_t si
         text_copy(to, size, "");
         while ((line = strsep(&at, "\n")) != NULL) {
                 const char *fatal = strstr(line, "FATAL:  "), *panic = strstr(line, "PANIC:  ");
-                const char *said = fatal != NULL ? fatal + 8 : panic != NULL ? panic + 8 : NULL;
+                const char *message = fatal != NULL ? fatal + 8 : panic != NULL ? panic + 8 : NULL;
 
-                if (said != NULL && strstr(pg->query_error, said) != NULL)
+                if (message != NULL && strstr(pg->query_error, message) != NULL)
                         /* This message only rejected an early connection attempt by haven-data; it is not why
                          * the start failed. */
                         continue;
-                if (said != NULL)
-                        text_copy(to, size, said);
+                if (message != NULL)
+                        text_copy(to, size, message);
                 else if (to[0] == '\0' && strstr(line, "postgres: ") != NULL)
                         text_copy(to, size, line);
         }

@@ -453,13 +453,13 @@ static int finalize_check(const struct check_builder *m, size_t i, struct config
 int ldirectord_build_checks(const struct ldirectord_service *f, const struct ldirectord_server *s,
                             struct ldirectord_validation_cache *tried,
                             struct config_check to[static LDIRECTORD_CHECKS_MAX], size_t *ret_count,
-                            struct ldirectord_error *ret_mistake)
+                            struct ldirectord_error *ret_error)
 {
         struct check_builder m = {.service = f,
                                   .server = s,
                                   .type_index = find_service_type(f),
                                   .validated = tried,
-                                  .error = ret_mistake};
+                                  .error = ret_error};
         unsigned interval = f->common.checkinterval, rounds = f->connects + 1;
         bool known = m.type_index < ARRAY_SIZE(service_types);
         int error = 0;

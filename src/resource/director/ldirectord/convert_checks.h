@@ -18,10 +18,10 @@ struct ldirectord_validation_cache {
 
 /* Builds the health checks for server `s` of service `f`. `to` must be zeroed, and the caller frees its
  * elements even on failure. A count of 0 means that the server is not checked. Returns 0, -EINVAL with
- * `ret_mistake` set, or -ENOMEM. */
+ * `ret_error` set, or -ENOMEM. */
 int ldirectord_build_checks(const struct ldirectord_service *f, const struct ldirectord_server *s,
                             struct ldirectord_validation_cache *tried,
                             struct config_check to[static LDIRECTORD_CHECKS_MAX], size_t *ret_count,
-                            struct ldirectord_error *ret_mistake);
+                            struct ldirectord_error *ret_error);
 /* Returns a description of the part of the service's check that haven cannot perform, or "". */
 const char *ldirectord_check_limitation(const struct ldirectord_service *f);

@@ -238,11 +238,11 @@ static int allocate_plan_arrays(const struct ldirectord_file *f, struct director
 }
 
 int ldirectord_build_plan(const struct ldirectord_file *f, const struct ldirectord_callbacks *lookup,
-                          struct director_plan *ret_plan, struct ldirectord_error *ret_mistake)
+                          struct director_plan *ret_plan, struct ldirectord_error *ret_error)
 {
         struct ldirectord_validation_cache tried;
         struct plan_builder m = {
-                .file = f, .lookup = lookup, .to = ret_plan, .validated = &tried, .error = ret_mistake};
+                .file = f, .lookup = lookup, .to = ret_plan, .validated = &tried, .error = ret_error};
         int error;
 
         *ret_plan = (struct director_plan){0};

@@ -75,8 +75,8 @@ static size_t *find_hash_slot(const struct ldirectord_parser *r, const struct ld
 static int grow_service_table(struct ldirectord_parser *r)
 {
         struct ldirectord_file *f = r->file;
-        size_t room = r->capacity ? 2 * r->capacity : 16, *slot = calloc(2 * room, sizeof(*slot));
-        struct ldirectord_service *grown = slot ? reallocarray(f->service, room, sizeof(*grown)) : NULL;
+        size_t capacity = r->capacity ? 2 * r->capacity : 16, *slot = calloc(2 * capacity, sizeof(*slot));
+        struct ldirectord_service *grown = slot ? reallocarray(f->service, capacity, sizeof(*grown)) : NULL;
 
         if (!grown) {
                 free(slot);
@@ -84,9 +84,9 @@ static int grow_service_table(struct ldirectord_parser *r)
         }
         free(r->slot);
         f->service = grown;
-        r->capacity = room;
+        r->capacity = capacity;
         r->slot = slot;
-        r->slot_count = 2 * room;
+        r->slot_count = 2 * capacity;
         for (size_t i = 0; i < f->service_count; i++)
                 *find_hash_slot(r, &f->service[i]) = i + 1;
         return 0;
@@ -364,18 +364,18 @@ int ldirectord_parse(const char *text, const struct ldirectord_callbacks *lookup
         return error;
 }
 
-int ldirectord_validate_text(const char *bytes, size_t n, struct ldirectord_error *ret_mistake)
+int ldirectord_validate_text(const char *bytes, size_t n, struct ldirectord_error *ret_error)
 {
         const char *zero = memchr(bytes, '\0', n);
         bool wide = n >= 2 && (memcmp(bytes, "\xff\xfe", 2) == 0 || memcmp(bytes, "\xfe\xff", 2) == 0 ||
                                (!bytes[0] != !bytes[1]));
 
-        *ret_mistake = (struct ldirectord_error){0};
+        *ret_error = (struct ldirectord_error){0};
         if (!zero && !wide && bytes[strspn(bytes, " \t\r\n")] != '\0')
                 return 0;
         for (const char *at = bytes; zero && at <= zero; at++)
-                ret_mistake->line += at == bytes || at[-1] == '\n';
-        text_copy(ret_mistake->text, sizeof(ret_mistake->text),
+                ret_error->line += at == bytes || at[-1] == '\n';
+        text_copy(ret_error->text, sizeof(ret_error->text),
                   wide   ? "the file is encoded in UTF-16; convert it to UTF-8"
                   : zero ? "the file contains a NUL byte; it is damaged or not a text file"
                          : "the file is empty; define at least one virtual service");

@@ -112,18 +112,18 @@ struct ldirectord_error {
 };
 
 /* Checks that the `n` bytes, which must be followed by a NUL, are text and are not blank. Returns 0, or
- * -EINVAL with `ret_mistake` set. */
-int ldirectord_validate_text(const char *bytes, size_t n, struct ldirectord_error *ret_mistake);
-/* Parses `text`. Returns 0, -EINVAL with `ret_mistake` set, or -ENOMEM. The caller must call
+ * -EINVAL with `ret_error` set. */
+int ldirectord_validate_text(const char *bytes, size_t n, struct ldirectord_error *ret_error);
+/* Parses `text`. Returns 0, -EINVAL with `ret_error` set, or -ENOMEM. The caller must call
  * ldirectord_free() even on failure. */
 int ldirectord_parse(const char *text, const struct ldirectord_callbacks *lookup,
-                     struct ldirectord_file *ret_file, struct ldirectord_error *ret_mistake);
+                     struct ldirectord_file *ret_file, struct ldirectord_error *ret_error);
 void ldirectord_free(struct ldirectord_file *f);
 /* Returns the well-known port of a service type, or 0 if there is none. */
 uint16_t ldirectord_default_port(const char *service);
 
 struct director_plan;
 /* Converts a parsed file to a director's plan, which the caller frees with plan_free(). Returns 0, -EINVAL
- * with `ret_mistake` set, or -ENOMEM. */
+ * with `ret_error` set, or -ENOMEM. */
 int ldirectord_build_plan(const struct ldirectord_file *f, const struct ldirectord_callbacks *lookup,
-                          struct director_plan *ret_plan, struct ldirectord_error *ret_mistake);
+                          struct director_plan *ret_plan, struct ldirectord_error *ret_error);

@@ -132,12 +132,12 @@ static int on_set_reply(const struct nlmsghdr *message, void *user)
         if (by[NFTA_SET_FLAGS] && ntohl(mnl_attr_get_u32(by[NFTA_SET_FLAGS])) & NFT_SET_EVAL)
                 return MNL_CB_OK; /* Traffic fills a dynamic set, so skip its elements. */
         if (w->set_count == w->set_capacity) {
-                size_t room = 2 * w->set_capacity + SET_ARRAY_INCREMENT;
-                struct set_entry *grown = reallocarray(w->set, room, sizeof(*grown));
+                size_t capacity = 2 * w->set_capacity + SET_ARRAY_INCREMENT;
+                struct set_entry *grown = reallocarray(w->set, capacity, sizeof(*grown));
                 if (!grown)
                         return MNL_CB_ERROR;
                 w->set = grown;
-                w->set_capacity = room;
+                w->set_capacity = capacity;
         }
         struct set_entry *s = &w->set[w->set_count++];
         strncpy(s->name, mnl_attr_get_str(by[NFTA_SET_NAME]), sizeof(s->name) - 1);

@@ -192,10 +192,10 @@ static size_t parse_counters(const json_t *all, const char *table, struct nft_se
 
 static int print_server_counters(const json_t *all, const char *table)
 {
-        size_t room = json_array_size(all) + 1;
-        struct nft_server_connections *list = calloc(room, sizeof(*list)),
-                                      *sorted = calloc(room, sizeof(*sorted));
-        unsigned long *made = calloc(room, sizeof(*made));
+        size_t capacity = json_array_size(all) + 1;
+        struct nft_server_connections *list = calloc(capacity, sizeof(*list)),
+                                      *sorted = calloc(capacity, sizeof(*sorted));
+        unsigned long *made = calloc(capacity, sizeof(*made));
         int error = list && sorted && made
                             ? 0
                             : report_error("cannot process the nftables table", strerror(ENOMEM));

@@ -109,16 +109,16 @@ static bool are_data_users_stopping(const struct resource_group *g)
         return false;
 }
 
-void resource_group_set_replication(struct resource_group *g, const struct replication_instructions *wish,
-                                    bool rests)
+void resource_group_set_replication(struct resource_group *g,
+                                    const struct replication_instructions *instructions, bool rests)
 {
-        if (!wish && group_in_maintenance(g))
+        if (!instructions && group_in_maintenance(g))
                 /* A reload has removed this node from the group. Its replica must not be shut down until
                  * maintenance has ended. */
                 return;
         for (size_t i = 0; i < g->count; i++)
                 if (g->resource[i]->ops->set_replication)
-                        g->resource[i]->ops->set_replication(g->resource[i], wish, rests,
+                        g->resource[i]->ops->set_replication(g->resource[i], instructions, rests,
                                                              are_data_users_stopping(g));
 }
 

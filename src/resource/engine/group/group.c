@@ -229,12 +229,12 @@ static bool suspend_recovery(struct resource_group *g, size_t from, bool *ret_mo
         for (size_t i = 0; i < g->count; i++)
                 if (g->resource[i]->state == RESOURCE_STARTING || g->resource[i]->state == RESOURCE_STOPPING)
                         return true;
-        char said[sizeof(g->reason) + 64];
-        text_format(said, sizeof(said), "%s; not recovering it during maintenance", g->reason);
+        char message[sizeof(g->reason) + 64];
+        text_format(message, sizeof(message), "%s; not recovering it during maintenance", g->reason);
         g->recover_from = g->count;
         g->recovering = false;
         group_set_state(g, GROUP_UP);
-        group_send_report(g, ENGINE_RESOURCE_FAILED, said);
+        group_send_report(g, ENGINE_RESOURCE_FAILED, message);
         return true;
 }
 

@@ -92,9 +92,9 @@ static void on_resource_failed(struct resource_group *g, struct resource *r, boo
                 if (g->stop_queue[k].resource == r)
                         return; /* A reload is about to stop this resource anyway. */
         if (g->state == GROUP_UP && group_defers_recovery(g, i)) {
-                char said[sizeof(g->reason) + 64];
-                text_format(said, sizeof(said), "%s; not recovering it during maintenance", g->reason);
-                group_send_report(g, ENGINE_RESOURCE_FAILED, said);
+                char message[sizeof(g->reason) + 64];
+                text_format(message, sizeof(message), "%s; not recovering it during maintenance", g->reason);
+                group_send_report(g, ENGINE_RESOURCE_FAILED, message);
                 return;
         }
         switch (g->state) {
@@ -124,14 +124,14 @@ static void on_resource_failed(struct resource_group *g, struct resource *r, boo
  * impossible, because its epoch has ended (K5). */
 static void on_primary_lost(struct resource_group *g)
 {
-        char said[sizeof(g->reason) + 64];
+        char message[sizeof(g->reason) + 64];
 
         switch (g->state) {
         case GROUP_UP:
                 if (group_in_maintenance(g)) {
-                        text_format(said, sizeof(said), "%s; not recovering it during maintenance",
+                        text_format(message, sizeof(message), "%s; not recovering it during maintenance",
                                     g->reason);
-                        group_send_report(g, ENGINE_RESOURCE_FAILED, said);
+                        group_send_report(g, ENGINE_RESOURCE_FAILED, message);
                         return;
                 }
                 __attribute__((fallthrough));
@@ -156,26 +156,26 @@ static void on_primary_lost(struct resource_group *g)
 
 static void on_stop_failed(struct resource_group *g, const struct resource *r, const char *text)
 {
-        char said[sizeof(g->reason) * 2 + 128];
+        char message[sizeof(g->reason) * 2 + 128];
         bool undoing = g->state == GROUP_ROLLING_BACK || g->state == GROUP_RECOVERING;
 
         if (group_has_host_failed(g, r))
                 return;
-        text_format(said, sizeof(said), "%s %s cannot be stopped: %s%s%s%s", r->ops->name, r->config.name,
-                    text, undoing ? " (reason for the stop: " : "", undoing ? g->reason : "",
+        text_format(message, sizeof(message), "%s %s cannot be stopped: %s%s%s%s", r->ops->name,
+                    r->config.name, text, undoing ? " (reason for the stop: " : "", undoing ? g->reason : "",
                     undoing ? ")" : "");
         if (g->state == GROUP_IDLE ||
             /* The group is not assigned to this node, so the resource is a stray one that was started outside
              * haven. */
             g->state == GROUP_PROBING) {
                 group_on_stray_stop_failed(g);
-                group_report_info(g, r->config.kind, said);
+                group_report_info(g, r->config.kind, message);
                 return;
         }
         g->stop_queue_blocked = g->stop_queue_count > 0;
         g->stop_has_failed = true;
         group_set_state(g, GROUP_STOP_FAILED);
-        group_send_report(g, ENGINE_STOP_FAILED, said);
+        group_send_report(g, ENGINE_STOP_FAILED, message);
 }
 
 /* Returns true if the text continues a sentence whose subject is the resource. */
@@ -206,9 +206,9 @@ static const char *message_separator(const struct resource *r, enum resource_eve
 void group_on_resource_event(void *user, struct resource *r, enum resource_event event, const char *text)
 {
         struct resource_group *g = user;
-        char said[sizeof(g->reason)];
+        char message[sizeof(g->reason)];
 
-        text_format(said, sizeof(said), "%s %s%s%s", r->ops->name, r->config.name,
+        text_format(message, sizeof(message), "%s %s%s%s", r->ops->name, r->config.name,
                     message_separator(r, event, text), text);
         switch (event) {
         case RESOURCE_EV_STARTED:
@@ -231,29 +231,29 @@ void group_on_resource_event(void *user, struct resource *r, enum resource_event
                 on_resource_failed(g, r, event != RESOURCE_EV_START_FAILED);
                 break;
         case RESOURCE_EV_FAILED:
-                text_copy(g->reason, sizeof(g->reason), said);
+                text_copy(g->reason, sizeof(g->reason), message);
                 on_resource_failed(g, r, false);
                 break;
         case RESOURCE_EV_PRIMARY_LOST:
-                text_copy(g->reason, sizeof(g->reason), said);
+                text_copy(g->reason, sizeof(g->reason), message);
                 on_primary_lost(g);
                 break;
         case RESOURCE_EV_STOP_FAILED: on_stop_failed(g, r, text); break;
-        case RESOURCE_EV_INELIGIBLE: group_send_report(g, ENGINE_INELIGIBLE, said); break;
+        case RESOURCE_EV_INELIGIBLE: group_send_report(g, ENGINE_INELIGIBLE, message); break;
         case RESOURCE_EV_ELIGIBLE:
                 if (is_ineligible(g))
-                        group_report_info(g, r->config.kind, said);
+                        group_report_info(g, r->config.kind, message);
                 else
-                        group_send_report(g, ENGINE_ELIGIBLE, said);
+                        group_send_report(g, ENGINE_ELIGIBLE, message);
                 break;
-        case RESOURCE_EV_PREFERENCE_LOWERED: group_send_report(g, ENGINE_PREFERENCE_LOWERED, said); break;
+        case RESOURCE_EV_PREFERENCE_LOWERED: group_send_report(g, ENGINE_PREFERENCE_LOWERED, message); break;
         case RESOURCE_EV_PREFERENCE_RESTORED:
                 if (!is_less_preferred(g))
-                        group_send_report(g, ENGINE_PREFERENCE_RESTORED, said);
+                        group_send_report(g, ENGINE_PREFERENCE_RESTORED, message);
                 break;
         case RESOURCE_EV_STRAY: group_on_stray_resource(g, r); break;
         case RESOURCE_EV_STRAY_GONE:
-        case RESOURCE_EV_INFO: group_report_info(g, r->config.kind, said); break;
+        case RESOURCE_EV_INFO: group_report_info(g, r->config.kind, message); break;
         case RESOURCE_EV_REPLICA_STATUS:
                 group_send_report(g, ENGINE_REPLICA_STATUS, "");
                 if (g->start_scope != ENGINE_START_WARM ||

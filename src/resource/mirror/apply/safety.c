@@ -2,10 +2,10 @@
  * M17). */
 #include "resource/mirror/apply/safety.h"
 
-enum disposal apply_choose_disposal(const struct timelines *past, uint64_t line,
+enum disposal apply_choose_disposal(const struct timelines *history, uint64_t line,
                                     const struct replaced_file *r)
 {
-        bool contained = (line != 0 && r->stamp.timeline == line) || timelines_contain(past, r->stamp);
+        bool contained = (line != 0 && r->stamp.timeline == line) || timelines_contain(history, r->stamp);
 
         if (r->matches_manifest && r->same_content)
                 return DISPOSAL_DISCARD;
@@ -39,7 +39,7 @@ void apply_position_limit_vanished(struct batch_position *r, uint64_t born)
         limit_position(r, born > 0 ? born - 1 : 0);
 }
 
-bool apply_position_commit(const struct batch_position *r, const struct timelines *past, uint64_t line,
+bool apply_position_commit(const struct batch_position *r, const struct timelines *history, uint64_t line,
                            uint64_t floor, struct timelines *mine)
 {
         struct version_stamp newest = timelines_newest(mine);
@@ -47,7 +47,7 @@ bool apply_position_commit(const struct batch_position *r, const struct timeline
         if (r->applied_version < floor || (newest.timeline == line && newest.version >= r->applied_version))
                 return false;
         if (newest.timeline != line)
-                *mine = *past;
+                *mine = *history;
         timelines_set(mine, (struct version_stamp){.timeline = line, .version = r->applied_version});
         return true;
 }

@@ -20,8 +20,8 @@ enum disposal {
 };
 
 /* Decides whether a replaced file is discarded, held back or quarantined. `line` is the primary's timeline,
- * and `past` lists the earlier timelines whose changes the primary has. */
-enum disposal apply_choose_disposal(const struct timelines *past, uint64_t line,
+ * and `history` lists the earlier timelines whose changes the primary has. */
+enum disposal apply_choose_disposal(const struct timelines *history, uint64_t line,
                                     const struct replaced_file *r);
 
 /* The position of a replica after a batch (M17). It starts at `received_version`, and each entry or content that the
@@ -42,7 +42,7 @@ void apply_position_limit_unapplied(struct batch_position *r, uint64_t line, str
 /* Lowers the position to below `born`, the version in which a content appeared. Called for a content that the
  * replica lacks and cannot fetch, because it has vanished from its name on the primary (M6). */
 void apply_position_limit_vanished(struct batch_position *r, uint64_t born);
-/* Advances `mine` to the position `r`, and returns true if `mine` has changed. `past` and `floor` describe
+/* Advances `mine` to the position `r`, and returns true if `mine` has changed. `history` and `floor` describe
  * the timeline `line`. A position before `floor`, the end of the primary's first scan, is not valid (M8). */
-bool apply_position_commit(const struct batch_position *r, const struct timelines *past, uint64_t line,
+bool apply_position_commit(const struct batch_position *r, const struct timelines *history, uint64_t line,
                            uint64_t floor, struct timelines *mine);

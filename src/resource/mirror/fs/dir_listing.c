@@ -24,12 +24,12 @@ static int compare_strings(const void *a, const void *b)
 static int add_name(struct dir_listing *n, const char *name)
 {
         if (n->count == n->capacity) {
-                size_t room = n->capacity ? 2 * n->capacity : 32;
-                char **more = realloc(n->name, room * sizeof(*more));
+                size_t capacity = n->capacity ? 2 * n->capacity : 32;
+                char **more = realloc(n->name, capacity * sizeof(*more));
                 if (!more)
                         return -ENOMEM;
                 n->name = more;
-                n->capacity = room;
+                n->capacity = capacity;
         }
         n->name[n->count] = strdup(name);
         return n->name[n->count] ? (n->count++, 0) : -ENOMEM;

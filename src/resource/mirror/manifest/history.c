@@ -264,12 +264,12 @@ bool history_is_rebuilt(struct mirror *m)
         return manifest_get_number(m->manifest, "rebuilt") != 0;
 }
 
-void history_reset_if_rebuilt(struct mirror *m, struct timelines *past)
+void history_reset_if_rebuilt(struct mirror *m, struct timelines *history)
 {
         if (!history_is_rebuilt(m))
                 return;
-        *past = (struct timelines){0};
-        manifest_set_timelines(m->manifest, "mine", past);
+        *history = (struct timelines){0};
+        manifest_set_timelines(m->manifest, "mine", history);
         manifest_set_number(m->manifest, "rebuilt", 0);
 }
 
@@ -313,8 +313,8 @@ void history_close_timeline(struct mirror *m, struct timelines *ret_mine)
         close_previous_timeline(m, false, ret_mine);
 }
 
-int history_begin_timeline(struct mirror *m, uint64_t heard, uint64_t *ret_line, struct timelines *ret_past,
-                           uint64_t *ret_before)
+int history_begin_timeline(struct mirror *m, uint64_t heard, uint64_t *ret_line,
+                           struct timelines *ret_history, uint64_t *ret_before)
 {
         char boot[BOOT_ID_SIZE];
         struct timelines mine;
@@ -344,7 +344,7 @@ int history_begin_timeline(struct mirror *m, uint64_t heard, uint64_t *ret_line,
         manifest_set_number(m->manifest, "opened", line);
         atomic_store(&m->last_primary_timeline, line);
         *ret_line = line;
-        *ret_past = mine;
+        *ret_history = mine;
         int error = manifest_commit(m->manifest);
         return error ? error : manifest_sync(m->manifest);
 }

@@ -49,14 +49,14 @@ static bool read_row(struct manifest *m, sqlite3_stmt *s, struct manifest_row *r
 void manifest_get_children(struct manifest *m, const char *dir, struct manifest_rows *ret_rows)
 {
         struct manifest_rows all = {0};
-        size_t room = 0;
+        size_t capacity = 0;
         struct manifest_row r;
 
         for (sqlite3_stmt *s = manifest_prepare(m, SQL_ROW_CHILDREN, "t", dir);
              manifest_step(m, s) && read_row(m, s, &r);) {
-                if (all.count == room) {
-                        room = room ? 2 * room : 16;
-                        struct manifest_row *more = realloc(all.row, room * sizeof(*more));
+                if (all.count == capacity) {
+                        capacity = capacity ? 2 * capacity : 16;
+                        struct manifest_row *more = realloc(all.row, capacity * sizeof(*more));
                         if (!more) {
                                 manifest_row_destroy(&r);
                                 m->error = -ENOMEM;

@@ -302,12 +302,12 @@ void channel_interrupt(struct channel *w)
 /* --- Frames --- */
 
 /* Returns the compressed size, or 0 if compression does not help. */
-static size_t try_compress(struct channel *w, uint8_t *to, size_t room, const uint8_t *bytes, size_t n)
+static size_t try_compress(struct channel *w, uint8_t *to, size_t capacity, const uint8_t *bytes, size_t n)
 {
         if (w->skip_compression > 0) {
                 w->skip_compression--;
         } else if (n > COMPRESS_THRESHOLD) {
-                size_t packed = ZSTD_compress(to, room, bytes, n, 1);
+                size_t packed = ZSTD_compress(to, capacity, bytes, n, 1);
                 if (!ZSTD_isError(packed) && packed < n - n / 8)
                         return packed;
                 w->skip_compression = n > FRAME_SIZE_MAX / 4 ? COMPRESS_SKIP_FRAMES : 0;

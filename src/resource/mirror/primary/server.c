@@ -119,7 +119,7 @@ void mirror_server_announce_seed(struct mirror_server *s, const uint8_t seed[sta
 
 void mirror_server_start(struct mirror_server *s, const struct mirror_tree *t, const char *epoch,
                          const uint8_t seed[static HASH_SEED_SIZE], uint64_t line, uint64_t floor,
-                         const struct timelines *past, uint64_t before)
+                         const struct timelines *history, uint64_t before)
 {
         pthread_mutex_lock(&s->lock);
         s->tree = t;
@@ -129,7 +129,7 @@ void mirror_server_start(struct mirror_server *s, const struct mirror_tree *t, c
         s->base_version = s->version = floor;
         s->resolved_version = 0;
         memset(s->samples, 0, sizeof(s->samples));
-        s->history = *past;
+        s->history = *history;
         s->continued_timeline = before;
         s->caught_up_count = 0;
         s->best = (struct best_replica_progress){0};

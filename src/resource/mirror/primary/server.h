@@ -94,7 +94,7 @@ void mirror_server_announce_seed(struct mirror_server *s, const uint8_t seed[sta
  * `floor`. `seed` is the hash seed. `before` is the same primary's timeline that this one continues, or 0. */
 void mirror_server_start(struct mirror_server *s, const struct mirror_tree *t, const char *epoch,
                          const uint8_t seed[static HASH_SEED_SIZE], uint64_t line, uint64_t floor,
-                         const struct timelines *past, uint64_t before);
+                         const struct timelines *history, uint64_t before);
 /* Publishes the changes up to `version`, which must be committed to the manifest. For each file that vanished
  * up to the version `sight`, the primary must know whether it was moved or deleted (M6). */
 void mirror_server_publish(struct mirror_server *s, uint64_t version, uint64_t sight);

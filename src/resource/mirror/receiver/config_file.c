@@ -190,7 +190,7 @@ static void parse_receiver_config(struct config_tree *t, struct receiver_config 
                         "the file must contain a 'receiver' setting (the name of this server) and at least one 'mirror' section; generate it with 'haven files --receiver NAME' on a node");
 }
 
-int receiver_config_read(const char *path, struct receiver_config *ret_file, config_error_fn *on_mistake,
+int receiver_config_read(const char *path, struct receiver_config *ret_file, config_error_fn *on_error,
                          void *user)
 {
         struct stat st;
@@ -205,7 +205,7 @@ int receiver_config_read(const char *path, struct receiver_config *ret_file, con
                              path);
         if (!t.incomplete)
                 parse_receiver_config(&t, ret_file);
-        config_report_errors(&t, on_mistake, user);
+        config_report_errors(&t, on_error, user);
         int error = t.error_count ? -EINVAL : 0;
         config_tree_destroy(&t);
         return error;

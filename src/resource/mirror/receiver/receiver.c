@@ -178,15 +178,15 @@ static void send_systemd_status(void)
 static bool receive_child_status(struct mirror_child *k)
 {
         static char text[MIRROR_IPC_MESSAGE_MAX];
-        static struct mirror_status said;
+        static struct mirror_status status;
         ssize_t n = recv(k->socket, text, sizeof(text), MSG_DONTWAIT);
         char is[sizeof(k->status_text)];
 
         if (n == 0 || (n == -1 && errno != EAGAIN && errno != EINTR))
                 return false;
-        if (n < 0 || !mirror_status_decode(text, (size_t)n, &said))
+        if (n < 0 || !mirror_status_decode(text, (size_t)n, &status))
                 return true;
-        format_status(&said, is, sizeof(is));
+        format_status(&status, is, sizeof(is));
         if (strcmp(is, k->status_text) != 0) {
                 text_copy(k->status_text, sizeof(k->status_text), is);
                 log_info("%s: %s", k->config->path, is);

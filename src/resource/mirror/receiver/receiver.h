@@ -26,9 +26,9 @@ struct receiver_config {
         struct receiver_mirror mirrors[RECEIVER_MIRRORS_MAX];
 };
 
-/* Reads the configuration file, and reports each error to `on_mistake`. Returns 0, or -EINVAL if there was
+/* Reads the configuration file, and reports each error to `on_error`. Returns 0, or -EINVAL if there was
  * any error. */
-int receiver_config_read(const char *path, struct receiver_config *ret_file, config_error_fn *on_mistake,
+int receiver_config_read(const char *path, struct receiver_config *ret_file, config_error_fn *on_error,
                          void *user);
 
 /* The main function on a receiver. Returns the exit status. */

@@ -93,12 +93,12 @@ static int add_range(struct range_list *p, uint64_t offset, uint64_t end, uint64
                 return 0;
         }
         if (p->count == p->capacity) {
-                size_t room = p->capacity ? 2 * p->capacity : 64;
-                struct delta_range *more = realloc(p->ranges, room * sizeof(*more));
+                size_t capacity = p->capacity ? 2 * p->capacity : 64;
+                struct delta_range *more = realloc(p->ranges, capacity * sizeof(*more));
                 if (!more)
                         return -ENOMEM;
                 p->ranges = more;
-                p->capacity = room;
+                p->capacity = capacity;
         }
         p->ranges[p->count++] = (struct delta_range){.offset = offset, .end = end, .source = from};
         return 0;
@@ -122,12 +122,12 @@ static int add_new_chunk(struct chunk_comparison *k, const uint8_t hash[static M
                          uint32_t size)
 {
         if (k->count == k->capacity) {
-                size_t room = k->capacity ? 2 * k->capacity : 1024;
-                struct chunk *more = realloc(k->new_chunks, room * sizeof(*more));
+                size_t capacity = k->capacity ? 2 * k->capacity : 1024;
+                struct chunk *more = realloc(k->new_chunks, capacity * sizeof(*more));
                 if (!more)
                         return -ENOMEM;
                 k->new_chunks = more;
-                k->capacity = room;
+                k->capacity = capacity;
         }
         struct chunk *c = &k->new_chunks[k->count++];
         *c = (struct chunk){.offset = k->size, .size = size};

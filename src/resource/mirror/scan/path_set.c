@@ -51,12 +51,12 @@ static bool ensure_capacity(struct path_set *m)
         path_set_sort(m);
         if (m->count < m->capacity / 2)
                 return true;
-        size_t room = m->capacity ? 2 * m->capacity : 64;
-        char **more = room <= PATHS_MAX ? realloc(m->dir, room * sizeof(*more)) : NULL;
+        size_t capacity = m->capacity ? 2 * m->capacity : 64;
+        char **more = capacity <= PATHS_MAX ? realloc(m->dir, capacity * sizeof(*more)) : NULL;
         if (!more)
                 return m->count < m->capacity;
         m->dir = more;
-        m->capacity = room;
+        m->capacity = capacity;
         return true;
 }
 

@@ -557,13 +557,14 @@ static void update_helper_settings(struct database_resource *c, const struct con
         free(s);
 }
 
-static void database_resource_set_replication(struct resource *r, const struct replication_instructions *wish,
-                                              bool rests, bool closes)
+static void database_resource_set_replication(struct resource *r,
+                                              const struct replication_instructions *instructions, bool rests,
+                                              bool closes)
 {
         struct database_resource *c = as_database_resource(r);
         const struct config_group *g = find_group(r);
 
-        if (!wish || !g) {
+        if (!instructions || !g) {
                 database_resource_teardown(r);
                 if (r->state == RESOURCE_STARTING)
                         resource_report(
@@ -571,7 +572,7 @@ static void database_resource_set_replication(struct resource *r, const struct r
                                 "this node has no copy of the data, because it is not among the group's configured nodes");
                 return;
         }
-        c->instructions = *wish;
+        c->instructions = *instructions;
         c->shut_down = rests;
         c->users_stopping_since = closes && !c->users_stopping ? instant_now() : c->users_stopping_since;
         c->users_stopping = closes;

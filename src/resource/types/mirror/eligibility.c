@@ -100,8 +100,8 @@ static void publish_local_state(const struct mirror_resource *m)
         if (!m->has_status || !setup->notes)
                 return;
         format_note_name(m, setup->self, name);
-        const char *said = setup->notes->get(setup->user, name), *has = local_data_state_name(m);
-        if (!has && (!said || strncmp(said, "copy ", 5) != 0))
+        const char *message = setup->notes->get(setup->user, name), *has = local_data_state_name(m);
+        if (!has && (!message || strncmp(message, "copy ", 5) != 0))
                 return;
         if (s->mark == MIRROR_TREE_REPLICATED && s->role != MIRROR_ROLE_PRIMARY &&
             (m->comparing_positions || !s->connected))
@@ -110,7 +110,7 @@ static void publish_local_state(const struct mirror_resource *m)
                             s->reboot.unpublished);
         else
                 text_copy(now, sizeof(now), has ? has : "copy");
-        if (!said || strcmp(said, now) != 0)
+        if (!message || strcmp(message, now) != 0)
                 (void)setup->notes->put(setup->user, name, now);
 }
 

@@ -219,33 +219,33 @@ static void update_sync_times(struct mirror_resource *m)
                 m->all_received_at = instant_max(m->all_received_at, (instant){.us = s->received_ms * 1000});
 }
 
-static void handle_status_report(struct mirror_resource *m, const struct mirror_status *said)
+static void handle_status_report(struct mirror_resource *m, const struct mirror_status *status)
 {
         struct resource *r = &m->r;
 
-        if (m->has_status && said->aside > m->status.aside)
+        if (m->has_status && status->aside > m->status.aside)
                 resource_report(
                         r, RESOURCE_EV_INFO,
                         "has quarantined files that the primary does not have (%llu new); run 'haven files' on %s to list them",
-                        (unsigned long long)(said->aside - m->status.aside),
+                        (unsigned long long)(status->aside - m->status.aside),
                         r->context->setup.config->node[r->context->setup.self].name);
-        m->status = *said;
+        m->status = *status;
         m->has_status = true;
         update_sync_times(m);
         update_status_text(m);
         approve_promotion(m);
-        bool current = said->order >= m->desired.order;
-        if (current && r->state == RESOURCE_STARTING && said->role == MIRROR_ROLE_PRIMARY)
+        bool current = status->order >= m->desired.order;
+        if (current && r->state == RESOURCE_STARTING && status->role == MIRROR_ROLE_PRIMARY)
                 resource_report(r, RESOURCE_EV_STARTED, "%s", m->text);
-        else if (current && r->state == RESOURCE_PROBING && said->role == MIRROR_ROLE_PRIMARY)
+        else if (current && r->state == RESOURCE_PROBING && status->role == MIRROR_ROLE_PRIMARY)
                 resource_report(r, RESOURCE_EV_PRESENT, "%s", m->text);
-        else if (current && r->state == RESOURCE_STARTING && said->role == MIRROR_ROLE_FAILED)
-                resource_report(r, RESOURCE_EV_START_REFUSED, "%s", said->text);
-        else if (current && r->state == RESOURCE_STARTED && said->role == MIRROR_ROLE_FAILED)
-                resource_report(r, RESOURCE_EV_FAILED, "%s", said->text);
+        else if (current && r->state == RESOURCE_STARTING && status->role == MIRROR_ROLE_FAILED)
+                resource_report(r, RESOURCE_EV_START_REFUSED, "%s", status->text);
+        else if (current && r->state == RESOURCE_STARTED && status->role == MIRROR_ROLE_FAILED)
+                resource_report(r, RESOURCE_EV_FAILED, "%s", status->text);
         else
-                mirror_stop_step(m, current && said->role != MIRROR_ROLE_PRIMARY);
-        if (r->state == RESOURCE_STARTED && said->role == MIRROR_ROLE_PRIMARY)
+                mirror_stop_step(m, current && status->role != MIRROR_ROLE_PRIMARY);
+        if (r->state == RESOURCE_STARTED && status->role == MIRROR_ROLE_PRIMARY)
                 mirror_clear_stop_position(m);
         mirror_update_eligibility(m);
 }
@@ -253,15 +253,15 @@ static void handle_status_report(struct mirror_resource *m, const struct mirror_
 static void on_socket_readable(void *user, int events)
 {
         static char text[MIRROR_IPC_MESSAGE_MAX];
-        static struct mirror_status said;
+        static struct mirror_status status;
         struct mirror_resource *m = user;
         size_t n;
 
         for (int i = 0;
              i < MESSAGES_PER_ITERATION && (n = supervised_receive(&m->helper, text, sizeof(text), 0)) > 0;
              i++) {
-                if (mirror_status_decode(text, n, &said))
-                        handle_status_report(m, &said);
+                if (mirror_status_decode(text, n, &status))
+                        handle_status_report(m, &status);
                 else
                         log_warning(
                                 "mirror %s: ignoring an invalid message from haven-mirror; this is a bug, or the two programs are of different releases",

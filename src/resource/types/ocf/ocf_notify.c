@@ -206,24 +206,24 @@ static void add_instance_variables(struct variable_list *l, const struct resourc
 }
 
 static void add_operation_variables(struct variable_list *l, const struct resource *r,
-                                    const struct ocf_notification *news)
+                                    const struct ocf_notification *notification)
 {
         static const char *const verbs[] = {"start", "stop", "promote", "demote"};
 
         for (size_t i = 0; i < ARRAY_SIZE(verbs); i++) {
-                bool is = news && strcmp(news->action, verbs[i]) == 0;
+                bool is = notification && strcmp(notification->action, verbs[i]) == 0;
                 add_variable(l, "OCF_RESKEY_CRM_meta_notify_%s_uname=%s", verbs[i],
-                             is ? r->context->setup.config->node[news->node].name : " ");
+                             is ? r->context->setup.config->node[notification->node].name : " ");
                 add_variable(l, "OCF_RESKEY_CRM_meta_notify_%s_resource=%s", verbs[i],
                              is ? r->config.name : " ");
         }
-        if (!news || !news->type[0])
+        if (!notification || !notification->type[0])
                 return;
-        add_variable(l, "OCF_RESKEY_CRM_meta_notify_type=%s", news->type);
-        add_variable(l, "OCF_RESKEY_CRM_meta_notify_operation=%s", news->action);
+        add_variable(l, "OCF_RESKEY_CRM_meta_notify_type=%s", notification->type);
+        add_variable(l, "OCF_RESKEY_CRM_meta_notify_operation=%s", notification->action);
 }
 
-char **ocf_notify_build_environment(const struct resource *r, const struct ocf_notification *news)
+char **ocf_notify_build_environment(const struct resource *r, const struct ocf_notification *notification)
 {
         static const char *const ones[] = {"clone_node_max", "master_max", "master_node_max", "promoted_max",
                                            "promoted_node_max"};
@@ -234,7 +234,8 @@ char **ocf_notify_build_environment(const struct resource *r, const struct ocf_n
         if (!l.text)
                 return NULL;
         format_instance_roles(r, now);
-        const char *before = news && news->previous_roles[0] ? news->previous_roles : now;
+        const char *before =
+                notification && notification->previous_roles[0] ? notification->previous_roles : now;
         for (size_t i = 0; i < ARRAY_SIZE(ones); i++)
                 add_variable(&l, "OCF_RESKEY_CRM_meta_%s=1", ones[i]);
         add_variable(&l, "OCF_RESKEY_CRM_meta_clone=0");
@@ -248,7 +249,7 @@ char **ocf_notify_build_environment(const struct resource *r, const struct ocf_n
         add_instance_variables(&l, r, "slave", before, "u");
         add_instance_variables(&l, r, "promoted", before, "p"); /* The role names for newer agents. */
         add_instance_variables(&l, r, "unpromoted", before, "u");
-        add_operation_variables(&l, r, news);
+        add_operation_variables(&l, r, notification);
         if (!l.failed)
                 return l.text;
         resource_strv_free(l.text);

@@ -136,7 +136,7 @@ int agents_run_action(const struct agent_call *c, char text[static AGENT_TEXT_SI
                                 .errors = true,
                                 .output = output,
                                 .size = sizeof(output)};
-        char said[64];
+        char message[64];
 
         if (!run.env)
                 abort();
@@ -151,10 +151,10 @@ int agents_run_action(const struct agent_call *c, char text[static AGENT_TEXT_SI
         }
         bool exited = run.status != -1 && WIFEXITED(run.status);
         if (run.status == -1)
-                snprintf(said, sizeof(said), "timed out");
+                snprintf(message, sizeof(message), "timed out");
         else
-                snprintf(said, sizeof(said), "status %d",
+                snprintf(message, sizeof(message), "status %d",
                          exited ? WEXITSTATUS(run.status) : 128 + WTERMSIG(run.status));
-        agent_describe_result(run.status, output, said, text);
+        agent_describe_result(run.status, output, message, text);
         return exited ? WEXITSTATUS(run.status) : -1;
 }

@@ -44,8 +44,8 @@ static enum cli_status send_drill_request(const struct drill *d, const char *wha
         enum cli_status status = cli_request(d->args->socket, request, CLI_QUERY_TIMEOUT_S * 2, &answer);
         if (status != CLI_OK)
                 return status;
-        const char *said = json_string_value(json_object_get(answer, "text"));
-        snprintf(text, size, "%s", said ? said : "");
+        const char *message = json_string_value(json_object_get(answer, "text"));
+        snprintf(text, size, "%s", message ? message : "");
         json_decref(answer);
         return CLI_OK;
 }

@@ -62,13 +62,13 @@ static void print_snapshot(const struct lvm_snapshot *s, json_t *to)
                        s->used_percent[0] ? s->used_percent : "0");
 }
 
-static size_t list_snapshots(const struct config_resource *r, const char *said, json_t *to,
+static size_t list_snapshots(const struct config_resource *r, const char *message, json_t *to,
                              struct lvm_snapshot *ret_last)
 {
         struct lvm_snapshot s;
         size_t count = 0;
 
-        for (const char *at = said; *at; at += strcspn(at, "\n"), at += *at == '\n') {
+        for (const char *at = message; *at; at += strcspn(at, "\n"), at += *at == '\n') {
                 if (!parse_snapshot_line(at, &s) || !is_snapshot_of_resource(r, &s))
                         continue;
                 print_snapshot(&s, to);
@@ -92,8 +92,8 @@ static void print_snapshot_advice(const struct config_group *g, const struct lvm
                s->name);
 }
 
-/* Runs `lvs`, and stores its output in `said`. Returns NULL on success, or the reason for the failure. */
-static const char *query_logical_volumes(char said[static LVM_OUTPUT_SIZE])
+/* Runs `lvs`, and stores its output in `message`. Returns NULL on success, or the reason for the failure. */
+static const char *query_logical_volumes(char message[static LVM_OUTPUT_SIZE])
 {
         char *lvm = access("/sbin/lvm", X_OK) == 0 ? "/sbin/lvm" : "/usr/sbin/lvm";
         struct child_run run = {.argv = (char *[]){lvm, "lvs", "--config",
@@ -101,7 +101,7 @@ static const char *query_logical_volumes(char said[static LVM_OUTPUT_SIZE])
                                                    "--nosuffix", "--units", "b", "--separator", "/", "-o",
                                                    "vg_name,lv_name,origin,lv_size,data_percent", NULL},
                                 .limit = LVM_TIMEOUT,
-                                .output = said,
+                                .output = message,
                                 .size = LVM_OUTPUT_SIZE};
 
         if (geteuid() != 0)
@@ -118,15 +118,15 @@ enum cli_status cli_show_drbd_snapshots(const struct config_group *g, const stru
 {
         json_t *snapshots = all ? json_array() : NULL;
         struct lvm_snapshot last = {0};
-        char *said = calloc(1, LVM_OUTPUT_SIZE);
+        char *message = calloc(1, LVM_OUTPUT_SIZE);
 
-        if (!said)
+        if (!message)
                 abort();
         if (!all)
                 printf("drbd %s\n", r->name);
-        const char *unknown = query_logical_volumes(said);
-        size_t count = list_snapshots(r, said, snapshots, &last);
-        free(said);
+        const char *unknown = query_logical_volumes(message);
+        size_t count = list_snapshots(r, message, snapshots, &last);
+        free(message);
         if (unknown && count == 0) {
                 json_decref(snapshots);
                 return cli_fail("cannot list the snapshots of %s: %s", r->drbd.disk, unknown);

@@ -35,15 +35,15 @@ static void decode_file(struct reader *r, struct join_file *f)
 
 uint8_t *join_bundle_encode(const struct join_bundle *p, size_t *ret_n)
 {
-        size_t room = BUNDLE_HEADER_SIZE_MAX + FILE_HEADER_SIZE_MAX + p->key.size;
+        size_t capacity = BUNDLE_HEADER_SIZE_MAX + FILE_HEADER_SIZE_MAX + p->key.size;
         struct writer w;
 
         for (size_t i = 0; i < p->file_count; i++)
-                room += FILE_HEADER_SIZE_MAX + p->file[i].size;
-        uint8_t *bytes = room <= JOIN_MESSAGE_SIZE_MAX ? malloc(room) : NULL;
+                capacity += FILE_HEADER_SIZE_MAX + p->file[i].size;
+        uint8_t *bytes = capacity <= JOIN_MESSAGE_SIZE_MAX ? malloc(capacity) : NULL;
         if (!bytes)
                 return NULL;
-        writer_init(&w, bytes, room);
+        writer_init(&w, bytes, capacity);
         writer_put_u8(&w, BUNDLE_VERSION);
         writer_put_u8(&w, p->cluster_started ? FLAG_CLUSTER_STARTED : 0);
         writer_put_text(&w, p->cluster);

@@ -30,8 +30,8 @@ bool hb_parse_comment(struct arena_string *waiting, const char *line)
 
 struct directive *hb_parse_line(struct import *im, struct directive *in, char *line, struct input_location at)
 {
-        size_t count = 0, room = strlen(line) / 2 + 1;
-        const char **word = arena_alloc(&im->arena, room * sizeof(*word));
+        size_t count = 0, capacity = strlen(line) / 2 + 1;
+        const char **word = arena_alloc(&im->arena, capacity * sizeof(*word));
         char *save = NULL, *comment = strchr(line, '#');
 
         if (comment)

@@ -105,23 +105,23 @@ static struct route_spec parse_route(struct keepalived_importer *k, const struct
         struct route_spec r = {.text.arena = &k->im->arena, .verb = verb, .family = ""};
 
         for (size_t w = 0; w < d->count; w++) {
-                const char *said = strcmp(d->word[w], "gw") == 0 ? "via" : d->word[w];
-                w += strcmp(said, "track_group") == 0;
+                const char *message = strcmp(d->word[w], "gw") == 0 ? "via" : d->word[w];
+                w += strcmp(message, "track_group") == 0;
                 /* These options exist only in keepalived. */
-                if (text_list_contains("no_track,no-track,track_group", said))
+                if (text_list_contains("no_track,no-track,track_group", message))
                         continue;
-                if (text_list_contains("add,append,prepend,replace", said)) {
-                        r.verb = said;
+                if (text_list_contains("add,append,prepend,replace", message)) {
+                        r.verb = message;
                         continue;
                 }
-                if (strcmp(said, "or") == 0)
+                if (strcmp(message, "or") == 0)
                         import_add_remark(
                                 k->im, REMARK_NEEDS_EDIT, d->location, NULL,
                                 "ip(8) does not accept 'or' in a route; rewrite the route in the group's "
                                 "script with 'nexthop via ADDRESS' for each gateway");
-                r.has_protocol |= text_list_contains("proto,protocol", said);
-                r.family = strchr(said, ':') ? " -6" : r.family;
-                import_append_argument(k->im, &r.text, said);
+                r.has_protocol |= text_list_contains("proto,protocol", message);
+                r.family = strchr(message, ':') ? " -6" : r.family;
+                import_append_argument(k->im, &r.text, message);
         }
         return r;
 }

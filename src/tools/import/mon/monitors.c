@@ -28,8 +28,8 @@ const char *mon_find_program(struct mon_importer *m, const char *kind, const cha
 
         if (name[0] == '/')
                 return name;
-        const char *said = d ? directive_word(d, 1) : "";
-        char *directories = arena_strndup(&m->im->arena, said, strlen(said));
+        const char *message = d ? directive_word(d, 1) : "";
+        char *directories = arena_strndup(&m->im->arena, message, strlen(message));
         for (char *w = strtok_r(directories, ":", &save); w; w = strtok_r(NULL, ":", &save)) {
                 const char *path =
                         arena_format(&m->im->arena, "%s%s/%s", w[0] == '/' ? "" : "/usr/lib/mon/", w, name);

@@ -94,8 +94,8 @@ const char *mon_convert_period(struct import *im, const struct directive *period
 {
         struct time_bitset days = {0, 7}, hours = {0, 24};
         struct arena_string text = {.arena = &im->arena};
-        const char *said = directive_join_args(im, period);
-        char *at = arena_strndup(&im->arena, said, strlen(said)), *label = strchr(at, ':');
+        const char *message = directive_join_args(im, period);
+        char *at = arena_strndup(&im->arena, message, strlen(message)), *label = strchr(at, ':');
 
         if (label && !memchr(at, '{', (size_t)(label - at)))
                 at = label + 1;
@@ -112,7 +112,7 @@ const char *mon_convert_period(struct import *im, const struct directive *period
                                 im, REMARK_NOT_IMPORTED, period->location, NULL,
                                 "period %.100s is not imported, because haven supports only days of the week and times of "
                                 "day; this alert will be sent at any time of any day, unless you set 'period' in its alert section",
-                                said);
+                                message);
                         return NULL;
                 }
                 at = close + 1;

@@ -180,11 +180,11 @@ static void record_colocation(struct pcm_importer *p, const struct directive *e,
 static void add_group_relation(struct pcm_importer *p, struct import_item *group, const char *word,
                                const char *title)
 {
-        const char *said = arena_format(&p->im->arena, "%s %s %s", group->title, word, title);
+        const char *message = arena_format(&p->im->arena, "%s %s %s", group->title, word, title);
 
-        if (!arena_map_get(&p->added_relations, said))
+        if (!arena_map_get(&p->added_relations, message))
                 pcm_add_group_setting(p, group, word, title, true);
-        arena_map_put(&p->added_relations, said, group);
+        arena_map_put(&p->added_relations, message, group);
 }
 
 static bool are_different_groups(struct constraint_side a, struct constraint_side b)

@@ -46,15 +46,15 @@ static bool file_stamps_equal(const struct file_stamp *a, const struct file_stam
                a->changed.tv_sec == b->changed.tv_sec && a->changed.tv_nsec == b->changed.tv_nsec;
 }
 
-static size_t read_file(const char *path, struct secret_update *news)
+static size_t read_file(const char *path, struct secret_update *update)
 {
         int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-        ssize_t n = fd == -1 ? -1 : read(fd, news->text, sizeof(news->text));
+        ssize_t n = fd == -1 ? -1 : read(fd, update->text, sizeof(update->text));
 
-        news->error = n == -1 ? errno : n > SECRET_SIZE_MAX ? EFBIG : 0;
+        update->error = n == -1 ? errno : n > SECRET_SIZE_MAX ? EFBIG : 0;
         if (fd != -1)
                 close(fd);
-        return news->error ? 0 : (size_t)n;
+        return update->error ? 0 : (size_t)n;
 }
 
 /* Drops all capabilities except one that allows reading any file. CAP_DAC_READ_SEARCH is preferred, but

@@ -207,12 +207,12 @@ static bool append_output(struct output_stream *s, const char *bytes, size_t n)
         size_t take = n < OUTPUT_MAX - s->length ? n : OUTPUT_MAX - s->length;
 
         if (s->length + take + 1 > s->capacity) {
-                size_t room = s->length + take + 1 < 512 ? 512 : 2 * (s->length + take) + 1;
-                char *text = realloc(s->text, room);
+                size_t capacity = s->length + take + 1 < 512 ? 512 : 2 * (s->length + take) + 1;
+                char *text = realloc(s->text, capacity);
                 if (text == NULL)
                         return false;
                 s->text = text;
-                s->capacity = room;
+                s->capacity = capacity;
         }
         for (size_t i = 0; i < take; i++)
                 s->text[s->length + i] = bytes[i] == '\0' ? '?' : bytes[i];
@@ -329,23 +329,23 @@ static void on_command_status(uv_poll_t *poll, int poll_status, int events)
         finish_probe(p, &e);
 }
 
-static void abort_probe(struct probe *p, struct probe_result *ret_ending)
+static void abort_probe(struct probe *p, struct probe_result *ret_result)
 {
         if (p->user_lookup_pending) {
-                ret_ending->reason = REASON_LOCAL_ERROR;
+                ret_result->reason = REASON_LOCAL_ERROR;
                 probe_set_message(
-                        ret_ending,
+                        ret_result,
                         "the lookup of user %s did not finish within the timeout; check the name service",
                         p->check->command.user);
                 probe_free(p);
                 return;
         }
-        ret_ending->reason = !is_sql_check(p)             ? REASON_COMMAND_TIMEOUT
+        ret_result->reason = !is_sql_check(p)             ? REASON_COMMAND_TIMEOUT
                              : is_sql_helper_connected(p) ? REASON_RESPONSE_TIMEOUT
                                                           : REASON_CONNECT_TIMEOUT;
-        set_message_from_output(p, ret_ending);
+        set_message_from_output(p, ret_result);
         if (p->history != NULL)
-                command_history_add(p->history, p->check, false, ret_ending->message, p->stdout_stream.text);
+                command_history_add(p->history, p->check, false, ret_result->message, p->stdout_stream.text);
         probe_free(p);
 }
 
@@ -417,15 +417,15 @@ static void close_command_fds(const int fd[static COMMAND_FD_COUNT])
 }
 
 /* Asks haven-commands to start the command, and stores the local ends of its descriptors in the probe. */
-static int spawn_command(struct probe *p, const struct probe_context *house)
+static int spawn_command(struct probe *p, const struct probe_context *context)
 {
         static struct command_buffer r; /* Too large for the stack. */
         int theirs[COMMAND_FD_COUNT], ours[COMMAND_FD_COUNT];
         int e = open_command_fds(p, theirs, ours);
 
-        command_build_request(p->check, p->history, house->directory, &r);
+        command_build_request(p->check, p->history, context->directory, &r);
         if (e == 0)
-                e = send_request(house->command_host_fd, &r, theirs);
+                e = send_request(context->command_host_fd, &r, theirs);
         close_command_fds(theirs);
         if (e != 0) {
                 close_command_fds(ours);
@@ -448,14 +448,14 @@ static void start_stream_polling(struct probe *p, struct output_stream *s, uv_lo
         uv_poll_start(&s->poll, UV_READABLE, on_output);
 }
 
-static int start_probe(void *shared, const struct probe_context *house, const struct config_check *check,
+static int start_probe(void *shared, const struct probe_context *context, const struct config_check *check,
                        probe_done_fn *on_done, void *user, struct probe **ret_probe)
 {
         struct probe *p;
         int e;
 
-        if (house->command_host_fd < 0)
-                return house->command_host_fd;
+        if (context->command_host_fd < 0)
+                return context->command_host_fd;
         p = calloc(1, sizeof(*p));
         if (p == NULL)
                 return -ENOMEM;
@@ -465,20 +465,20 @@ static int start_probe(void *shared, const struct probe_context *house, const st
         p->user = user;
         if (check->type == CHECK_COMMAND && check->command.style == COMMAND_MON)
                 p->history = shared;
-        e = spawn_command(p, house);
+        e = spawn_command(p, context);
         if (e != 0) {
                 free(p);
                 /* haven-commands has exited. Stop the event loop so that haven-checker exits too, and
                  * haven-core restarts both processes. */
                 if (e == -EPIPE) {
-                        uv_stop(house->loop);
+                        uv_stop(context->loop);
                         e = -ECHILD;
                 }
                 return e;
         }
-        start_stream_polling(p, &p->stdout_stream, house->loop);
-        start_stream_polling(p, &p->stderr_stream, house->loop);
-        uv_poll_init(house->loop, &p->status_poll, p->socket);
+        start_stream_polling(p, &p->stdout_stream, context->loop);
+        start_stream_polling(p, &p->stderr_stream, context->loop);
+        uv_poll_init(context->loop, &p->status_poll, p->socket);
         p->status_poll.data = p;
         p->handles++;
         uv_poll_start(&p->status_poll, UV_READABLE, on_command_status);
@@ -486,7 +486,7 @@ static int start_probe(void *shared, const struct probe_context *house, const st
         return 0;
 }
 
-static int create_shared_history(const struct probe_context *house, void **ret_shared)
+static int create_shared_history(const struct probe_context *context, void **ret_shared)
 {
         return command_history_new((struct command_history **)ret_shared);
 }

@@ -30,10 +30,11 @@ static int compare_by_check(const void *a, const void *b)
         return x->check < y->check ? -1 : x->check > y->check;
 }
 
-static struct history_entry *find_entry(const struct command_history *past, const struct config_check *check)
+static struct history_entry *find_entry(const struct command_history *history,
+                                        const struct config_check *check)
 {
         struct history_entry key = {.check = check};
-        struct history_entry **at = tfind(&key, &past->tree, compare_by_check);
+        struct history_entry **at = tfind(&key, &history->tree, compare_by_check);
 
         return at == NULL ? NULL : *at;
 }
@@ -47,21 +48,22 @@ static void entry_free(void *entry)
         free(e);
 }
 
-int command_history_new(struct command_history **ret_past)
+int command_history_new(struct command_history **ret_history)
 {
-        *ret_past = calloc(1, sizeof(**ret_past));
-        return *ret_past == NULL ? -ENOMEM : 0;
+        *ret_history = calloc(1, sizeof(**ret_history));
+        return *ret_history == NULL ? -ENOMEM : 0;
 }
 
-void command_history_free(struct command_history *past)
+void command_history_free(struct command_history *history)
 {
-        tdestroy(past->tree, entry_free);
-        free(past);
+        tdestroy(history->tree, entry_free);
+        free(history);
 }
 
-static struct history_entry *find_or_add_entry(struct command_history *past, const struct config_check *check)
+static struct history_entry *find_or_add_entry(struct command_history *history,
+                                               const struct config_check *check)
 {
-        struct history_entry *e = find_entry(past, check);
+        struct history_entry *e = find_entry(history, check);
 
         if (e != NULL)
                 return e;
@@ -69,17 +71,17 @@ static struct history_entry *find_or_add_entry(struct command_history *past, con
         if (e == NULL)
                 return NULL;
         e->check = check;
-        if (tsearch(e, &past->tree, compare_by_check) == NULL) {
+        if (tsearch(e, &history->tree, compare_by_check) == NULL) {
                 free(e);
                 return NULL;
         }
         return e;
 }
 
-void command_history_add(struct command_history *past, const struct config_check *check, bool good,
+void command_history_add(struct command_history *history, const struct config_check *check, bool good,
                          const char *summary, const char *output)
 {
-        struct history_entry *e = find_or_add_entry(past, check);
+        struct history_entry *e = find_or_add_entry(history, check);
         time_t now = time(NULL);
 
         if (e == NULL)
@@ -96,12 +98,12 @@ void command_history_add(struct command_history *past, const struct config_check
         e->output = output == NULL ? NULL : strndup(output, OUTPUT_MAX);
 }
 
-const char *command_history_env_var(const struct command_history *past, const struct config_check *check,
+const char *command_history_env_var(const struct command_history *history, const struct config_check *check,
                                     size_t i)
 {
         static const struct history_entry nothing;
         static char text[OUTPUT_MAX + 64];
-        const struct history_entry *e = find_entry(past, check);
+        const struct history_entry *e = find_entry(history, check);
 
         if (e == NULL)
                 e = &nothing;
@@ -117,12 +119,12 @@ const char *command_history_env_var(const struct command_history *past, const st
         return text;
 }
 
-void command_history_remove(struct command_history *past, const struct config_check *check)
+void command_history_remove(struct command_history *history, const struct config_check *check)
 {
-        struct history_entry *e = find_entry(past, check);
+        struct history_entry *e = find_entry(history, check);
 
         if (e == NULL)
                 return;
-        tdelete(e, &past->tree, compare_by_check);
+        tdelete(e, &history->tree, compare_by_check);
         entry_free(e);
 }

@@ -6,15 +6,15 @@
 
 struct command_history; /* The history of all such checks. */
 
-int command_history_new(struct command_history **ret_past);
-void command_history_free(struct command_history *past);
+int command_history_new(struct command_history **ret_history);
+void command_history_free(struct command_history *history);
 
 /* Records a result. `summary` is the first line, and `output` is the whole output or NULL. If allocation
  * fails, the result is not recorded. */
-void command_history_add(struct command_history *past, const struct config_check *check, bool good,
+void command_history_add(struct command_history *history, const struct config_check *check, bool good,
                          const char *summary, const char *output);
 /* Returns the i-th environment variable for the check as "NAME=VALUE", or NULL after the last. The string is
  * valid until the next call. */
-const char *command_history_env_var(const struct command_history *past, const struct config_check *check,
+const char *command_history_env_var(const struct command_history *history, const struct config_check *check,
                                     size_t i);
-void command_history_remove(struct command_history *past, const struct config_check *check);
+void command_history_remove(struct command_history *history, const struct config_check *check);

@@ -27,7 +27,7 @@ static const char *get_basename(const char *path)
 
 /* Adds the variables that mon sets for every monitor. The check's own environment settings override them. */
 static void append_mon_environment(struct command_buffer *r, const struct config_check *c,
-                                   const struct command_history *past)
+                                   const struct command_history *history)
 {
         const struct check_command *k = &c->command;
         const char *program = get_basename(k->argv[0]);
@@ -42,8 +42,8 @@ static void append_mon_environment(struct command_buffer *r, const struct config
         append_string(r, &r->header.env_count, text);
         snprintf(text, sizeof(text), "MON_SERVICE=%.*s", (int)strcspn(program, "."), program);
         append_string(r, &r->header.env_count, text);
-        for (size_t i = 0; command_history_env_var(past, c, i) != NULL; i++)
-                append_string(r, &r->header.env_count, command_history_env_var(past, c, i));
+        for (size_t i = 0; command_history_env_var(history, c, i) != NULL; i++)
+                append_string(r, &r->header.env_count, command_history_env_var(history, c, i));
 }
 
 static bool is_variable_configured(const struct check_command *k, const char *setting)
@@ -76,7 +76,7 @@ static void drop_overridden_variables(struct command_buffer *r, const struct che
 }
 
 static void append_user_command(struct command_buffer *r, const struct config_check *c,
-                                const struct command_history *past)
+                                const struct command_history *history)
 {
         const struct check_command *k = &c->command;
         size_t settings;
@@ -91,7 +91,7 @@ static void append_user_command(struct command_buffer *r, const struct config_ch
         append_string(r, &r->header.env_count, CHILD_PATH_VARIABLE);
         append_string(r, &r->header.env_count, "LANG=C");
         if (k->style == COMMAND_MON)
-                append_mon_environment(r, c, past);
+                append_mon_environment(r, c, history);
         if (r->used > sizeof(r->bytes))
                 return;
         drop_overridden_variables(r, k, settings);
@@ -193,13 +193,13 @@ void command_build_sql_settings(const struct config_check *c, struct command_buf
         append_name_value(r, "expect", c->sql.expect);
 }
 
-void command_build_request(const struct config_check *check, const struct command_history *past,
+void command_build_request(const struct config_check *check, const struct command_history *history,
                            const char *directory, struct command_buffer *ret_words)
 {
         ret_words->header = (struct command_request){.key = (uintptr_t)check};
         ret_words->used = 0;
         switch (check->type) {
-        case CHECK_COMMAND: append_user_command(ret_words, check, past); break;
+        case CHECK_COMMAND: append_user_command(ret_words, check, history); break;
         case CHECK_POSTGRESQL:
         case CHECK_MYSQL: append_sql_helper_command(ret_words, directory, check); break;
         default: append_local_helper_command(ret_words, directory, check); break;

@@ -12,9 +12,9 @@ struct command_buffer {
         size_t used; /* Bytes used. Exceeds the size of `bytes` if the strings did not fit. */
 };
 
-/* Builds the request for `check`. `directory` contains haven-look and the database helpers. `past` may be
+/* Builds the request for `check`. `directory` contains haven-look and the database helpers. `history` may be
  * NULL unless the check uses the mon style. */
-void command_build_request(const struct config_check *check, const struct command_history *past,
+void command_build_request(const struct config_check *check, const struct command_history *history,
                            const char *directory, struct command_buffer *ret_words);
 /* Builds the settings for a database helper in `ret_words->bytes`. The helper reads them from its standard
  * input, after it has made its memory unreadable to other processes. */

@@ -184,9 +184,9 @@ static void free_curl_loop(struct probe_curl_loop *c)
         uv_close((uv_handle_t *)&c->timer, loop_free_data);
 }
 
-int probe_curl_open(const struct probe_context *house, void **ret_shared)
+int probe_curl_open(const struct probe_context *context, void **ret_shared)
 {
-        return create_curl_loop(house->loop, (struct probe_curl_loop **)ret_shared);
+        return create_curl_loop(context->loop, (struct probe_curl_loop **)ret_shared);
 }
 
 void probe_curl_close(void *shared)
@@ -346,18 +346,18 @@ static enum probe_reason reason_from_curl(CURL *easy, CURLcode code, int *ret_de
 }
 
 void probe_curl_convert_result(CURL *easy, CURLcode code, const char *error_text,
-                               struct probe_result *ret_ending)
+                               struct probe_result *ret_result)
 {
-        ret_ending->reason = reason_from_curl(easy, code, &ret_ending->detail);
-        switch (ret_ending->reason) {
+        ret_result->reason = reason_from_curl(easy, code, &ret_result->detail);
+        switch (ret_result->reason) {
         case REASON_TLS:
         case REASON_CERTIFICATE:
         case REASON_DENIED:
-        case REASON_BAD_RESPONSE: probe_set_message(ret_ending, "%s", error_text); break;
+        case REASON_BAD_RESPONSE: probe_set_message(ret_result, "%s", error_text); break;
         default: break; /* The reason needs no further text. */
         }
         if (code == CURLE_SSL_CACERT_BADFILE || code == CURLE_SSL_CERTPROBLEM)
-                probe_set_message(ret_ending, "%s", error_text);
+                probe_set_message(ret_result, "%s", error_text);
 }
 
 /* Returns the expiry time of the server's certificate, which is first in the chain, or -1 if there is none.
@@ -376,7 +376,7 @@ static time_t get_certificate_expiry(CURL *easy)
         return -1;
 }
 
-void probe_curl_check_cert_expiry(CURL *easy, int days, struct probe_result *ret_ending)
+void probe_curl_check_cert_expiry(CURL *easy, int days, struct probe_result *ret_result)
 {
         time_t end = get_certificate_expiry(easy);
         int left = (int)((end - time(NULL)) / 86400);
@@ -384,18 +384,18 @@ void probe_curl_check_cert_expiry(CURL *easy, int days, struct probe_result *ret
         char date[16];
 
         if (end == -1 || end < time(NULL)) {
-                ret_ending->reason = REASON_CERTIFICATE;
+                ret_result->reason = REASON_CERTIFICATE;
                 if (end == -1)
-                        probe_set_message(ret_ending, "the server sent no certificate");
+                        probe_set_message(ret_result, "the server sent no certificate");
                 else
-                        probe_set_message(ret_ending, "it expired %d days ago", -left);
+                        probe_set_message(ret_result, "it expired %d days ago", -left);
                 return;
         }
         strftime(date, sizeof(date), "%Y-%m-%d", gmtime_r(&end, &tm));
         if (left < days)
-                ret_ending->reason = REASON_THRESHOLD;
+                ret_result->reason = REASON_THRESHOLD;
         probe_set_message(
-                ret_ending,
+                ret_result,
                 left < days
                         ? "the certificate expires in %d day%s (%s), but at least %d days of remaining validity are required"
                         : "the certificate expires in %d day%s (%s)",

@@ -15,7 +15,7 @@ typedef void probe_curl_done_fn(void *user, CURL *easy, CURLcode code);
 
 /* Implementations of `open` and `close` for struct probe_ops (probe.h). The shared object is a struct
  * probe_curl_loop. All transfers must have ended before it is closed. */
-int probe_curl_open(const struct probe_context *house, void **ret_shared);
+int probe_curl_open(const struct probe_context *context, void **ret_shared);
 void probe_curl_close(void *shared);
 
 /* Returns a handle with the defaults for all checks: no proxy, no signals, no connection reuse, no redirects
@@ -42,11 +42,11 @@ void probe_curl_set_tls_verify(CURL *easy, bool verify, const char *ca);
 /* Converts libcurl's result to a reason and a detail. For some reasons, libcurl's message `error_text` is
  * included. */
 void probe_curl_convert_result(CURL *easy, CURLcode code, const char *error_text,
-                               struct probe_result *ret_ending);
-/* Checks the expiry date of the server's certificate after a successful transfer. Changes `ret_ending` to a
+                               struct probe_result *ret_result);
+/* Checks the expiry date of the server's certificate after a successful transfer. Changes `ret_result` to a
  * failure if the certificate is missing, has expired, or expires in fewer than `days` days. The transfer must
  * have been made with CURLOPT_CERTINFO. */
-void probe_curl_check_cert_expiry(CURL *easy, int days, struct probe_result *ret_ending);
+void probe_curl_check_cert_expiry(CURL *easy, int days, struct probe_result *ret_result);
 /* Returns the reason code for a transfer that has timed out. The code names the step that did not finish: the
  * name lookup, the connection or the response. */
 enum probe_reason probe_curl_timeout_reason(CURL *easy);

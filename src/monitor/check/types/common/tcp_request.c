@@ -69,11 +69,11 @@ void tcp_request_fail(struct tcp_request *c, int error)
                 c, &(struct probe_result){.reason = reason_from_errno(error, c->connected), .detail = error});
 }
 
-void tcp_request_abort(struct probe *p, struct probe_result *ret_ending)
+void tcp_request_abort(struct probe *p, struct probe_result *ret_result)
 {
         struct tcp_request *c = (struct tcp_request *)p;
 
-        ret_ending->reason = c->connected ? REASON_RESPONSE_TIMEOUT : REASON_CONNECT_TIMEOUT;
+        ret_result->reason = c->connected ? REASON_RESPONSE_TIMEOUT : REASON_CONNECT_TIMEOUT;
         probe_free(c);
 }
 

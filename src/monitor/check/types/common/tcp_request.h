@@ -22,8 +22,8 @@ int tcp_request_connect(struct tcp_request *c, const struct ip *ip, uint16_t por
 bool tcp_request_send(struct tcp_request *c, const void *question, size_t n);
 
 /* Processes the next part of a short response. `n` is 0 if the server has closed the connection. Returns true
- * if the probe is complete, with the result in `ending`. */
-typedef bool tcp_response_fn(struct probe *p, const char *bytes, size_t n, struct probe_result *ending);
+ * if the probe is complete, with the result in `result`. */
+typedef bool tcp_response_fn(struct probe *p, const char *bytes, size_t n, struct probe_result *result);
 /* Reads until the socket would block or the probe has ended. */
 void tcp_request_read_response(struct tcp_request *c, tcp_response_fn *take);
 
@@ -33,5 +33,5 @@ void tcp_request_finish(struct tcp_request *c, const struct probe_result *e);
 void tcp_request_fail(struct tcp_request *c, int error); /* `error` is a positive errno. */
 
 /* Implementations of `abort` and `is_connecting` for struct probe_ops. */
-void tcp_request_abort(struct probe *p, struct probe_result *ret_ending);
+void tcp_request_abort(struct probe *p, struct probe_result *ret_result);
 bool tcp_request_is_connecting(const struct probe *p);

@@ -24,9 +24,9 @@ bool tls_session_is_connecting(const struct probe *p)
         return !p->connected;
 }
 
-void tls_session_abort(struct probe *p, struct probe_result *ret_ending)
+void tls_session_abort(struct probe *p, struct probe_result *ret_result)
 {
-        ret_ending->reason = p->connected ? REASON_RESPONSE_TIMEOUT : REASON_CONNECT_TIMEOUT;
+        ret_result->reason = p->connected ? REASON_RESPONSE_TIMEOUT : REASON_CONNECT_TIMEOUT;
         probe_free(p);
 }
 
@@ -184,22 +184,22 @@ static int load_ca_file(struct probe *p, const char *ca)
 }
 
 /* Loads the client certificate, if one is configured. Returns 0 or a negative errno. */
-static int load_client_certificate(struct probe *p, const struct tls_session_options *wish)
+static int load_client_certificate(struct probe *p, const struct tls_session_options *options)
 {
-        const char *key = wish->key != NULL ? wish->key : wish->certificate;
+        const char *key = options->key != NULL ? options->key : options->certificate;
 
-        if (wish->certificate == NULL)
+        if (options->certificate == NULL)
                 return 0;
-        if (access(wish->certificate, R_OK) == -1 || access(key, R_OK) == -1)
+        if (access(options->certificate, R_OK) == -1 || access(key, R_OK) == -1)
                 return -errno;
-        bool good = SSL_use_certificate_chain_file(p->ssl, wish->certificate) == 1 &&
+        bool good = SSL_use_certificate_chain_file(p->ssl, options->certificate) == 1 &&
                     SSL_use_PrivateKey_file(p->ssl, key, SSL_FILETYPE_PEM) == 1;
         ERR_clear_error();
         return good ? 0 : -EINVAL;
 }
 
 int tls_session_start(SSL_CTX *context, const struct probe_context *house, const struct config_check *check,
-                      const struct tls_session_options *wish, void (*on_session)(struct probe *p),
+                      const struct tls_session_options *options, void (*on_session)(struct probe *p),
                       probe_done_fn *on_done, void *user, struct probe **ret_probe)
 {
         struct probe *p = calloc(1, sizeof(*p));
@@ -213,11 +213,11 @@ int tls_session_start(SSL_CTX *context, const struct probe_context *house, const
         p->user = user;
         p->fd = r = probe_connect(&check->ip, check->port, &check->source);
         if (r >= 0)
-                r = create_ssl_object(p, context, wish->name) ? 0 : -ENOMEM;
+                r = create_ssl_object(p, context, options->name) ? 0 : -ENOMEM;
         if (r == 0)
-                r = load_ca_file(p, wish->ca);
+                r = load_ca_file(p, options->ca);
         if (r == 0)
-                r = load_client_certificate(p, wish);
+                r = load_client_certificate(p, options);
         if (r == 0)
                 r = uv_poll_init(house->loop, &p->poll, p->fd);
         if (r != 0) {

@@ -33,11 +33,11 @@ struct tls_session_options {
  * TLS. tls_session_start() connects and starts the handshake, and calls `on_session` once the handshake has
  * finished. */
 int tls_session_start(SSL_CTX *context, const struct probe_context *house, const struct config_check *check,
-                      const struct tls_session_options *wish, void (*on_session)(struct probe *p),
+                      const struct tls_session_options *options, void (*on_session)(struct probe *p),
                       probe_done_fn *on_done, void *user, struct probe **ret_probe);
-int tls_session_create_context(const struct probe_context *house, void **ret_shared);
+int tls_session_create_context(const struct probe_context *context, void **ret_shared);
 void tls_session_free_context(void *shared);
-void tls_session_abort(struct probe *p, struct probe_result *ret_ending);
+void tls_session_abort(struct probe *p, struct probe_result *ret_result);
 bool tls_session_is_connecting(const struct probe *p);
 
 /* Frees the probe and reports the result `e`. */

@@ -12,9 +12,9 @@
 
 struct udp_request;
 
-/* Processes a received datagram. Returns true with the result in `ret_ending`, or false to ignore the
+/* Processes a received datagram. Returns true with the result in `ret_result`, or false to ignore the
  * datagram and keep waiting. */
-typedef bool udp_response_fn(void *user, const uint8_t *bytes, size_t n, struct probe_result *ret_ending);
+typedef bool udp_response_fn(void *user, const uint8_t *bytes, size_t n, struct probe_result *ret_result);
 
 struct udp_request_setup {
         const struct config_check *check; /* Supplies the destination and the source address. */

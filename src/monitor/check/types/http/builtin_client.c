@@ -93,16 +93,16 @@ static size_t write_request(const struct check_http *check, const struct http_ur
  * pieces causes few reallocations. */
 static bool grow_body_buffer(struct probe *p, size_t bytes)
 {
-        size_t room = p->body_capacity * 2 > bytes + 1 ? p->body_capacity * 2 : bytes + 1;
+        size_t capacity = p->body_capacity * 2 > bytes + 1 ? p->body_capacity * 2 : bytes + 1;
         char *body;
 
         if (bytes < p->body_capacity)
                 return true;
-        body = realloc(p->body, room);
+        body = realloc(p->body, capacity);
         if (body == NULL)
                 return false;
         p->body = body;
-        p->body_capacity = room;
+        p->body_capacity = capacity;
         return true;
 }
 
@@ -110,8 +110,8 @@ static bool grow_body_buffer(struct probe *p, size_t bytes)
  * if reading should stop, either because enough of the body has arrived or because memory has run out. */
 static bool append_body(struct probe *p, struct http_bytes part)
 {
-        size_t before = p->body_bytes, room = HTTP_BODY_MAX - before;
-        size_t take = part.size < room ? part.size : room;
+        size_t before = p->body_bytes, capacity = HTTP_BODY_MAX - before;
+        size_t take = part.size < capacity ? part.size : capacity;
 
         if (p->check->expect != NULL) {
                 p->no_memory = !grow_body_buffer(p, p->body_bytes + take);
@@ -231,7 +231,7 @@ static void on_ready(struct polled_socket *polled, uint32_t events)
                 read_response(p, events);
 }
 
-static int start_probe(void *shared, const struct probe_context *house, const struct config_check *check,
+static int start_probe(void *shared, const struct probe_context *context, const struct config_check *check,
                        probe_done_fn *on_done, void *user, struct probe **ret_probe)
 {
         struct probe *p = calloc(1, sizeof(*p));
@@ -239,7 +239,7 @@ static int start_probe(void *shared, const struct probe_context *house, const st
 
         if (p == NULL)
                 return -ENOMEM;
-        p->connection = (struct tcp_request){.poller = house->poller, .on_done = on_done, .user = user};
+        p->connection = (struct tcp_request){.poller = context->poller, .on_done = on_done, .user = user};
         p->check = &check->http;
         http_response_init(&p->response, check->http.method == METHOD_HEAD);
         if (http_url_parse(check->http.url, &p->url))
@@ -253,10 +253,10 @@ static int start_probe(void *shared, const struct probe_context *house, const st
         return 0;
 }
 
-static void abort_probe(struct probe *p, struct probe_result *ret_ending)
+static void abort_probe(struct probe *p, struct probe_result *ret_result)
 {
         free(p->body);
-        tcp_request_abort(p, ret_ending);
+        tcp_request_abort(p, ret_result);
 }
 
 const struct probe_ops probe_http_builtin = {

@@ -72,21 +72,21 @@ static void on_transfer_done(void *user, CURL *easy, CURLcode code)
         struct probe *p = user;
         probe_done_fn *on_done = p->on_done;
         void *look = p->user;
-        struct probe_result ending = {0};
+        struct probe_result result = {0};
 
         if (code == CURLE_OK || p->protocol_switched || was_aborted_deliberately(p, code)) {
-                evaluate_response(p, &ending);
+                evaluate_response(p, &result);
         } else if (code == CURLE_WRITE_ERROR && p->header_bytes > HTTP_HEADERS_MAX) {
-                ending.reason = REASON_BAD_RESPONSE;
-                probe_set_message(&ending, "the HTTP response has more than 64 KiB of headers");
+                result.reason = REASON_BAD_RESPONSE;
+                probe_set_message(&result, "the HTTP response has more than 64 KiB of headers");
         } else if (code == CURLE_WRITE_ERROR) {
-                ending.reason = REASON_LOCAL_ERROR;
-                ending.detail = ENOMEM;
+                result.reason = REASON_LOCAL_ERROR;
+                result.detail = ENOMEM;
         } else {
-                probe_curl_convert_result(easy, code, p->error, &ending);
+                probe_curl_convert_result(easy, code, p->error, &result);
         }
         probe_free(p);
-        on_done(look, &ending);
+        on_done(look, &result);
 }
 
 static size_t on_header(char *bytes, size_t size, size_t n, void *user)
@@ -103,8 +103,8 @@ static size_t on_header(char *bytes, size_t size, size_t n, void *user)
 static size_t on_body(char *bytes, size_t size, size_t n, void *user)
 {
         struct probe *p = user;
-        size_t before = p->body_bytes, room = HTTP_BODY_MAX - before;
-        size_t take = n < room ? n : room;
+        size_t before = p->body_bytes, capacity = HTTP_BODY_MAX - before;
+        size_t take = n < capacity ? n : capacity;
 
         if (p->digest != NULL && EVP_DigestUpdate(p->digest, bytes, n) != 1)
                 return 0;
@@ -193,7 +193,7 @@ static void set_options(struct probe *p)
         curl_easy_setopt(e, CURLOPT_WRITEDATA, p);
 }
 
-static int start_probe(void *shared, const struct probe_context *house, const struct config_check *check,
+static int start_probe(void *shared, const struct probe_context *context, const struct config_check *check,
                        probe_done_fn *on_done, void *user, struct probe **ret_probe)
 {
         struct probe *p = calloc(1, sizeof(*p));
@@ -221,9 +221,9 @@ static int start_probe(void *shared, const struct probe_context *house, const st
         return 0;
 }
 
-static void abort_probe(struct probe *p, struct probe_result *ret_ending)
+static void abort_probe(struct probe *p, struct probe_result *ret_result)
 {
-        ret_ending->reason = probe_curl_timeout_reason(p->easy);
+        ret_result->reason = probe_curl_timeout_reason(p->easy);
         probe_free(p);
 }
 

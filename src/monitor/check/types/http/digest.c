@@ -23,21 +23,21 @@ int http_digest_begin(const char *expected, EVP_MD_CTX **ret_context)
         return 0;
 }
 
-void http_digest_verify(EVP_MD_CTX *context, const char *expected, struct probe_result *ending)
+void http_digest_verify(EVP_MD_CTX *context, const char *expected, struct probe_result *result)
 {
         unsigned char bytes[EVP_MAX_MD_SIZE];
         char text[2 * EVP_MAX_MD_SIZE + 1] = "";
         unsigned size = 0;
 
         if (EVP_DigestFinal_ex(context, bytes, &size) != 1) {
-                *ending = (struct probe_result){.reason = REASON_LOCAL_ERROR, .detail = ENOTSUP};
+                *result = (struct probe_result){.reason = REASON_LOCAL_ERROR, .detail = ENOTSUP};
                 return;
         }
         for (size_t i = 0; i < size; i++)
                 snprintf(text + 2 * i, 3, "%02x", bytes[i]);
         if (strcmp(text, expected) == 0)
                 return;
-        *ending = (struct probe_result){.reason = REASON_MISMATCH};
-        probe_set_message(ending, "the digest of the body is %s, which differs from the 'digest' setting",
+        *result = (struct probe_result){.reason = REASON_MISMATCH};
+        probe_set_message(result, "the digest of the body is %s, which differs from the 'digest' setting",
                           text);
 }

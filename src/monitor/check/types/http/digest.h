@@ -9,5 +9,5 @@
  * EVP_MD_CTX_free(). Returns 0, -ENOMEM, or -ENOTSUP if OpenSSL does not permit the algorithm, as with MD5 in
  * FIPS mode. */
 int http_digest_begin(const char *expected, EVP_MD_CTX **ret_context);
-/* Turns `ending` into a failure unless the body has the expected digest. */
-void http_digest_verify(EVP_MD_CTX *context, const char *expected, struct probe_result *ending);
+/* Turns `result` into a failure unless the body has the expected digest. */
+void http_digest_verify(EVP_MD_CTX *context, const char *expected, struct probe_result *result);

@@ -21,21 +21,21 @@ static void describe_expected_status(const struct status_ranges *good, struct pr
 }
 
 void http_evaluate_response(const struct check_http *check, int status, const char *body, size_t body_size,
-                            struct probe_result *ret_ending)
+                            struct probe_result *ret_result)
 {
         if (!status_code_is_accepted(&check->status, status)) {
-                ret_ending->reason = REASON_BAD_STATUS;
-                ret_ending->detail = status;
-                describe_expected_status(&check->status, ret_ending);
+                ret_result->reason = REASON_BAD_STATUS;
+                ret_result->detail = status;
+                describe_expected_status(&check->status, ret_result);
         } else if (check->expect != NULL &&
                    !pattern_matches(check->expect, body != NULL ? body : "", body_size)) {
-                ret_ending->reason = REASON_MISMATCH;
-                probe_set_message(ret_ending, "the first MiB of the body does not match '%.*s'",
+                ret_result->reason = REASON_MISMATCH;
+                probe_set_message(ret_result, "the first MiB of the body does not match '%.*s'",
                                   probe_utf8_prefix_length(perl_regex_strip_prefix(check->expect), 128),
                                   perl_regex_strip_prefix(check->expect));
         } else {
-                ret_ending->reason = REASON_OK;
-                ret_ending->detail = status;
+                ret_result->reason = REASON_OK;
+                ret_result->detail = status;
         }
 }
 

@@ -208,30 +208,30 @@ static int start_receiving(struct data_context *d)
         return r;
 }
 
-/* Copies the last line of `said` to `line`, and returns `line`. */
-static const char *copy_last_line(const char *said, char line[static DATA_TEXT_SIZE])
+/* Copies the last line of `message` to `line`, and returns `line`. */
+static const char *copy_last_line(const char *message, char line[static DATA_TEXT_SIZE])
 {
-        size_t end = strlen(said);
+        size_t end = strlen(message);
 
-        while (end > 0 && (said[end - 1] == '\n' || said[end - 1] == ' '))
+        while (end > 0 && (message[end - 1] == '\n' || message[end - 1] == ' '))
                 end--;
         size_t at = end;
-        while (at > 0 && said[at - 1] != '\n')
+        while (at > 0 && message[at - 1] != '\n')
                 at--;
-        text_format(line, DATA_TEXT_SIZE, "%.*s", (int)(end - at), said + at);
+        text_format(line, DATA_TEXT_SIZE, "%.*s", (int)(end - at), message + at);
         return line;
 }
 
 /* Copies the last line of a failed job's output to `line`, followed by mariabackup's error message if there
  * is one. Returns `line`. */
-static const char *describe_job_failure(const char *said, char line[static DATA_TEXT_SIZE])
+static const char *describe_job_failure(const char *message, char line[static DATA_TEXT_SIZE])
 {
         static const char *const signs[] = {"FATAL ERROR: ", "[ERROR] ", "Failed to ", "Error: ", "error: "};
-        size_t n = strlen(copy_last_line(said, line));
+        size_t n = strlen(copy_last_line(message, line));
         const char *at = NULL;
 
         for (size_t i = 0; i < ARRAY_SIZE(signs) && at == NULL; i++)
-                at = strstr(said, signs[i]);
+                at = strstr(message, signs[i]);
         if (at != NULL && strstr(line, "failed with exit status") != NULL)
                 text_format(line + n, DATA_TEXT_SIZE - n, ": %.*s", (int)strcspn(at, "\n"), at);
         return line;

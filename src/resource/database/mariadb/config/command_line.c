@@ -8,13 +8,13 @@
 
 void maria_cmdline_add(struct maria_cmdline *o, const char *format, ...)
 {
-        size_t room = sizeof(o->text) - o->used;
+        size_t capacity = sizeof(o->text) - o->used;
         va_list args;
 
         va_start(args, format);
-        int n = vsnprintf(o->text + o->used, room, format, args);
+        int n = vsnprintf(o->text + o->used, capacity, format, args);
         va_end(args);
-        if (o->argc == MARIA_CMDLINE_ARGS_MAX || n < 0 || (size_t)n >= room)
+        if (o->argc == MARIA_CMDLINE_ARGS_MAX || n < 0 || (size_t)n >= capacity)
                 abort();
         o->argv[o->argc++] = o->text + o->used;
         o->argv[o->argc] = NULL;

@@ -40,9 +40,9 @@ static const char *primary_name(const struct data_context *d)
 /* Extracts the last error message, such as "pg_run_rewind: error: ...", from the job's output. */
 static void extract_job_error(const struct data_context *d, char *to, size_t size)
 {
-        char said[sizeof(d->job.output_tail)], *at = said, *line;
+        char message[sizeof(d->job.output_tail)], *at = message, *line;
 
-        memcpy(said, d->job.output_tail, sizeof(said));
+        memcpy(message, d->job.output_tail, sizeof(message));
         text_format(to, size, "exit status %d", WIFEXITED(d->job.status) ? WEXITSTATUS(d->job.status) : -1);
         while ((line = strsep(&at, "\r\n")) != NULL) {
                 const char *error = strstr(line, "error: ");
@@ -332,9 +332,9 @@ enum data_step_result pg_clone_from_primary(struct data_context *d)
         return step;
 }
 
-static uint64_t parse_divergence_lsn(const char *said)
+static uint64_t parse_divergence_lsn(const char *message)
 {
-        const char *at = strstr(said, "diverged at WAL location ");
+        const char *at = strstr(message, "diverged at WAL location ");
         unsigned int high, low;
 
         return at != NULL && sscanf(at, "diverged at WAL location %X/%X", &high, &low) == 2
