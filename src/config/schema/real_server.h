@@ -30,14 +30,14 @@
                 {section,                                                                                    \
                  "connections",                                                                              \
                  &value_type_int,                                                                            \
-                 .offset = REAL_SERVER_OFFSET(upper),                                                        \
+                 .offset = REAL_SERVER_OFFSET(upper_threshold),                                              \
                  .min = 0,                                                                                   \
                  .max = 1000000000,                                                                          \
                  .default_value = "0",                                                                       \
                  .help = "upper connection threshold; 0 is unlimited"},                                      \
         {                                                                                                    \
                 section, "connections-again", &value_type_int,                                               \
-                        .offset = REAL_SERVER_OFFSET(lower), .min = 0, .max = 1000000000,                    \
+                        .offset = REAL_SERVER_OFFSET(lower_threshold), .min = 0, .max = 1000000000,          \
                         .default_value = "0",                                                                \
                         .help = "lower connection threshold; 0 is three quarters of the upper one"           \
         }
