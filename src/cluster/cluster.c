@@ -300,7 +300,7 @@ void cluster_init_group(struct cluster *c, uint8_t g, struct group_ownership own
 }
 
 void cluster_init(struct cluster *c, const struct cluster_settings *settings,
-                  const struct cluster_start_params *start, struct cluster_output *todo)
+                  const struct cluster_start_params *start, struct cluster_output *ret_output)
 {
         assert(settings->node_count >= 1 && settings->node_count <= CLUSTER_NODES_MAX);
         assert(timing_is_feasible(settings->timing.heartbeat, settings->timing.dead, settings->timing.dead));
@@ -338,7 +338,7 @@ void cluster_init(struct cluster *c, const struct cluster_settings *settings,
         }
         for (uint8_t g = 0; g < settings->group_count; g++)
                 cluster_init_group(c, g, (struct group_ownership){0});
-        begin_step(c, start->now, todo);
+        begin_step(c, start->now, ret_output);
         election_resume_term(c, start->shared.term);
         /* If the previous haven-core was the leader, start an election at once, so that this node regains the
          * leadership. A restart of haven-core is no reason to change the leader. */

@@ -68,7 +68,7 @@ REMOVALS = [
     ("stepping down is no answer", 2, E,
      "                c->shared.last_ack = c->now;\n", "", "leader-gives-way-to-a-higher-term"),
     ("a leader without a lease goes on for ever", 3, L,
-     "        if (span_between(c->lease_missed_since, c->now).us > patience.us)\n",
+     "        if (span_between(c->lease_missed_since, c->now).us > timeout.us)\n",
      "        if (false)\n", "leader-of-a-minority-gives-way"),
     ("echoes are taken for answers", 4, L,
      ["const struct sent_message *s = m->ack.present ? peer_find_sent_message(p, m->ack.seq) : NULL;",

@@ -99,7 +99,7 @@ REMOVALS = [
     ("M8", "a replica's position can be earlier than the end of the primary's first scan", "apply/safety.c",
      "r->applied_version < floor || ", "", "judge a_copy_claims_nothing_that_it_lacks"),
     ("M9", "a timeline does not list the earlier timelines that it contains", "manifest/history.c",
-     "        *ret_past = mine;\n", "        *ret_past = (struct timelines){0};\n", "copies a_takeover_leaves_nothing_aside"),
+     "        *ret_history = mine;\n", "        *ret_history = (struct timelines){0};\n", "copies a_takeover_leaves_nothing_aside"),
     ("M9", "a timeline does not list the contents that the primary is missing", "scan/scan.c",
      "                manifest_content_add(l->manifest, CONTENT_MISSING, &c);\n", "                ;\n",
      "copies what_one_owner_lacked_the_next_lacks"),
