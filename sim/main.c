@@ -1,5 +1,6 @@
 /* The main program of haven-sim, the deterministic simulator for src/cluster. It runs either named scenarios
- * (scenarios/runner.h) or random fault schedules (schedule/schedule.h), and checks the cluster's invariants. */
+ * (scenarios/runner.h) or random fault schedules (schedule/schedule.h), and checks the cluster's
+ * invariants. */
 #include "scenarios/runner.h"
 #include "schedule/schedule.h"
 #include "stats.h"

@@ -89,8 +89,8 @@ static void test_lease_grant_without_document(struct scenario_context *s)
         scenario_expect(s, world_leader(s->w) == 0, "node 0 does not lead");
         scenario_issue_command(s, COMMAND_STOP, 1, NODE_NONE, SPAN_ZERO);
         scenario_wait_up_to(s, span_s(1));
-        world_set_link_delay(s->w, 0, 1,
-                             span_ms(450)); /* the leader is heard, but each lease expires in transit */
+        /* the leader is heard, but each lease expires in transit */
+        world_set_link_delay(s->w, 0, 1, span_ms(450));
         scenario_run_for(s, span_s(1));
         scenario_issue_command(s, COMMAND_START, 1, NODE_NONE, SPAN_ZERO);
         scenario_run_for(s, span_ms(1500));

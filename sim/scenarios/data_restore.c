@@ -55,8 +55,8 @@ static void test_data_replaced_after_join(struct scenario_context *s)
         scenario_expect_sync_set(s, 7);
 }
 
-/* Tests K7 like test_data_replaced_after_join(). In addition, an isolated leader tells only this node that it is
- * removed from the synchronous set. That leader then fails, so the removal is never committed. */
+/* Tests K7 like test_data_replaced_after_join(). In addition, an isolated leader tells only this node that it
+ * is removed from the synchronous set. That leader then fails, so the removal is never committed. */
 static void test_uncommitted_sync_set_removal(struct scenario_context *s)
 {
         rejoin_then_replace_data(s, 4, false);

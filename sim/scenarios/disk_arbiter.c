@@ -296,8 +296,8 @@ static void test_vote_after_long_lease(struct scenario_context *s)
         scenario_run_for(s, span_s(1));
         scenario_wait_up_to(s, span_ms(300));
         world_cut_arbiter_link(s->w, 1, true);
-        world_set_link_delay(
-                s->w, 1, 0, span_ms(30)); /* so the new core gets a vote request before it can send its own */
+        /* so the new core gets a vote request before it can send its own */
+        world_set_link_delay(s->w, 1, 0, span_ms(30));
         world_kill_core(s->w, 1, span_ms(20));
         world_isolate_node(s->w, 0, false);
         for (int64_t t = 0; t < span_s(3).us && world_leader(s->w) != 0; t += TIME_STEP.us)

@@ -111,8 +111,8 @@ static void test_leader_killed_as_quorum_shifts(struct scenario_context *s)
         scenario_expect(s, world_group_holder(s->w, 2) != 2, "cut off, it still holds group2");
 }
 
-/* Like test_leader_killed_as_quorum_shifts(), but the leader resigns. Its successor was cut off, and can learn of
- * the granted lease only from the former leader's vote. */
+/* Like test_leader_killed_as_quorum_shifts(), but the leader resigns. Its successor was cut off, and can
+ * learn of the granted lease only from the former leader's vote. */
 static void test_leader_resigns_as_quorum_shifts(struct scenario_context *s)
 {
         world_isolate_node(s->w, 1, true);
@@ -281,8 +281,8 @@ static void test_voter_lost_state(struct scenario_context *s)
         scenario_expect_settles(s, span_ms(10));
 }
 
-/* Like test_voter_lost_state(), but the state file is restored from a backup. Its boot count is lower than the one
- * that the other nodes have recorded. */
+/* Like test_voter_lost_state(), but the state file is restored from a backup. Its boot count is lower than
+ * the one that the other nodes have recorded. */
 static void test_voter_with_old_state(struct scenario_context *s)
 {
         world_back_up_state(s->w, 1);
@@ -305,8 +305,8 @@ static void test_voter_with_old_state(struct scenario_context *s)
         scenario_expect(s, world_group_holder(s->w, 1) != 1, "a node with an old state file took a group");
 }
 
-/* Like test_voter_lost_state(), but a vote that the node sent before it lost its state arrives only after the node
- * has been readmitted as a voter. */
+/* Like test_voter_lost_state(), but a vote that the node sent before it lost its state arrives only after the
+ * node has been readmitted as a voter. */
 static void test_vote_delayed_past_readmission(struct scenario_context *s)
 {
         world_set_link_delay(s->w, 1, 2, span_ms(1500 + 40 * (int64_t)s->seed));

@@ -43,8 +43,8 @@ static void test_failback(struct scenario_context *s)
         scenario_run_for(s, span_s(3));
         world_power_on(s->w, 1);
         scenario_run_for(s, span_s(5));
-        scenario_expect_holder(
-                s, 1, world_group_holder(s->w, 1) == 2 ? 2 : 0); /* failback = manual: the group stays */
+        /* failback = manual: the group stays */
+        scenario_expect_holder(s, 1, world_group_holder(s->w, 1) == 2 ? 2 : 0);
         scenario_expect(s, world_move_count(s->w, 1) == 1, "group1 moved %u times",
                         world_move_count(s->w, 1));
 }

@@ -62,8 +62,8 @@ static void test_second_move_from_hung_owner(struct scenario_context *s)
         world_pause_machine(s->w, 1, LONG_HANG);
         scenario_run_for(s, span_ms(100));
         scenario_wait_up_to(s, span_ms(200));
-        scenario_issue_command(s, COMMAND_STANDBY, 0, 2,
-                               span_s(60)); /* forces the group away from the target */
+        /* forces the group away from the target */
+        scenario_issue_command(s, COMMAND_STANDBY, 0, 2, span_s(60));
         scenario_run_for(s, span_s(5));
         expect_only_hung_node_holds(s, 1, 1);
         world_power_off(s->w, 1);

@@ -167,8 +167,8 @@ static void test_everywhere_to_single_owner(struct scenario_context *s)
         expect_running_on(s, false, false, true);
 }
 
-/* Like test_everywhere_to_single_owner(), but the isolated node is also removed from the cluster without learning of
- * it. The group stays blocked until an operator confirms that the node is off. */
+/* Like test_everywhere_to_single_owner(), but the isolated node is also removed from the cluster without
+ * learning of it. The group stays blocked until an operator confirms that the node is off. */
 static void test_to_single_owner_with_node_removal(struct scenario_context *s)
 {
         world_isolate_node(s->w, 2, true);

@@ -214,8 +214,8 @@ static void test_stale_replica_after_shutdown(struct scenario_context *s)
                         strstr(text, "an operator must choose") &&
                                 strstr(text, "haven move group0 alpha --accept-loss"),
                         "said: %s", text);
-        scenario_issue_command(s, COMMAND_ACCEPT_LOSS, 0, 0,
-                               SPAN_ZERO); /* alpha has all writes, so none is lost */
+        /* alpha has all writes, so none is lost */
+        scenario_issue_command(s, COMMAND_ACCEPT_LOSS, 0, 0, SPAN_ZERO);
         scenario_run_for(s, span_s(8));
         scenario_expect_sync_set(s, 3);
         scenario_expect_writes(s, span_ms(100));

@@ -111,7 +111,8 @@ static void test_failover_stays_fast(struct scenario_context *s)
         expect_failover_within(s, span_ms(195));
 }
 
-/* The release of a node that has just booted is briefly unknown, so nothing would be frozen at that moment. */
+/* The release of a node that has just booted is briefly unknown, so nothing would be frozen at that
+ * moment. */
 static void test_reboots_do_not_raise_timeout(struct scenario_context *s)
 {
         for (int i = 0; i < 5; i++) {

@@ -48,5 +48,5 @@ void scenario_issue_command(struct scenario_context *s, enum cluster_command_typ
                             uint8_t node, span lasts);
 /* Cuts or restores all links in one direction. */
 void scenario_cut_one_way(struct scenario_context *s, uint8_t from, uint8_t to, bool cut);
-uint8_t scenario_other_node(const struct scenario_context *s,
-                            uint8_t node); /* returns a node other than `node` */
+/* returns a node other than `node` */
+uint8_t scenario_other_node(const struct scenario_context *s, uint8_t node);

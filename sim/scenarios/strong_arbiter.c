@@ -120,8 +120,9 @@ static void test_arbiter_lost_after_renewals(struct scenario_context *s)
         scenario_expect_settles(s, span_s(5));
 }
 
-/* Runs test_arbiter_lost_after_renewals() with a slow disk. The leader then renews its lease after the other node's last
- * read of the disk, but before that node has written its ballot (its request for the disk's vote). */
+/* Runs test_arbiter_lost_after_renewals() with a slow disk. The leader then renews its lease after the other
+ * node's last read of the disk, but before that node has written its ballot (its request for the disk's
+ * vote). */
 static void test_slow_disk_lost_after_renewals(struct scenario_context *s)
 {
         for (uint8_t i = 0; i < 2; i++)

@@ -1,6 +1,6 @@
-/* Scenarios for the automatic tuning of `heartbeat` and `dead` (src/cluster/timing/delay_stats.h), with measurement rounds
- * of 50 ms. The "cheap" timing is the fastest one that needs only ten heartbeats per second. Its `dead` is
- * 170 ms. */
+/* Scenarios for the automatic tuning of `heartbeat` and `dead` (src/cluster/timing/delay_stats.h), with
+ * measurement rounds of 50 ms. The "cheap" timing is the fastest one that needs only ten heartbeats per
+ * second. Its `dead` is 170 ms. */
 #include "scenarios/scenario.h"
 
 #include "world/arbiter_model.h"

@@ -1,9 +1,9 @@
 /* Checks what one disturbance of a healthy cluster costs the clients of each group.
  *
- * The outage must not exceed the disturbance by more than DISTURBANCE_OUTAGE_MARGIN. If another node can take over, the
- * outage must not exceed an ordinary failover either. The time of the failback counts toward the outage. A
- * group that no other node has served must not be restarted. allowed_extra_starts() has the exceptions, which
- * docs/disturbances.md lists as limits. */
+ * The outage must not exceed the disturbance by more than DISTURBANCE_OUTAGE_MARGIN. If another node can take
+ * over, the outage must not exceed an ordinary failover either. The time of the failback counts toward the
+ * outage. A group that no other node has served must not be restarted. allowed_extra_starts() has the
+ * exceptions, which docs/disturbances.md lists as limits. */
 #include "schedule/schedule_internal.h"
 
 #include "disturbance.h"
@@ -78,8 +78,8 @@ static bool loses_carrier(const struct disturbance_trial *t, uint8_t g)
         return (t->type == DISTURB_CARRIER || t->type == DISTURB_CABLES) && t->nodes >> t->holder[g] & 1;
 }
 
-/* Returns whether the frozen group may be stopped because of `freeze-timeout`. A paused node freezes the group
- * only when it wakes up. A node that needs the paused node's vote is frozen during the pause. */
+/* Returns whether the frozen group may be stopped because of `freeze-timeout`. A paused node freezes the
+ * group only when it wakes up. A node that needs the paused node's vote is frozen during the pause. */
 static bool may_time_out(const struct schedule *s, const struct disturbance_trial *t, uint8_t g)
 {
         span waits =
@@ -138,8 +138,8 @@ static void check_group_outage(struct schedule *s, const struct disturbance_tria
         bool restarted = world_started_at(s->w, t->holder[g], g).us >= t->began.us;
         char text[160];
 
-        /* In strict mode, writes wait until a replica is synchronous again. A restarted primary waits until its
-         * replicas have the unacknowledged writes, of which the simulated clients produce any number. */
+        /* In strict mode, writes wait until a replica is synchronous again. A restarted primary waits until
+         * its replicas have the unacknowledged writes, of which the simulated clients produce any number. */
         if (g < s->c.replicated && !s->c.strict && !may_time_out(s, t, g))
                 lost = span_max(lost, world_write_stall_time(s->w, g));
         snprintf(text, sizeof(text),

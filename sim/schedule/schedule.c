@@ -48,8 +48,9 @@ static bool supports_replication(const struct world_config *c)
                (c->nodes % 2 || !c->arbiter || c->arbiter->type == CLUSTER_ARBITER_STRONG);
 }
 
-/* Returns the lower limit for automatic tuning of `dead`, by the same rules as config_min_failure_timeout(). If the
- * cluster has nothing that requires 500 ms, half of the seeds use 60 ms instead of the default limit. */
+/* Returns the lower limit for automatic tuning of `dead`, by the same rules as config_min_failure_timeout().
+ * If the cluster has nothing that requires 500 ms, half of the seeds use 60 ms instead of the default
+ * limit. */
 span schedule_min_tuned_timeout(const struct world_config *c)
 {
         bool slow = c->replicated || c->fence || c->watchdog.us || c->arbiter == &arbiter_disk ||
@@ -284,8 +285,8 @@ static bool is_database_blocked(const struct schedule *s)
                                    sizeof(text)) == GROUP_BLOCKED;
 }
 
-/* Like is_database_blocked(), but asks every node if there is no leader at the moment. With heavy packet loss,
- * the leader is occasionally without a lease. */
+/* Like is_database_blocked(), but asks every node if there is no leader at the moment. With heavy packet
+ * loss, the leader is occasionally without a lease. */
 static bool is_database_blocked_anywhere(const struct schedule *s)
 {
         char text[CLUSTER_TEXT_SIZE];

@@ -1,6 +1,6 @@
 /* Random fault schedules. From one seed, a schedule generates a cluster, its network and a sequence of
- * faults, and checks the invariants (see world/world.h) against the resulting run. main.c runs one schedule per
- * seed.
+ * faults, and checks the invariants (see world/world.h) against the resulting run. main.c runs one schedule
+ * per seed.
  *
  * A schedule has these phases:
  *

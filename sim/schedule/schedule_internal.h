@@ -21,8 +21,8 @@ struct schedule {
 /* Returns whether this number of nodes, together with the arbiter, is a majority. */
 bool schedule_is_quorum(const struct schedule *s, unsigned nodes);
 span schedule_min_tuned_timeout(const struct world_config *c);
-/* schedule_jitter_config() sets up a world without faults. schedule_replay_jitter() then replays recorded scheduling
- * delays in it for `length`. */
+/* schedule_jitter_config() sets up a world without faults. schedule_replay_jitter() then replays recorded
+ * scheduling delays in it for `length`. */
 void schedule_jitter_config(const struct schedule_options *o, struct world_config *c);
 void schedule_replay_jitter(struct schedule *s, span length);
 /* Injects one random fault. */
@@ -33,9 +33,11 @@ void schedule_issue_command(struct schedule *s, uint8_t by, enum cluster_command
 /* Returns the longest time from a power failure until another node begins to start the group. */
 span schedule_max_failover_time(const struct schedule *s);
 
-/* Checks in a new cluster that a disturbance of any length costs no more than docs/disturbances.md promises. */
+/* Checks in a new cluster that a disturbance of any length costs no more than docs/disturbances.md
+ * promises. */
 void schedule_check_outage_bound(struct schedule *s);
 /* Injects one random short disturbance (disturbance.h). */
 void schedule_inject_disturbance(struct schedule *s);
-/* Checks in a healthy cluster that a random disturbance costs at most its length plus DISTURBANCE_OUTAGE_MARGIN. */
+/* Checks in a healthy cluster that a random disturbance costs at most its length plus
+ * DISTURBANCE_OUTAGE_MARGIN. */
 void schedule_check_disturbance(struct schedule *s);

@@ -29,24 +29,24 @@ struct arbiter_model {
         /* Adjusts a node's settings before they are passed to the state machine. May be NULL. */
         void (*adjust_settings)(const struct world *w, struct cluster_settings *s);
 
-        /* Handles the request in w->output.arbiter_request from the core of `node`. This is the last thing that is
-         * done for a step, so the model may immediately call machine_step() for any node. The first such call
-         * overwrites w->output. */
+        /* Handles the request in w->output.arbiter_request from the core of `node`. This is the last thing
+         * that is done for a step, so the model may immediately call machine_step() for any node. The first
+         * such call overwrites w->output. */
         void (*on_request)(struct world *w, void *self, uint8_t node);
-        /* Handles an event that the model has scheduled. If h->incarnation differs from machine[node].incarnation, the core
-         * for which the event was scheduled is gone. h->data is freed afterwards, unless the model takes
-         * ownership and sets it to NULL. */
+        /* Handles an event that the model has scheduled. If h->incarnation differs from
+         * machine[node].incarnation, the core for which the event was scheduled is gone. h->data is freed
+         * afterwards, unless the model takes ownership and sets it to NULL. */
         void (*on_event)(struct world *w, void *self, struct sim_event *h);
         /* Called after every step of a core, once shared memory has been updated. This is for an arbiter that
          * observes the nodes without being asked. May be NULL. */
         void (*on_step)(struct world *w, void *self, uint8_t node);
-        /* on_core_start() is called before the first step of a new core. on_core_exit() is called when the node loses power
-         * (`power` is true) or its core is killed. Either may be NULL. */
+        /* on_core_start() is called before the first step of a new core. on_core_exit() is called when the
+         * node loses power (`power` is true) or its core is killed. Either may be NULL. */
         void (*on_core_start)(struct world *w, void *self, uint8_t node);
         void (*on_core_exit)(struct world *w, void *self, uint8_t node, bool power);
 
-        /* inject_fault() injects one random fault, and repair() repairs all faults. Both are NULL if the model has no
-         * faults. */
+        /* inject_fault() injects one random fault, and repair() repairs all faults. Both are NULL if the
+         * model has no faults. */
         void (*inject_fault)(struct world *w, void *self);
         void (*repair)(struct world *w, void *self);
 

@@ -436,8 +436,8 @@ void sim_db_power_off(struct world *w, struct machine *m)
                 e->session++;
                 e->wants_primary = e->applied_primary = false;
                 e->applied = (struct replication_instructions){.upstream = NODE_NONE};
-                e->busy_until =
-                        w->now + RESPONSIVE_WINDOW_US * 2; /* a boot takes longer than failure detection */
+                /* a boot takes longer than failure detection */
+                e->busy_until = w->now + RESPONSIVE_WINDOW_US * 2;
         }
 }
 

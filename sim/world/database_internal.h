@@ -35,16 +35,16 @@ struct sim_database {
         uint8_t node;
         struct database_files data, backup;
         bool has_backup;
-        struct data_marker
-                recorded_marker; /* the marker that the node records separately from the data (K7) */
+        /* the marker that the node records separately from the data (K7) */
+        struct data_marker recorded_marker;
         /* The replication position that the node has recorded. It detects a restored backup whose marker is
          * still current. */
         struct timeline_position recorded_position;
         struct version upstream_version; /* newest version by which the replica chose a primary (K8) */
         /* The state of the database process. */
         bool is_primary;
-        struct epoch epoch,
-                ended_epoch; /* `ended_epoch`: the last epoch that ended, which is never resumed (K5) */
+        /* `ended_epoch`: the last epoch that ended, which is never resumed (K5) */
+        struct epoch epoch, ended_epoch;
         uint64_t awaited;
         uint32_t began[WORLD_NODES_MAX];
         struct timeline_position confirmed[WORLD_NODES_MAX];
@@ -82,8 +82,8 @@ struct sim_database_group {
         struct timeline_position last_acked; /* the last acknowledged write */
         struct epoch newest;                 /* newest epoch in which an engine was the primary */
         bool loss_accepted;                  /* an operator has accepted a loss of writes */
-        struct sync_set_version
-                set[SYNC_SET_HISTORY_SIZE]; /* ring buffer of the sets in recent versions, from any node */
+        /* ring buffer of the sets in recent versions, from any node */
+        struct sync_set_version set[SYNC_SET_HISTORY_SIZE];
         uint32_t set_count;
         struct sync_set_version committed_set;      /* the set in the newest committed version */
         bool cut[WORLD_NODES_MAX][WORLD_NODES_MAX]; /* replication between two nodes is cut */

@@ -1,5 +1,6 @@
 /* Simulates one program on each node that requests, holds and releases a lock. A program considers itself the
- * holder until the lease in its node's status file ends (src/daemon/core/status/status_file.c), even if haven is paused. */
+ * holder until the lease in its node's status file ends (src/daemon/core/status/status_file.c), even if haven
+ * is paused. */
 #include "world/world_internal.h"
 
 #include "base/text.h"

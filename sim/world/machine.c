@@ -357,8 +357,8 @@ static void run_lock_action(struct world *w, struct machine *m, const struct clu
 static void start_group(struct world *w, struct machine *m, const struct cluster_action *a)
 {
         struct sim_group_state *h = &m->held[a->group];
-        /* Where outages are measured (sim/schedule/outage_bound.c), `start_max` covers the warm part too, as it does in a
-         * failover. */
+        /* Where outages are measured (sim/schedule/outage_bound.c), `start_max` covers the warm part too, as
+         * it does in a failover. */
         span longest = span_sub(w->config.start_max, w->config.freeze_timeout.us ? h->warm_time : SPAN_ZERO);
         span took = span_add(world_random_span(w, span_us(100), span_max(longest, span_us(100))),
                              m->faults.start_delay);
@@ -548,8 +548,8 @@ static void process_step_output(struct world *w, struct machine *m)
 /* --- Starting and stopping a node --- */
 
 /* Returns whether a new core may treat a group that is missing from its configuration as stopped, as
- * src/daemon/core/dispatch.c does. It may if the group was never held, or if the supervisor has released it. The
- * supervisor's release does not suffice for exclusive data, whose resources may run outside the processes
+ * src/daemon/core/dispatch.c does. It may if the group was never held, or if the supervisor has released it.
+ * The supervisor's release does not suffice for exclusive data, whose resources may run outside the processes
  * that the supervisor kills. */
 static bool was_group_released(const struct world *w, const struct machine *m, uint8_t g,
                                const struct cluster_ownership *t)

@@ -1,7 +1,8 @@
 /* Simulates the supervisor, which acts independently of the core. If the lease in shared memory has ended and
- * a group is still held, the supervisor releases the group and kills the core (src/daemon/supervisor/forced_release.c). The
- * supervisor can be paused alone or together with the core. While it is paused, only the eBPF lease filter
- * (`lease_gate_end` in struct sim_group_state) enforces the lease. */
+ * a group is still held, the supervisor releases the group and kills the core
+ * (src/daemon/supervisor/forced_release.c). The supervisor can be paused alone or together with the core.
+ * While it is paused, only the eBPF lease filter (`lease_gate_end` in struct sim_group_state) enforces the
+ * lease. */
 #include "world/migration.h"
 #include "world/world_internal.h"
 

@@ -1,5 +1,5 @@
-/* The model of the witness arbiter. It runs src/cluster/arbiter/witness_vote.c on a separate simulated machine, which has
- * a lossy network path, a drifting clock and a disk with write latency. */
+/* The model of the witness arbiter. It runs src/cluster/arbiter/witness_vote.c on a separate simulated
+ * machine, which has a lossy network path, a drifting clock and a disk with write latency. */
 #include "world/witness.h"
 
 #include "world/arbiter_model.h"
@@ -160,8 +160,8 @@ static void on_reply_arrived(struct world *w, struct witness_model *t, uint8_t n
         t->known_run_id[node] = a->run_id;
         if (a->retry && !i->repeated) {
                 i->repeated = true;
-                i->request.may_readmit =
-                        false; /* the leader's lease without the witness may have ended since */
+                /* the leader's lease without the witness may have ended since */
+                i->request.may_readmit = false;
                 send_request(w, t, node, i);
                 return;
         }

@@ -1,8 +1,8 @@
 /* The simulated world: a whole cluster that runs in virtual time inside one haven-sim process. Each node runs
  * the cluster state machine (src/cluster) unchanged. The simulator provides the network, the disks, the
  * shared memory and the supervisors, and tracks which node really runs each group. A run is deterministic:
- * the same seed and the same calls give the same result. The scenarios (scenarios/runner.h) and the random schedules
- * (schedule/schedule.h) use this interface.
+ * the same seed and the same calls give the same result. The scenarios (scenarios/runner.h) and the random
+ * schedules (schedule/schedule.h) use this interface.
  *
  * The terms of cluster/cluster.h apply. In addition:
  *
@@ -43,7 +43,8 @@ struct world_config {
         /* The timing is tuned only because the configuration sets none. A node with the older release then
          * uses the default timing instead. */
         bool tuning_by_default;
-        bool tuning_uses_restarts; /* restart times may raise the tuned timeout; false: as with `dead-least` */
+        /* restart times may raise the tuned timeout; false: as with `dead-least` */
+        bool tuning_uses_restarts;
         bool buffers;              /* packets for a paused core are queued; false: they are lost */
         span arbiter_dead;         /* the disk arbiter's own, longer failure timeout; 0: none */
         span delay_min, delay_max; /* network delay of a packet */
@@ -162,8 +163,8 @@ void world_pause_supervisor(struct world *w, uint8_t node, span length);
 void world_pause_machine(struct world *w, uint8_t node, span length);
 void world_lose_state(struct world *w, uint8_t node);
 void world_back_up_state(struct world *w, uint8_t node); /* makes a backup of the state file */
-/* Restores the backup that world_back_up_state() made, including the boot counter. Returns false if there is no
- * backup. */
+/* Restores the backup that world_back_up_state() made, including the boot counter. Returns false if there is
+ * no backup. */
 bool world_restore_state(struct world *w, uint8_t node);
 /* Makes the node behave like an older release (commit 22ef7ed), which does not know that a node can be unable
  * to write its state or to run a group. */
@@ -303,21 +304,21 @@ uint32_t world_group_id(uint8_t group);
 /* Returns the epoch of the node's latest action on the group, such as its start. */
 struct epoch world_group_epoch(const struct world *w, uint8_t node, uint8_t group);
 span world_time_without_holder(const struct world *w, uint8_t group); /* total time without a holder */
-span world_time_without_service(const struct world *w,
-                                uint8_t group); /* total time in which no holder served clients */
+/* total time in which no holder served clients */
+span world_time_without_service(const struct world *w, uint8_t group);
 /* Returns the total length of the noticeable gaps between acknowledged writes. Requires replicated data. */
 span world_write_stall_time(const struct world *w, uint8_t group);
 /* Returns when the node last started the group without resuming it. */
 span world_started_at(const struct world *w, uint8_t node, uint8_t group);
-uint64_t world_nodes_that_served(const struct world *w,
-                                 uint8_t group);           /* the nodes that have finished a start */
+/* the nodes that have finished a start */
+uint64_t world_nodes_that_served(const struct world *w, uint8_t group);
 uint32_t world_fence_attempt_count(const struct world *w); /* attempts to power a node off */
 bool world_is_frozen(const struct world *w, uint8_t node, uint8_t group);
-span world_time_without_lease(const struct world *w,
-                              uint8_t group);                      /* total time that a holder had no lease */
+/* total time that a holder had no lease */
+span world_time_without_lease(const struct world *w, uint8_t group);
 span world_split_brain_time(const struct world *w, uint8_t group); /* total time with several holders */
-span world_longest_split_brain(
-        const struct world *w); /* longest single period with several holders of any group */
+/* longest single period with several holders of any group */
+span world_longest_split_brain(const struct world *w);
 /* Returns how often the group's holder has changed. For an `everywhere` group, returns the number of
  * starts. */
 uint32_t world_move_count(const struct world *w, uint8_t group);

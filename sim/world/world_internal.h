@@ -75,8 +75,8 @@ struct sim_event {
 };
 
 /* An entry of the agenda heap. It refers to its event by slot number, so that heap operations do not move the
- * event. Events that are due at the same time fire in the order in which they were scheduled: by `scheduled_at`,
- * then by `sequence`. */
+ * event. Events that are due at the same time fire in the order in which they were scheduled: by
+ * `scheduled_at`, then by `sequence`. */
 struct event_queue_entry {
         int64_t at;
         uint32_t scheduled_at, sequence, slot;
@@ -189,8 +189,8 @@ struct world {
         span delay[WORLD_NODES_MAX][WORLD_NODES_MAX];
         void *arbiter_state;
         struct sim_database_group *databases; /* one per group with replicated data; NULL: no such group */
-        /* Some node has used VARIANT_PLAIN_REPLICAS, which turns off the replica settings. The checks of replica_invariants.h
-         * then do not apply. */
+        /* Some node has used VARIANT_PLAIN_REPLICAS, which turns off the replica settings. The checks of
+         * replica_invariants.h then do not apply. */
         bool was_plain;
         uint64_t manually_promoted; /* nodes that an operator has promoted */
         uint32_t flapping;          /* generation number; flap events of earlier generations are ignored */
@@ -324,8 +324,8 @@ int world_count_holders(const struct world *w, uint8_t g, uint8_t *ret_first, ui
 /* Updates the time statistics up to the true time `until`. Must be called before any change that affects
  * them. */
 void world_update_time_stats(struct world *w, int64_t until);
-/* Records the current time in `last_partition` if any node is cut off or paused. Must be called before such a fault
- * ends. */
+/* Records the current time in `last_partition` if any node is cut off or paused. Must be called before such a
+ * fault ends. */
 void world_record_partition_time(struct world *w);
 void world_check_invariants(struct world *w, struct machine *m);
 /* Checks the start order of the groups. Must be called before group `g` is started. */

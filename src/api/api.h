@@ -24,8 +24,8 @@
  * response, and blocks in send(2) once the buffers are full. A client cannot harm haven-core: the request
  * size, the number of clients and the amount of unread output are limited, and this module never blocks.
  *
- * If the hook `get_access` is not set, anyone who can open the socket (root and its group, mode 0660) may send any
- * command. */
+ * If the hook `get_access` is not set, anyone who can open the socket (root and its group, mode 0660) may
+ * send any command. */
 #pragma once
 
 #include "api/journal.h"
@@ -54,8 +54,8 @@ struct api_reply;
 enum api_access {
         API_ACCESS_NONE,
         API_ACCESS_READ,
-        /* May also send the routine commands that request_is_routine_command() accepts, even on a read-only socket.
-         * Each such command must name the user who issued it in its member `who`. */
+        /* May also send the routine commands that request_is_routine_command() accepts, even on a read-only
+         * socket. Each such command must name the user who issued it in its member `who`. */
         API_ACCESS_ROUTINE,
         API_ACCESS_FULL,
 };
@@ -101,8 +101,8 @@ struct api_hooks {
  * another process listens on `path`. */
 int api_new(uv_loop_t *loop, const char *path, const struct api_hooks *hooks, void *user,
             struct journal *journal, struct api **ret_api);
-/* If `all` is true, lets every user connect and leaves access control to the hook `get_access`. Otherwise only
- * root and its group can connect, which is the initial setting. */
+/* If `all` is true, lets every user connect and leaves access control to the hook `get_access`. Otherwise
+ * only root and its group can connect, which is the initial setting. */
 void api_set_world_accessible(struct api *api, bool all);
 /* Closes all connections and removes the socket. The event loop must run once more to free the memory.
  * Pending replies may still be sent afterwards, and are discarded. */

@@ -1,5 +1,5 @@
-/* Parses and validates the requests of the control socket. The table `request_types` lists the required and optional
- * members of each command. */
+/* Parses and validates the requests of the control socket. The table `request_types` lists the required and
+ * optional members of each command. */
 #include "api/request.h"
 
 #include "base/text.h"
@@ -259,8 +259,8 @@ enum api_error request_parse(const char *line, size_t n, struct request *ret_req
                         error, REQUEST_ERROR_SIZE,
                         "a request must be an object with a member 'command', such as {\"command\": \"status\"}");
         } else if (kind == -1) {
-                /* Do not reword "unknown command" here or " takes no member " in parse_params(). Older clients
-                 * recognize these errors by searching for those strings. */
+                /* Do not reword "unknown command" here or " takes no member " in parse_params(). Older
+                 * clients recognize these errors by searching for those strings. */
                 result = API_ERROR_UNKNOWN_COMMAND;
                 snprintf(
                         error, REQUEST_ERROR_SIZE,

@@ -1,5 +1,5 @@
-/* A view is a snapshot of one node's knowledge of the cluster, as plain data. src/daemon/core fills it, and src/api
- * converts it to JSON or text.
+/* A view is a snapshot of one node's knowledge of the cluster, as plain data. src/daemon/core fills it, and
+ * src/api converts it to JSON or text.
  *
  * All strings are copied into fixed-size buffers, so a view can outlive the objects that it describes. Fields
  * that end in _us are in microseconds. Most code that reads a view runs in the command-line tool. */
@@ -31,8 +31,8 @@ struct view_node {
         char state[16]; /* online, standby, offline or leaving. */
         char code[VIEW_CODE_SIZE];
         char text[256]; /* The reason for the state, and the remedy. */
-        char watchdog
-                [VIEW_WATCHDOG_TEXT_SIZE]; /* For example "armed, 10s (Software Watchdog)"; "" if there is none. */
+        /* For example "armed, 10s (Software Watchdog)"; "" if there is none. */
+        char watchdog[VIEW_WATCHDOG_TEXT_SIZE];
         /* "fencing" while the node is being powered off, "off" once that is confirmed, otherwise "". */
         char power[8];
         bool self;

@@ -31,8 +31,8 @@ void writer_put_text(struct writer *w, const char *text);
 
 /* These functions write the two building blocks of haven's binary formats. A "part" is a 16-bit length
  * followed by the content. A "field" is an 8-bit tag followed by a part. The length lets a reader skip data
- * that a later release has added. To write either, call writer_begin_part() or writer_begin_field(), write the content, and
- * pass the returned pointer to writer_end_part(), which fills in the length. */
+ * that a later release has added. To write either, call writer_begin_part() or writer_begin_field(), write
+ * the content, and pass the returned pointer to writer_end_part(), which fills in the length. */
 uint8_t *writer_begin_part(struct writer *w);
 void writer_end_part(struct writer *w, uint8_t *content);
 uint8_t *writer_begin_field(struct writer *w, uint8_t tag);
@@ -45,9 +45,9 @@ uint32_t reader_get_u32(struct reader *r);
 uint64_t reader_get_u64(struct reader *r);
 /* Consumes `n` bytes and returns a pointer to them in the buffer, or NULL if fewer bytes remain. */
 const uint8_t *reader_get_bytes(struct reader *r, size_t n);
-/* Reads a string that writer_put_text() wrote. Fails if the string contains a NUL or does not fit into `size` bytes
- * with its terminator. The string is sanitized with text_sanitize(), because it can come from another machine or
- * an older release. */
+/* Reads a string that writer_put_text() wrote. Fails if the string contains a NUL or does not fit into `size`
+ * bytes with its terminator. The string is sanitized with text_sanitize(), because it can come from another
+ * machine or an older release. */
 void reader_get_text(struct reader *r, char *text, size_t size);
 /* Initializes `ret_content` as a separate reader for the content of the next part. That reader is empty if
  * the part is truncated. */

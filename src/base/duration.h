@@ -10,5 +10,6 @@
  * "2 days 4 h". The value is rounded down, and a negative one is shown as "0 s". Returns `text`. */
 const char *duration_format(span s, char text[static DURATION_TEXT_SIZE]);
 
-/* Formats a configured or tuned duration with up to six digits: "1.73 ms", "500 ms", "1.25 s". Returns `text`. */
+/* Formats a configured or tuned duration with up to six digits: "1.73 ms", "500 ms", "1.25 s". Returns
+ * `text`. */
 const char *duration_format_exact(span s, char text[static DURATION_TEXT_SIZE]);

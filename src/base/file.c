@@ -71,8 +71,8 @@ static void disable_copy_on_write(int fd)
         (void)ioctl(fd, FS_IOC_SETFLAGS, &flags); /* Other file systems neither support nor need the flag. */
 }
 
-/* Opens the spare file and, if there is space, reserves blocks for `capacity` bytes. Returns the descriptor or a
- * negative errno. */
+/* Opens the spare file and, if there is space, reserves blocks for `capacity` bytes. Returns the descriptor
+ * or a negative errno. */
 static int open_spare_file(const char *spare, size_t capacity, mode_t mode)
 {
         int fd = open(spare, O_WRONLY | O_CREAT | O_CLOEXEC, mode);

@@ -13,8 +13,8 @@
 #define MATCH_STEPS_MAX 2000000
 #define HEAP_LIMIT_KIB  65536 /* The maximum heap memory for one match, in KiB. */
 
-/* Returns the compiled PCRE2 pattern of `p`. `struct perl_regex` is never defined: a `struct perl_regex *` is PCRE2's own
- * pointer, cast to an opaque type. */
+/* Returns the compiled PCRE2 pattern of `p`. `struct perl_regex` is never defined: a `struct perl_regex *` is
+ * PCRE2's own pointer, cast to an opaque type. */
 static pcre2_code *to_pcre2_code(const struct perl_regex *p)
 {
         return (pcre2_code *)(void *)p;

@@ -17,8 +17,8 @@ struct perl_regex;
 bool perl_regex_has_prefix(const char *expect);
 /* Returns the expression without its prefixes, for display. */
 const char *perl_regex_strip_prefix(const char *expect);
-/* Compiles an expression that begins with PERL_REGEX_PREFIX. Returns NULL and writes an error message to `why` if the
- * expression is invalid. */
+/* Compiles an expression that begins with PERL_REGEX_PREFIX. Returns NULL and writes an error message to
+ * `why` if the expression is invalid. */
 struct perl_regex *perl_regex_compile(const char *expect, char *why, size_t why_size);
 void perl_regex_free(struct perl_regex *p);
 /* Returns true if the `n` bytes contain a match. An attempt that exceeds the step or memory limit counts as

@@ -25,10 +25,11 @@ void text_trim_partial_utf8(char *text);
  * becomes '?', as do control characters and bidirectional formatting characters (U+202A to U+202E, U+2066 to
  * U+2069). Line breaks and tabs become spaces. */
 char *text_sanitize(char *text);
-/* Returns true if text_sanitize() would not change the string. Use this function for input that must be rejected
- * instead of altered. */
+/* Returns true if text_sanitize() would not change the string. Use this function for input that must be
+ * rejected instead of altered. */
 bool text_is_sanitized(const char *text);
-/* Prints the string as text_sanitize() would sanitize it. Use this function for the output of other programs. */
+/* Prints the string as text_sanitize() would sanitize it. Use this function for the output of other
+ * programs. */
 void text_print_sanitized(FILE *to, const char *text);
 
 /* Returns true if a comma-separated list such as "rw,noatime" contains `word`. */

@@ -237,24 +237,24 @@ void cluster_state_to_save(struct cluster *c, struct cluster_state *ret_state, u
 /* Brings this node's actions in line with what it knows. The passes are idempotent and do not wait for each
  * other. Each may run at any time, and usually finds nothing to do.
  *
- *     peers_update_status        detects which peers are online and which links are late
- *     tuning_update      evaluates the measured delays, and schedules reports of them
- *     restart_cost_update  updates this node's report on groups that cannot be frozen
- *     persistence_log_write_errors      reports nodes that cannot write their state
- *     arbiter_check_if_needed      decides whether the arbiter must vote in place of a missing voter
- *     election_update    starts, counts and abandons elections
- *     leader_update      renews the leader's lease, commits versions, or steps down
- *     cluster_process_commands       applies and completes the commands of this node's operators
- *     foresee            probes the addresses of groups that may fail over soon
- *     replication_update_groups      updates the synchronous set that the primary's node requests
- *     govern             makes the leader's decisions: the next version of the replicated state
- *     detach_update      decides whether the groups of this node need a lease
- *     ownership_update      starts and stops groups on this node
- *     replication_update_instructions    updates the instructions for the engines of replicated data
- *     cluster_advance_shutdown       decides whether a node that is shutting down can exit
- *     membership_check_renumbering  decides whether haven-core must restart with renumbered nodes
- *     arbiter_prepare_request     prepares the request to a strong arbiter
- *     cluster_schedule_messages       decides which peers are sent a message */
+ *     peers_update_status              detects which peers are online and which links are late
+ *     tuning_update                    evaluates the measured delays, and schedules reports of them
+ *     restart_cost_update              updates this node's report on groups that cannot be frozen
+ *     persistence_log_write_errors     reports nodes that cannot write their state
+ *     arbiter_check_if_needed          decides whether the arbiter must vote in place of a missing voter
+ *     election_update                  starts, counts and abandons elections
+ *     leader_update                    renews the leader's lease, commits versions, or steps down
+ *     cluster_process_commands         applies and completes the commands of this node's operators
+ *     early_probe_update               probes the addresses of groups that may fail over soon
+ *     replication_update_groups        updates the synchronous set that the primary's node requests
+ *     leader_make_decisions            makes the leader's decisions: the next version of the replicated state
+ *     detach_update                    decides whether the groups of this node need a lease
+ *     ownership_update                 starts and stops groups on this node
+ *     replication_update_instructions  updates the instructions for the engines of replicated data
+ *     cluster_advance_shutdown         decides whether a node that is shutting down can exit
+ *     membership_check_renumbering     decides whether haven-core must restart with renumbered nodes
+ *     arbiter_prepare_request          prepares the request to a strong arbiter
+ *     cluster_schedule_messages        decides which peers are sent a message */
 static void run_update_passes(struct cluster *c)
 {
         peers_update_status(c);

@@ -16,15 +16,11 @@
  * Terms that are used throughout src/cluster:
  *
  *     document    the replicated state (document.h)
- *     promise     the values in shared memory that survive a restart of haven-core
- *     tenure      this node's ownership of a group
- *     note        an entry for the event log
- *     order       an operator's command
  *     copies      the data of a group that is replicated to each of the group's nodes
  *     engine      the database server or other software that replicates such data
  *     warm part   the resources of a group that may also run on a node that is not the owner
  *     seal        to record that an epoch has ended and is never started again (rule 12)
- *     debt        a record that a former owner might still be running a group (rule 14) */
+ *     debt        an unconfirmed stop: a record that a former owner might still be running a group (rule 14) */
 #pragma once
 
 #include "base/instant.h"
@@ -47,7 +43,8 @@
 
 enum cluster_failback { FAILBACK_IMMEDIATE, FAILBACK_NEVER, FAILBACK_DELAYED };
 
-/* What the leader does about a group that has failed while running, after any local restarts (groups/failure_policy.c). */
+/* What the leader does about a group that has failed while running, after any local restarts
+ * (groups/failure_policy.c). */
 enum cluster_on_failure {
         CLUSTER_ON_FAILURE_MOVE,
         CLUSTER_ON_FAILURE_STOP,
@@ -69,7 +66,8 @@ struct cluster_group {
         enum cluster_failback failback;
         span failback_after; /* delay for FAILBACK_DELAYED */
         span forgive_after;  /* how long a failure record lasts; 0: until `haven clear` */
-        span freeze_timeout; /* how long the group may stay frozen (freeze/freeze.h); 0: it is stopped instead */
+        /* how long the group may stay frozen (freeze/freeze.h); 0: it is stopped instead */
+        span freeze_timeout;
         span failover_delay; /* how long after the owner's last heartbeat a failover may begin */
         bool mirrors;        /* the group replicates directories */
         bool uses_epoch;     /* a process gets HAVEN_EPOCH, so it must not resume under another epoch */
@@ -83,8 +81,8 @@ struct cluster_group {
         bool lock;        /* a lock, which is in no configuration file (groups/lock.c) */
         uint16_t load;    /* how much of a node's capacity the group uses */
         int16_t priority; /* groups with a higher priority are placed first */
-        /* Each of the group's nodes has a copy of its data (replication/replication.c). Such a group cannot also have `exclusive_data`
-         * or `everywhere` set. */
+        /* Each of the group's nodes has a copy of its data (replication/replication.c). Such a group cannot
+         * also have `exclusive_data` or `everywhere` set. */
         bool replicated;
         uint8_t sync_replicas_max; /* maximum number of synchronous replicas; 0: no limit */
         char position_unit[16];    /* unit of replication positions, such as "bytes"; may be empty */
@@ -123,9 +121,9 @@ struct cluster_settings {
         uint64_t initial_standby; /* bit i: node i is in standby when the leader first records it */
         uint8_t link_count;
         struct timing timing;
-        /* Length of one measurement round for the automatic tuning of `heartbeat` and `dead` (timing/delay_stats.h),
-         * normally TUNING_ROUND_LENGTH. With tuning, `timing` holds only the initial values. 0 turns the tuning off,
-         * so that `timing` applies unchanged. */
+        /* Length of one measurement round for the automatic tuning of `heartbeat` and `dead`
+         * (timing/delay_stats.h), normally TUNING_ROUND_LENGTH. With tuning, `timing` holds only the initial
+         * values. 0 turns the tuning off, so that `timing` applies unchanged. */
         span tuning_round;
         span tuning_min_dead;   /* lower limit for `dead` with automatic tuning */
         bool tuning_min_is_set; /* the user has chosen that limit, so restart times do not raise it */
@@ -274,23 +272,23 @@ enum cluster_event_type {
         CLUSTER_EV_STORAGE, /* `yes`: this node has access to the storage that fencing protects */
         /* The next three events concern groups with replicated data. */
         CLUSTER_EV_REPLICA_STATE, /* `replica_state`, `position`: the state of this node's copy of the data */
-        /* `primary_report`, `epoch`: a report from the primary on this node, sent after each change and once a
-         * second. */
+        /* `primary_report`, `epoch`: a report from the primary on this node, sent after each change and once
+         * a second. */
         CLUSTER_EV_PRIMARY_REPORT,
         /* The primary of `epoch` has exited, or could not be promoted. The group is stopped as after
          * CLUSTER_EV_FAILED, but no failure is recorded, so `haven clear` is not needed (K5). For a lock: the
          * program has released it. */
         CLUSTER_EV_EPOCH_ENDED,
-        /* `text` is the name of a lock, with LOCK_NAME_PREFIX. `yes`: a program on this node requests or holds the
-         * lock. */
+        /* `text` is the name of a lock, with LOCK_NAME_PREFIX. `yes`: a program on this node requests or
+         * holds the lock. */
         CLUSTER_EV_LOCK,
 };
 
 /* The state of the replicas, as reported by the primary on this node. The masks have one bit per node, and
  * never include this node. */
 struct primary_report {
-        /* The `revision` of the instructions (struct replication_instructions) that the engine had applied when it made
-         * this report. */
+        /* The `revision` of the instructions (struct replication_instructions) that the engine had applied
+         * when it made this report. */
         uint32_t revision;
         uint64_t awaited; /* replicas that had to confirm each write at that time */
         /* The replicas in `awaited` that have confirmed everything that the primary had when it began to wait
@@ -311,12 +309,13 @@ struct cluster_event {
         uint32_t serial;
         uint8_t error; /* SAVE_FAILED: errno */
         uint8_t group; /* index into settings.group */
-        /* If the event concerns a lock, this is text_hash() of the lock's name, including LOCK_NAME_PREFIX, and
-         * `group` is ignored. Otherwise 0. */
+        /* If the event concerns a lock, this is text_hash() of the lock's name, including LOCK_NAME_PREFIX,
+         * and `group` is ignored. Otherwise 0. */
         uint32_t lock;
         struct epoch epoch;
         bool yes; /* ELIGIBILITY, FENCED, ARBITER (weak), and others as described above */
-        bool not_ready; /* ELIGIBILITY without `yes`: a carrier, an interface or the node's own address is missing */
+        /* ELIGIBILITY without `yes`: a carrier, an interface or the node's own address is missing */
+        bool not_ready;
         bool files_missing; /* ELIGIBILITY without `yes`: the node lacks files that it needs first */
         /* ARBITER: the time of the request, read from the clock before any part of the request was sent
          * (rules 21 and 24). */
@@ -363,7 +362,8 @@ struct cluster_action {
         struct epoch epoch;
         bool probe;  /* START: the old owner has not confirmed its stop, so probe the addresses first */
         bool parked; /* START: resume the group, which was frozen under an earlier epoch (rule 43) */
-        bool release_early; /* STOP: remove the addresses and report the release before stopping the rest (rule 45) */
+        /* STOP: remove the addresses and report the release before stopping the rest (rule 45) */
+        bool release_early;
 };
 
 /* The types of logged events. Each type has a stable name that scripts may rely on. */
@@ -436,8 +436,8 @@ struct cluster_output {
         /* The replicated state on disk numbers the nodes differently than the settings, or has more nodes.
          * haven-core must be restarted with settings that use this numbering. */
         bool renumber;
-        /* The request to send to the arbiter after shared memory has been updated; ARBITER_NO_REQUEST: none. A
-         * weak arbiter (ping, none) ignores the type of the request, and only reports whether it supports
+        /* The request to send to the arbiter after shared memory has been updated; ARBITER_NO_REQUEST: none.
+         * A weak arbiter (ping, none) ignores the type of the request, and only reports whether it supports
          * this node. */
         struct arbiter_request arbiter_request;
         uint8_t action_count;
@@ -509,8 +509,8 @@ struct state_reason {
 };
 enum node_state cluster_node_status(const struct cluster *c, uint8_t node, instant now,
                                     struct state_reason *ret_reason);
-/* Returns the state of the group and the reason for it. Unlike cluster_group_state(), this function does not report
- * a group as starting while there is no quorum. */
+/* Returns the state of the group and the reason for it. Unlike cluster_group_state(), this function does not
+ * report a group as starting while there is no quorum. */
 enum group_state cluster_group_status(const struct cluster *c, uint8_t group, instant now,
                                       struct state_reason *ret_reason);
 /* Returns a code for whether the node can run the group, and writes the explanation to `text`. */
@@ -552,8 +552,8 @@ struct replication_instructions {
          * from a backup (K8). */
         struct version version;
         bool may_mark; /* this node is in the synchronous set, and its data may receive the marker (K7) */
-        enum initial_data
-                initial_data; /* Which data the first primary starts with, if it runs on this node. */
+        /* Which data the first primary starts with, if it runs on this node. */
+        enum initial_data initial_data;
         /* The node to replicate from. NODE_NONE: none, as is always the case while this node holds the
          * group. */
         uint8_t upstream;
@@ -586,8 +586,8 @@ struct cluster_lock_info {
 /* Describes the lock with index `group`. Returns false if that is not a lock, or if the lock is not in the
  * replicated state yet. */
 bool cluster_get_lock_info(const struct cluster *c, uint8_t group, struct cluster_lock_info *ret_lock);
-/* Returns true, with the reason in `text`, if a lock with this name (including LOCK_NAME_PREFIX) cannot be granted
- * now. */
+/* Returns true, with the reason in `text`, if a lock with this name (including LOCK_NAME_PREFIX) cannot be
+ * granted now. */
 bool cluster_is_lock_refused(const struct cluster *c, const char *name, char *text, size_t size);
 struct timing cluster_timing(const struct cluster *c); /* in effect; may differ from the settings */
 /* The measurements on which the automatic tuning of `dead` is based. */
@@ -601,8 +601,8 @@ struct cluster_tuning_status {
 };
 struct cluster_tuning_status cluster_get_tuning_status(const struct cluster *c);
 const struct document *cluster_document(const struct cluster *c);
-struct version cluster_committed_version(
-        const struct cluster *c);                /* the newest version known to be committed */
+/* the newest version known to be committed */
+struct version cluster_committed_version(const struct cluster *c);
 uint8_t cluster_leader(const struct cluster *c); /* NODE_NONE: no leader is known */
 uint32_t cluster_term(const struct cluster *c);
 bool cluster_has_lease(const struct cluster *c, instant now);
@@ -635,9 +635,10 @@ const char *cluster_disk_error_text(uint8_t error);
 const char *cluster_disk_error_remedy(uint8_t error);
 /* How many more failures the quorum can tolerate, as seen from this node. */
 struct quorum_status {
-        uint8_t votes;       /* votes of nodes and of the arbiter that are available now */
-        uint8_t lease_votes; /* `votes`, plus nodes that cannot write their state but can still renew leases */
-        uint8_t needed;      /* votes required for a quorum */
+        uint8_t votes; /* votes of nodes and of the arbiter that are available now */
+        /* `votes`, plus nodes that cannot write their state but can still renew leases */
+        uint8_t lease_votes;
+        uint8_t needed;              /* votes required for a quorum */
         bool arbiter_strong;         /* a strong arbiter is in use */
         bool arbiter_present;        /* the strong arbiter's vote is available */
         bool arbiter_lost;           /* the strong arbiter has lost its state */

@@ -68,7 +68,8 @@ struct group_ownership {
         bool was_started;         /* with `adopted`: the group had already finished starting */
         instant stop_retry_due;   /* STUCK: when the stop is tried again */
         const char *stop_reason;  /* STOPPING: the reason; NULL for a cleanup */
-        bool address_conflict; /* for the status: the last start attempt, on any node, found an address in use */
+        /* for the status: the last start attempt, on any node, found an address in use */
+        bool address_conflict;
         char failure[CLUSTER_TEXT_SIZE]; /* the cause of the last failure */
         char degraded_reason[160]; /* with `degraded`: why this node is degraded or cannot run the group */
         bool files_missing;        /* with `degraded`: files are missing */
@@ -85,7 +86,8 @@ struct group_ownership {
 struct group_replication {
         enum replica_data_state state;
         uint64_t position;
-        bool was_out_of_sync; /* this node was seen outside the synchronous set; its data may be marked on rejoining */
+        /* this node was seen outside the synchronous set; its data may be marked on rejoining */
+        bool was_out_of_sync;
         uint8_t former_owner; /* the other node that last reported holding the group */
         struct epoch epoch;   /* this node's epoch, to which the following fields belong */
         struct sync_set_request request;
@@ -95,8 +97,8 @@ struct group_replication {
         struct replication_instructions instructions;
         instant responded_at[CLUSTER_NODES_MAX]; /* when each replica last responded */
         instant marked_at[CLUSTER_NODES_MAX];    /* when each replica was last believed to have the marker */
-        uint32_t join_revision
-                [CLUSTER_NODES_MAX]; /* the revision of `instructions` in which each replica began to join */
+        /* the revision of `instructions` in which each replica began to join */
+        uint32_t join_revision[CLUSTER_NODES_MAX];
 };
 
 /* Local state about one group that is not replicated. It is mostly used by the leader. */
@@ -104,15 +106,16 @@ struct group_tracking {
         instant failure_expiry[CLUSTER_NODES_MAX]; /* when the failure record for each node expires */
         uint8_t refused_node;
         instant refused_until;
-        /* When the first node became ready for a group that was waiting for one. INSTANT_NEVER: the group is still
-         * waiting. INSTANT_LONG_AGO: it did not have to wait. */
+        /* When the first node became ready for a group that was waiting for one. INSTANT_NEVER: the group is
+         * still waiting. INSTANT_LONG_AGO: it did not have to wait. */
         instant ready_since;
         uint8_t refusals;
         bool blocked_logged;
         struct epoch ungated_wait_epoch; /* the epoch whose start waits for `ungated-wait` (rule 29) */
         instant ungated_wait_since;      /* when that wait began */
         struct epoch early_probe_epoch;  /* the silent owner's epoch for which early probing was considered */
-        bool probe_started; /* the group would fail over to this node, and ACTION_PROBE_ADDRESSES was issued */
+        /* the group would fail over to this node, and ACTION_PROBE_ADDRESSES was issued */
+        bool probe_started;
         struct epoch exit_epoch;       /* newest epoch that ended because the primary exited */
         uint8_t exit_node;             /* the node of that primary, or the node that a lock was taken from */
         instant exited_at;             /* when the leader learned of the exit */
@@ -145,8 +148,8 @@ struct tuning_state {
 };
 
 struct cluster {
-        const struct cluster_settings
-                *settings; /* points to `own_settings`: the caller's settings, plus the locks */
+        /* points to `own_settings`: the caller's settings, plus the locks */
+        const struct cluster_settings *settings;
         struct cluster_settings own_settings;
         struct epoch locks_sealed; /* highest sealed epoch of all removed locks */
         struct timing timing;      /* in effect; taken from the replicated state */
@@ -171,8 +174,9 @@ struct cluster {
                 struct version version;
         } writing;
         struct {
-                uint8_t error;         /* errno of the last attempt to save the state; 0: it succeeded */
-                bool replacing_leader; /* this node is a candidate to replace a leader that cannot write its state */
+                uint8_t error; /* errno of the last attempt to save the state; 0: it succeeded */
+                /* this node is a candidate to replace a leader that cannot write its state */
+                bool replacing_leader;
                 instant replace_leader_due; /* earliest time of the next such candidacy */
                 struct logged_disk_state logged[CLUSTER_NODES_MAX];
         } persistence;
@@ -195,7 +199,8 @@ struct cluster {
         instant leader_lease_end; /* end of the lease that a quorum has given in this term */
         instant lease_missed_since;
         instant lease_lost_at; /* when this node's lease ended; LONG_AGO: it has one, or never had one */
-        instant reconnect_until; /* until then, the leader waits for owners to return (placement/failover_delay.c) */
+        /* until then, the leader waits for owners to return (placement/failover_delay.c) */
+        instant reconnect_until;
         struct version weak_commit; /* newest version committed with a weak arbiter in place of a voter */
         bool resigned, leaving, left, quorum_logged;
         instant resigned_at;
@@ -212,10 +217,11 @@ struct cluster {
                 bool prevoted, voted; /* it supports this node's candidacy */
                 instant renewed;      /* send time of the last request that renewed the lease in this term */
                 instant answered;     /* time of its last reply; LONG_AGO: never */
-                /* `vote_logged`, `outage_logged`: the vote or the outage has been logged. `state_lost`: the arbiter
-                 * reports that it has no state. */
+                /* `vote_logged`, `outage_logged`: the vote or the outage has been logged. `state_lost`: the
+                 * arbiter reports that it has no state. */
                 bool vote_logged, outage_logged, state_lost;
-                bool state_outdated; /* the arbiter is `state_lost` because it was restored from an old copy */
+                /* the arbiter is `state_lost` because it was restored from an old copy */
+                bool state_outdated;
                 struct version stored; /* the version that the arbiter last reported as stored */
                 enum arbiter_request_type request_type; /* type of the last request */
                 uint32_t request_term;                  /* term of the last request */
@@ -234,8 +240,8 @@ struct cluster {
         uint8_t unconfigured_count;
 
         uint32_t next_command_id;
-        struct cluster_command
-                command[CLUSTER_COMMANDS_MAX]; /* pending commands of this node's operators, oldest first */
+        /* pending commands of this node's operators, oldest first */
+        struct cluster_command command[CLUSTER_COMMANDS_MAX];
         instant command_deadline[CLUSTER_COMMANDS_MAX];
         uint8_t command_count;
         bool command_applied;                     /* as the leader, this node has applied order[0] */
@@ -264,8 +270,8 @@ struct cluster {
         struct group_tracking tracking[CLUSTER_GROUPS_MAX];
         struct group_replication replication[CLUSTER_GROUPS_MAX];
         struct peer_group_status facts[CLUSTER_GROUPS_MAX][CLUSTER_NODES_MAX]; /* by group and node */
-        struct cluster_ownership
-                unconfigured[CLUSTER_GROUPS_MAX]; /* groups that are no longer in the settings */
+        /* groups that are no longer in the settings */
+        struct cluster_ownership unconfigured[CLUSTER_GROUPS_MAX];
         struct sent_message sent[CLUSTER_NODES_MAX][SENT_HISTORY_SIZE];
 };
 
@@ -293,7 +299,8 @@ int cluster_group_index(const struct cluster *c, uint32_t id);
 uint32_t cluster_membership_digest(const struct cluster *c);
 /* Returns whether the settings number the nodes in the same way as the replicated state. */
 bool cluster_numbering_matches(const struct cluster *c);
-/* Returns whether a proven message (consensus/receive.c) arrived within `silence`, and the peer has not left. */
+/* Returns whether a proven message (consensus/receive.c) arrived within `silence`, and the peer has not
+ * left. */
 bool peer_heard_within(const struct cluster *c, uint8_t node, span silence);
 /* Returns whether the peer's votes and acknowledgments count. */
 bool peer_is_valid_voter(const struct cluster *c, uint8_t node);
@@ -328,7 +335,8 @@ static inline bool is_voter(const struct cluster *c, uint8_t node)
 uint8_t voters_quorum_size(const struct cluster *c, uint64_t set);
 /* Returns whether `nodes`, plus the strong arbiter if `strong` is set, form a quorum of each set. */
 bool voters_have_quorum(const struct cluster *c, uint64_t nodes, bool strong);
-/* As voters_have_quorum(), but counts a weak arbiter's granted vote where arbiter_weak_vote_counts() allows it. */
+/* As voters_have_quorum(), but counts a weak arbiter's granted vote where arbiter_weak_vote_counts() allows
+ * it. */
 bool voters_have_weak_quorum(const struct cluster *c, uint64_t nodes, span silence);
 /* Returns the time until which a quorum of each set supports this leader, or LONG_AGO if a set has no quorum.
  * Each acknowledgment counts for one lease duration from when its request was sent. */
@@ -432,7 +440,8 @@ bool peer_has_released(const struct cluster *c, uint8_t node, uint8_t group, uin
 /* Returns whether `node` is online and reports that it holds exactly this epoch. */
 bool peer_holds_epoch(const struct cluster *c, uint8_t node, uint8_t group, struct epoch epoch);
 const struct group_report *peer_group_report(const struct cluster *c, uint8_t node, uint8_t group);
-/* Returns what the node reports about the group. Unlike peer_group_report(), this also works for this node. */
+/* Returns what the node reports about the group. Unlike peer_group_report(), this also works for this
+ * node. */
 struct group_report cluster_group_report(const struct cluster *c, uint8_t node, uint8_t group);
 
 /* placement/leader_decisions.c */
@@ -529,7 +538,8 @@ bool peer_is_online(const struct cluster *c, uint8_t node);
 void placement_build_query(const struct cluster *c, struct placement_query *ret_query);
 
 /* placement/flapping.c */
-/* Records whether the node is `disturbed`, so that it cannot run the group, and whether it `holds` the group. */
+/* Records whether the node is `disturbed`, so that it cannot run the group, and whether it `holds` the
+ * group. */
 void flapping_track(struct cluster *c, uint8_t g, uint8_t node, bool disturbed, bool holds);
 bool flapping_delays_failback(const struct cluster *c, uint8_t g, uint8_t node);
 
@@ -587,7 +597,8 @@ void membership_update_as_leader(struct cluster *c);
 void membership_record_members(struct cluster *c);
 /* Adopts `d` if it lists this node. For a node that has no replicated state yet. */
 void membership_join(struct cluster *c, const struct document *d, uint8_t from);
-/* Returns whether `d` lists this node under any index. membership_own_index_matches() also requires the right index. */
+/* Returns whether `d` lists this node under any index. membership_own_index_matches() also requires the right
+ * index. */
 bool membership_includes_self(const struct cluster *c, const struct document *d);
 bool membership_own_index_matches(const struct cluster *c, const struct document *d);
 void membership_check_renumbering(struct cluster *c);

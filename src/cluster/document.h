@@ -65,9 +65,9 @@ enum initial_data {
 /* Maintenance of one group or node. Requires FEATURE_MAINTENANCE. */
 struct maintenance {
         bool on;
-        uint32_t
-                resource; /* for a group: text_hash() of the only resource in maintenance; 0: all resources */
-        span remaining;   /* remaining time; 0: until an operator ends it */
+        /* for a group: text_hash() of the only resource in maintenance; 0: all resources */
+        uint32_t resource;
+        span remaining; /* remaining time; 0: until an operator ends it */
 };
 
 /* A live migration whose outcome is not final yet (rule 37). Requires FEATURE_MIGRATION. */
@@ -105,7 +105,8 @@ struct assignment {
         /* number of the last change to `sync_set`, such as an owner's request; only increases */
         uint32_t serial;
         enum initial_data initial_data;
-        /* For a lock (groups/lock.c), its name with LOCK_NAME_PREFIX, which is in no configuration file. "" for a group. */
+        /* For a lock (groups/lock.c), its name with LOCK_NAME_PREFIX, which is in no configuration file. ""
+         * for a group. */
         char lock[DOCUMENT_NAME_SIZE];
 };
 
@@ -150,26 +151,27 @@ struct document {
         uint32_t members;
         uint8_t feature_level; /* supported by every member; the leader raises it and never lowers it */
         struct document_timing timing;
-        /* The cluster was created without configured timing. It tunes the timing automatically (timing/delay_stats.h) for
-         * as long as the configuration sets none. */
+        /* The cluster was created without configured timing. It tunes the timing automatically
+         * (timing/delay_stats.h) for as long as the configuration sets none. */
         bool auto_tuning;
         bool maintenance;
         span maintenance_left; /* remaining time; 0: until an operator ends it */
-        /* The voters; bit i stands for member i. During a change, decisions need a majority of both `old_voters`
-         * and `voters` (rule 26). A member keeps its number after it has lost its vote. */
+        /* The voters; bit i stands for member i. During a change, decisions need a majority of both
+         * `old_voters` and `voters` (rule 26). A member keeps its number after it has lost its vote. */
         uint64_t voters;     /* 0: no leader has recorded the voters yet */
         uint64_t old_voters; /* 0: no change is in progress */
         uint8_t member_count;
         struct member member[DOCUMENT_NODES_MAX];
         uint8_t group_count;
         struct assignment group[DOCUMENT_GROUPS_MAX];
-        /* Size of the fields in `unknown_fields`, which this release does not know and passes on unchanged. Only
-         * document*.c use them. */
+        /* Size of the fields in `unknown_fields`, which this release does not know and passes on unchanged.
+         * Only document*.c use them. */
         uint16_t unknown_size;
         uint8_t unknown_fields[DOCUMENT_UNKNOWN_BYTES_MAX];
 };
 
-/* Copies a document, but skips the unused entries of `group` and `unknown_fields`, which are most of its size. */
+/* Copies a document, but skips the unused entries of `group` and `unknown_fields`, which are most of its
+ * size. */
 void document_copy(struct document *to, const struct document *from);
 
 /* Returns a negative value, zero or a positive value if `a` is older than, equal to or newer than `b`. */
@@ -205,8 +207,8 @@ uint8_t release_feature_level(void);
 /* Returns the entry of the group with this ID, or NULL if there is none. */
 struct assignment *document_find_group(struct document *d, uint32_t group);
 const struct assignment *document_find_group_const(const struct document *d, uint32_t group);
-/* As document_find_group_const(), but tries index `place` first. This speeds up loops over all groups, because
- * most groups have the same index in the document as in the settings. */
+/* As document_find_group_const(), but tries index `place` first. This speeds up loops over all groups,
+ * because most groups have the same index in the document as in the settings. */
 const struct assignment *document_find_group_hinted(const struct document *d, uint32_t group, size_t place);
 /* Returns the group's entry, adding it if necessary. Returns NULL if the document is full. */
 struct assignment *document_add_group(struct document *d, uint32_t group);

@@ -255,9 +255,9 @@ static void get_timing(struct reader *r, struct document_timing *t)
         fail_unless(r, !r->failed && timing_is_feasible(t->heartbeat, t->dead, t->lease_dead));
 }
 
-/* Reads the real heartbeat interval from DOCUMENT_FIELD_RETRANSMIT_TIMING, but only if that field matches DOCUMENT_FIELD_TIMING. A
- * leader with an older release may have changed DOCUMENT_FIELD_TIMING, and passed on the outdated DOCUMENT_FIELD_RETRANSMIT_TIMING
- * as an unknown field. */
+/* Reads the real heartbeat interval from DOCUMENT_FIELD_RETRANSMIT_TIMING, but only if that field matches
+ * DOCUMENT_FIELD_TIMING. A leader with an older release may have changed DOCUMENT_FIELD_TIMING, and passed on
+ * the outdated DOCUMENT_FIELD_RETRANSMIT_TIMING as an unknown field. */
 static void get_retransmit_timing(struct reader *r, struct document_timing *t)
 {
         struct document_timing seldom;

@@ -5,9 +5,9 @@
 #include "base/bytes.h"
 #include "cluster/document.h"
 
-/* The encoding is big-endian. A fixed header is followed by fields (base/bytes.h), each with a tag and a length.
- * The encoding is canonical, so equal documents have equal bytes: tags are in ascending order, and fields
- * that have their default value are omitted.
+/* The encoding is big-endian. A fixed header is followed by fields (base/bytes.h), each with a tag and a
+ * length. The encoding is canonical, so equal documents have equal bytes: tags are in ascending order, and
+ * fields that have their default value are omitted.
  *
  *   document  format u8 (1), feature_level u8, members u32, version, fields of enum document_field
  *   node      a length-prefixed part: boot u64, fields of enum node_field

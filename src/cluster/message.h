@@ -2,8 +2,8 @@
  * is sent repeatedly. Nothing depends on the arrival of one particular message (docs/rules.md, rule 17), and
  * a newer message replaces all earlier ones.
  *
- * This is the decoded form; src/net/heartbeat encodes and sends it. Nodes are identified by their indices, which
- * are the same on all nodes whose `members` digests are equal. */
+ * This is the decoded form; src/net/heartbeat encodes and sends it. Nodes are identified by their indices,
+ * which are the same on all nodes whose `members` digests are equal. */
 #pragma once
 
 #include "base/instant.h"
@@ -89,10 +89,11 @@ enum replica_data_state {
 struct replica_report {
         uint32_t group; /* text_hash() of the group's name */
         enum replica_data_state state;
-        uint64_t position;   /* replication position, for comparison and display; 0: unknown */
-        bool primary_exited; /* the sealed epoch ended because the primary exited, so no failure is recorded */
-        /* The owner of `epoch` requests that `requested` become the synchronous set. It repeats the request until
-         * the set is committed, or until a request with a higher `serial` replaces it. */
+        uint64_t position; /* replication position, for comparison and display; 0: unknown */
+        /* the sealed epoch ended because the primary exited, so no failure is recorded */
+        bool primary_exited;
+        /* The owner of `epoch` requests that `requested` become the synchronous set. It repeats the request
+         * until the set is committed, or until a request with a higher `serial` replaces it. */
         uint64_t requested; /* 0: no request */
         uint32_t serial;
         struct epoch epoch;
@@ -133,14 +134,14 @@ enum freeze_phase {
 struct group_report {
         uint32_t group; /* text_hash() of the group's name */
         enum ownership_state state;
-        struct epoch
-                epoch; /* the epoch that the node holds; with OWNERSHIP_NONE, only `sealed` is meaningful */
+        /* the epoch that the node holds; with OWNERSHIP_NONE, only `sealed` is meaningful */
+        struct epoch epoch;
         struct epoch sealed; /* the highest sealed epoch, which is never started again */
         bool degraded; /* other nodes are preferred for the group; for a lock: no program there requests it */
         bool refused;  /* the epoch `sealed` did not start, because another host uses the group's address */
         /* This flag has two meanings. With OWNERSHIP_STARTED, the group is restarting on that node
-         * (groups/restart_with.c). In any other state, the epoch `sealed` ended because its start failed, which
-         * counts as a failure. */
+         * (groups/restart_with.c). In any other state, the epoch `sealed` ended because its start failed,
+         * which counts as a failure. */
         bool start_failed;
         enum migration_phase migration;
         /* The target's epoch, which identifies the migration. No epoch if `migration` is MIGRATION_NONE. */
@@ -161,8 +162,8 @@ enum cluster_command_type {
         COMMAND_MAINTENANCE_OFF,
         COMMAND_FENCE,       /* fence the node */
         COMMAND_CONFIRM_OFF, /* an operator confirms that the node is off */
-        /* Make that node's data the group's data, and accept any loss. Releases below FEATURE_REPLICATION do not
-         * know this command. */
+        /* Make that node's data the group's data, and accept any loss. Releases below FEATURE_REPLICATION do
+         * not know this command. */
         COMMAND_ACCEPT_LOSS,
         /* A release below FEATURE_MAINTENANCE rejects any message that carries one of the following
          * commands. */
@@ -193,8 +194,8 @@ struct cluster_command_result {
         int8_t error; /* enum command_error in cluster.h; 0: success */
 };
 
-/* The sender's report of the delays that it has measured (timing/delay_stats.h). It is sent once a second, and in the first
- * message after a pause. */
+/* The sender's report of the delays that it has measured (timing/delay_stats.h). It is sent once a second,
+ * and in the first message after a pause. */
 struct delay_report {
         bool present;
         bool retransmits; /* the sender retransmits unanswered messages; older releases do not */

@@ -2,8 +2,8 @@
  * encodes this definition and sends it to haven-checker.
  *
  * To add a type of check, add a value to enum check_type, a struct for its options to the union, its settings
- * to schema/check.c, a case to config_check_format_target(), and a probe (monitor/check/probe.h). Each option is one row in
- * schema/check.c, which drives parsing, printing, comparison and encoding. */
+ * to schema/check.c, a case to config_check_format_target(), and a probe (monitor/check/probe.h). Each option
+ * is one row in schema/check.c, which drives parsing, printing, comparison and encoding. */
 #pragma once
 
 #include "base/instant.h"
@@ -284,6 +284,7 @@ const char *config_check_format_target(const struct config_check *c, char text[s
  * missing. */
 int config_check_encode(const struct config_check *c, uint8_t bytes[static CHECK_ENCODED_MAX],
                         size_t *ret_rhythm);
-/* Decodes the output of config_check_encode(). The caller releases the result with config_check_destroy(). Returns 0, or
- * -EBADMSG if the bytes are malformed or contain a value that a configuration file could not contain. */
+/* Decodes the output of config_check_encode(). The caller releases the result with config_check_destroy().
+ * Returns 0, or -EBADMSG if the bytes are malformed or contain a value that a configuration file could not
+ * contain. */
 int config_check_decode(const uint8_t *bytes, size_t size, struct config_check *ret_check);

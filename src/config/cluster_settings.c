@@ -125,9 +125,9 @@ static void compute_colocation_closure(struct cluster_settings *s)
         }
 }
 
-/* Computes the transitive closure of `with_everywhere`, the set of `everywhere` groups that a group must run with. If
- * A needs the `everywhere` group B, and B needs the `everywhere` group C, then a failure of C stops B. A
- * therefore needs C too. */
+/* Computes the transitive closure of `with_everywhere`, the set of `everywhere` groups that a group must run
+ * with. If A needs the `everywhere` group B, and B needs the `everywhere` group C, then a failure of C stops
+ * B. A therefore needs C too. */
 static void compute_everywhere_closure(struct cluster_settings *s)
 {
         for (uint8_t via = 0; via < s->group_count; via++)

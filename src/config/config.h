@@ -1,9 +1,9 @@
 /* The parsed and validated configuration, with all defaults filled in.
  *
  * A struct config is built, compared, replaced and freed as a whole. It does not change after config_load(),
- * except through config_renumber_nodes() and config_apply_interface_names(). Nodes and groups are sorted by name, so that all
- * nodes agree on every index regardless of the order in the file. A group's nodes and resources keep the
- * user's order. Lists of strings are NULL-terminated, and an empty list may be NULL. */
+ * except through config_renumber_nodes() and config_apply_interface_names(). Nodes and groups are sorted by
+ * name, so that all nodes agree on every index regardless of the order in the file. A group's nodes and
+ * resources keep the user's order. Lists of strings are NULL-terminated, and an empty list may be NULL. */
 #pragma once
 
 #include "base/instant.h"
@@ -43,9 +43,9 @@ struct config_node {
         struct ip address[LINKS_MAX]; /* The i-th addresses of all nodes form one link. */
         char address_text[LINKS_MAX][IP_TEXT_SIZE];
         size_t local_count; /* 0, or equal to `address_count`. */
-        struct ip local
-                [LINKS_MAX]; /* Behind NAT, what the node itself has for each address (node_overrides.h). */
-        char **interfaces;   /* NAME=OWN-NAME strings (node_overrides.h). */
+        /* Behind NAT, what the node itself has for each address (node_overrides.h). */
+        struct ip local[LINKS_MAX];
+        char **interfaces; /* NAME=OWN-NAME strings (node_overrides.h). */
         /* Local addresses that select the interfaces for multicast and broadcast heartbeats. */
         size_t multicast_count;
         struct ip multicast[LINKS_MAX];
@@ -294,9 +294,9 @@ struct config_alert {
         char ca[256];          /* CA file; if empty, the system's trust store. */
 };
 
-/* Whether a node uses the eBPF lease filter (net/address/lease_gate/gate.h), which blocks its virtual IPs when its lease
- * expires. TRY uses the filter if it is available. REQUIRE lets a node hold a virtual IP only with the
- * filter. OFF never uses it. */
+/* Whether a node uses the eBPF lease filter (net/address/lease_gate/gate.h), which blocks its virtual IPs
+ * when its lease expires. TRY uses the filter if it is available. REQUIRE lets a node hold a virtual IP only
+ * with the filter. OFF never uses it. */
 enum lease_gate_policy { LEASE_GATE_POLICY_TRY, LEASE_GATE_POLICY_REQUIRE, LEASE_GATE_POLICY_OFF };
 
 /* Maximum number of entries in each of the access lists `operators`, `viewers` and `lockers`. */
@@ -326,10 +326,10 @@ struct config_web {
         struct config_network trusted[WEB_TRUSTED_MAX];
         bool trust_local;
         size_t proxy_count;
-        struct config_network
-                proxy[WEB_TRUSTED_MAX]; /* Reverse proxies whose X-Forwarded headers are trusted. */
-        char certificate[256];          /* "" disables TLS. */
-        char key[256];                  /* "" if the key is in the certificate file. */
+        /* Reverse proxies whose X-Forwarded headers are trusted. */
+        struct config_network proxy[WEB_TRUSTED_MAX];
+        char certificate[256]; /* "" disables TLS. */
+        char key[256];         /* "" if the key is in the certificate file. */
         uint16_t tls_port;
         char users[256]; /* File of the users who may log in and send commands, or "". */
 };
@@ -343,8 +343,8 @@ struct config {
         char key_path[256];
         bool auto_tuning; /* The timing is auto-tuned; `heartbeat` and `dead` are its initial values. */
         /* True if the file sets none of `profile`, `heartbeat`, `dead` and `warn`. A cluster that is created
-         * from such a file tunes its timing automatically, as with `auto_tuning`. This flag does not affect the
-         * digest: the file has the same digest as one that spells out the default values. */
+         * from such a file tunes its timing automatically, as with `auto_tuning`. This flag does not affect
+         * the digest: the file has the same digest as one that spells out the default values. */
         bool timing_unset;
         span heartbeat;
         span dead;
@@ -410,8 +410,8 @@ void config_free(struct config *c);
 void config_print(const struct config *c, FILE *to);
 /* Like config_print(), but prints *** for anything that may be a password. The output is for display only. */
 void config_print_masked(const struct config *c, FILE *to);
-/* Returns a copy of `c->text`, the canonical configuration text. If `c->timing_unset` is set, the timing settings
- * are left out, so that parsing the copy sets `timing_unset` again. The caller frees the result. */
+/* Returns a copy of `c->text`, the canonical configuration text. If `c->timing_unset` is set, the timing
+ * settings are left out, so that parsing the copy sets `timing_unset` again. The caller frees the result. */
 char *config_round_trip_text(const struct config *c);
 
 /* Prints "FILE:LINE: TEXT" and a newline. Line 0 refers to the whole file and is omitted. */

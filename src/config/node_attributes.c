@@ -18,7 +18,8 @@ enum { COMPARE_LESS = 1, COMPARE_EQUAL = 2, COMPARE_GREATER = 4 };
 struct attribute_condition {
         const char *name;
         size_t length;
-        /* Comparison results that satisfy the condition: a mask of COMPARE_LESS, COMPARE_EQUAL and COMPARE_GREATER. */
+        /* Comparison results that satisfy the condition: a mask of COMPARE_LESS, COMPARE_EQUAL and
+         * COMPARE_GREATER. */
         unsigned accepted_results;
         bool numeric;      /* The operator compares numbers. */
         const char *value; /* NULL if the attribute only has to exist. */

@@ -2,8 +2,8 @@
  * traits by which the rest of haven treats it.
  *
  * Each type defines its descriptor in src/resource/types/NAME/settings.c. Descriptors are part of the
- * configuration library, so they must not refer to a driver (resource/engine/resource_ops.h). They are constant, and any
- * thread may use them. */
+ * configuration library, so they must not refer to a driver (resource/engine/resource_ops.h). They are
+ * constant, and any thread may use them. */
 #pragma once
 
 #include "config/config.h"
@@ -38,15 +38,15 @@ struct resource_type {
         size_t setting_count;
 
         /* Locations of settings that shared code handles, as RESOURCE_FIELD(); 0 if the type has none. */
-        size_t list_offsets[RESOURCE_LISTS_MAX]; /* String lists, which are copied for the driver and freed.
-                                                  */
-        size_t ip_offset;                        /* The struct ip that the resource adds or listens on. */
+        /* String lists, which are copied for the driver and freed. */
+        size_t list_offsets[RESOURCE_LISTS_MAX];
+        size_t ip_offset;        /* The struct ip that the resource adds or listens on. */
         size_t interface_offset; /* The name of a network interface, which can differ between nodes. */
 
         /* Building. Errors are recorded with config_error(). */
 
-        /* Validates the section's title, and may normalize `r->name`. By default, the title must be a name.
-         */
+        /* Validates the section's title, and may normalize `r->name`. By default, the title must be a
+         * name. */
         void (*parse_title)(struct config_tree *t, const struct config_entry *e, struct config_resource *r);
         /* Stores the section's contents in `r`. By default, config_build_settings() does so. */
         void (*build)(struct config_tree *t, const struct config_entry *e, struct config_resource *r,
@@ -82,7 +82,7 @@ struct resource_type {
         int (*compare_extra)(const struct config_resource *a, const struct config_resource *b,
                              const char *who, FILE *to);
         /* Returns true if a reload can change a running resource from `a` to `b` without replacing it. A
-         * setting that is not compared here must be applied by `update` or by the driver's renew(). */
+         * setting that is not compared here must be applied by `update` or by the driver's reconfigure(). */
         bool (*same_instance)(const struct config_resource *a, const struct config_resource *b);
         /* For replicated types: returns false if the change requires restarting the server or device. */
         bool (*same_server)(const struct config_resource *a, const struct config_resource *b);

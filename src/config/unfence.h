@@ -21,8 +21,8 @@ bool config_unfence_is_required(const struct config_fence *f, int node);
  * device that cuts the power. The node can then count as fenced while it is still running. */
 bool config_fences_storage_only(const struct config *c, int node);
 /* Returns true if one of the node's fencing levels only disconnects the node and does not cut its power.
- * Unlike config_fences_storage_only(), this also covers devices without `unfence`, such as one that disables a
- * switch port. */
+ * Unlike config_fences_storage_only(), this also covers devices without `unfence`, such as one that disables
+ * a switch port. */
 bool config_fence_only_isolates(const struct config *c, int node);
 /* Returns a hash of the settings in `f` that determine the node's access to the storage. When the hash
  * changes, the node must unfence itself again. */

@@ -50,8 +50,8 @@ int state_write_boot_count(const char *dir, uint64_t boot)
                 return error;
         int n = snprintf(text, sizeof(text), "%" PRIu64 "\n", boot);
         error = file_replace_preallocated(path, text, (size_t)n, sizeof(text), 0600);
-        /* file_replace_preallocated() normally works on a full disk, because it reserves spare blocks in advance. If the
-         * disk filled up before it could do so, overwrite the file in place. */
+        /* file_replace_preallocated() normally works on a full disk, because it reserves spare blocks in
+         * advance. If the disk filled up before it could do so, overwrite the file in place. */
         return error == -ENOSPC || error == -EDQUOT ? file_overwrite(path, text, (size_t)n) : error;
 }
 

@@ -35,7 +35,8 @@
 #define PATH_VERSION_CURRENT "current.json"
 /* The record of a detached node in the state directory, and a symbolic link to it in the run directory. */
 #define PATH_DETACHED "detached"
-/* The file in a database's directory below path_database_state_dir() that holds haven's record of the local copy. */
+/* The file in a database's directory below path_database_state_dir() that holds haven's record of the local
+ * copy. */
 #define PATH_REPLICA_STATE "memory"
 
 /* Stores "DIR/NAME" in `path`. Returns 0 or -ENAMETOOLONG. */

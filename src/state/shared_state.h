@@ -7,10 +7,10 @@
  * (rule 18). Fields that both processes write are atomic. The ledger contains no pointers.
  *
  * The ledger survives `haven restart`, so a later release must be able to read the ledger of an earlier one.
- * New fields may only be appended to struct shared_state, where the memory already exists and is zero. Each such
- * change increments SHARED_STATE_VERSION, and a zero in a new field must select the behavior of the earlier
- * release. A release refuses a ledger with a later layout, so a downgrade requires stopping and starting
- * havend. */
+ * New fields may only be appended to struct shared_state, where the memory already exists and is zero. Each
+ * such change increments SHARED_STATE_VERSION, and a zero in a new field must select the behavior of the
+ * earlier release. A release refuses a ledger with a later layout, so a downgrade requires stopping and
+ * starting havend. */
 #pragma once
 
 #include "base/instant.h"
@@ -60,8 +60,8 @@ struct shared_group {
         uint32_t ownership; /* enum ownership_state (message.h), for the next haven-core */
 };
 
-/* For a group with replicated data, the stored form of struct sync_set_request (cluster/cluster.h), which concerns the
- * replicas that the primary waits for. It is valid for the epoch in which the group is held. */
+/* For a group with replicated data, the stored form of struct sync_set_request (cluster/cluster.h), which
+ * concerns the replicas that the primary waits for. It is valid for the epoch in which the group is held. */
 /* Here and below, _Alignas(8) gives 32-bit x86 the layout of the other architectures. */
 struct shared_sync_request {
         _Alignas(8) uint64_t requested, wait;
@@ -75,8 +75,8 @@ struct shared_state {
         uint32_t core; /* number of haven-core processes that the supervisor has started */
         /* End of the lease in CLOCK_BOOTTIME. haven-core extends it, and the supervisor enforces it. */
         _Atomic int64_t lease_end_us;
-        /* This field and the next two are part of the promise (struct cluster_shared_state). haven-core writes
-         * them, and only the next haven-core reads them. */
+        /* This field and the next two are part of the promise (struct cluster_shared_state). haven-core
+         * writes them, and only the next haven-core reads them. */
         uint32_t term;
         /* When this node last acknowledged a leader. It is initialized to the supervisor's start time,
          * because an earlier havend may have sent an acknowledgment until then. */
@@ -117,8 +117,8 @@ struct shared_state {
         /* Added in version 6. */
         char lock[GROUPS_MAX][DOCUMENT_NAME_SIZE]; /* name of group[i] if it is a lock */
         /* Added in version 7. */
-        /* Nonzero if the supervisor also releases the addresses in `extra_address`. The supervisor of an earlier
-         * release does not, and `extra_address` must then stay unused. */
+        /* Nonzero if the supervisor also releases the addresses in `extra_address`. The supervisor of an
+         * earlier release does not, and `extra_address` must then stay unused. */
         uint32_t has_extra_addresses;
         struct shared_address extra_address[SHARED_EXTRA_ADDRESSES_MAX];
         /* Added in version 8. From this version on, a `lease_end_us` of INSTANT_NEVER means that the node is
@@ -204,9 +204,9 @@ static inline struct shared_address *shared_address_at(struct shared_state *l, s
         return i < SHARED_ADDRESSES_MAX ? &l->address[i] : &l->extra_address[i - SHARED_ADDRESSES_MAX];
 }
 
-/* Marks an address as HELD, like shared_group_mark_held(). Only haven-core calls this. Returns the entry, which is
- * unchanged if the address was already held. Returns NULL if the address is being released or the table is
- * full. */
+/* Marks an address as HELD, like shared_group_mark_held(). Only haven-core calls this. Returns the entry,
+ * which is unchanged if the address was already held. Returns NULL if the address is being released or the
+ * table is full. */
 struct shared_address *shared_address_mark_held(struct shared_state *l, const struct ip *ip, uint8_t prefix,
                                                 uint32_t ifindex);
 /* Returns the entry for this address that is not FREE, or NULL. */

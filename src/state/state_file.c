@@ -268,8 +268,8 @@ static int write_initial_state(const char *dir, const char *node, char text[stat
         uint64_t old, now = (uint64_t)time(NULL);
 
         text_copy(s.node, sizeof(s.node), node);
-        state_read_boot_count(
-                dir, &old); /* If the file is missing or corrupt, `old` is 0 and the clock is used. */
+        /* If the file is missing or corrupt, `old` is 0 and the clock is used. */
+        state_read_boot_count(dir, &old);
         int error = state_save(dir, &s);
         if (!error) /* The boot count is written last, because only a complete state makes a voter. */
                 error = state_write_boot_count(dir, old + 1 > now ? old + 1 : now);

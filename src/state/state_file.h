@@ -22,8 +22,8 @@
  * exist, the node has no valid state; the function then writes nothing and returns 0 with *ret_boot set to 0.
  * Returns -EBADMSG if the file is corrupt, or another negative errno. *ret_boot is 0 after any error. */
 int state_increment_boot_count(const char *dir, uint64_t *ret_boot);
-/* These functions read and write the boot count, and return 0 or a negative errno. state_read_boot_count() returns
- * -ENOENT for a missing file and -EBADMSG for a corrupt one, and then sets *ret_boot to 0. */
+/* These functions read and write the boot count, and return 0 or a negative errno. state_read_boot_count()
+ * returns -ENOENT for a missing file and -EBADMSG for a corrupt one, and then sets *ret_boot to 0. */
 int state_read_boot_count(const char *dir, uint64_t *ret_boot);
 int state_write_boot_count(const char *dir, uint64_t boot);
 

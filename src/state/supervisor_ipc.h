@@ -86,8 +86,8 @@ struct supervisor_ipc {
  * havend did not start this process, or another negative errno. */
 int supervisor_ipc_open(struct supervisor_ipc *ret_inheritance);
 
-/* Records the new end of the lease in shared memory, and postpones the supervisor's timer to FORCED_RELEASE_DELAY
- * after that time. */
+/* Records the new end of the lease in shared memory, and postpones the supervisor's timer to
+ * FORCED_RELEASE_DELAY after that time. */
 void supervisor_ipc_renew_lease(const struct supervisor_ipc *in, instant lease_end);
 
 /* Sends one of the SAY_* lines to the supervisor. Returns 0 or a negative errno. */

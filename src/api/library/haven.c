@@ -168,7 +168,8 @@ static int64_t group_expiry_us(const struct status_snapshot *c, const struct sta
         return g->everywhere ? c->awake_until_us : c->until_us;
 }
 
-/* Sets the state of a group to HAVEN_AWAY in the snapshot if the time returned by group_expiry_us() has passed. */
+/* Sets the state of a group to HAVEN_AWAY in the snapshot if the time returned by group_expiry_us() has
+ * passed. */
 static void expire_groups(struct status_snapshot *c)
 {
         for (uint32_t i = 0; i < c->count; i++)

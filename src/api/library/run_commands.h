@@ -1,4 +1,5 @@
-/* Definitions that `haven run` and haven-core share. src/daemon/core/group/run_commands.c describes how they cooperate. */
+/* Definitions that `haven run` and haven-core share. src/daemon/core/group/run_commands.c describes how they
+ * cooperate. */
 #pragma once
 
 #include <stdio.h>

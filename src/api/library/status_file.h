@@ -3,9 +3,9 @@
  * and get an answer even while haven-core restarts. If havend dies, readers notice because the expiry time in
  * the file passes.
  *
- * Programs built with other releases read the file. Fields may only be added: at the end of struct status_file_group
- * or struct status_file_group_list, whose sizes are stored in the file, or in `spare`. A change that an earlier library
- * cannot understand requires a new magic number. */
+ * Programs built with other releases read the file. Fields may only be added: at the end of struct
+ * status_file_group or struct status_file_group_list, whose sizes are stored in the file, or in `spare`. A
+ * change that an earlier library cannot understand requires a new magic number. */
 #pragma once
 
 #include "haven.h"

@@ -23,13 +23,14 @@
 #define ERROR_SHIFT 16 /* The errno of a failed start is stored above the bits of the wait status. */
 
 struct child {
-        struct async_spawn
-                *spawn; /* NULL for a contained or adopted process, which does not use `spawn_poll`. */
-        pid_t pid;      /* 0 until the process exists. */
+        /* NULL for a contained or adopted process, which does not use `spawn_poll`. */
+        struct async_spawn *spawn;
+        pid_t pid; /* 0 until the process exists. */
         int pidfd;
         uv_poll_t spawn_poll, exit_poll;
         uv_timer_t kill_timer;
-        int open_handles; /* How many of the three handles above are open; closing the last frees the struct. */
+        /* How many of the three handles above are open; closing the last frees the struct. */
+        int open_handles;
         int pending_signal; /* A signal to send as soon as the process exists, or 0. */
         bool detached;
         child_exit_fn *on_exit; /* NULL after child_abandon_and_kill() or child_detach(). */

@@ -83,7 +83,8 @@ static int exec_child(void *argument)
         int fd[PRE_EXEC_FDS_MAX];
         size_t count = b->count;
 
-        /* Copy the descriptors first, because the event loop closes them and resets `count` after report_pid(). */
+        /* Copy the descriptors first, because the event loop closes them and resets `count` after
+         * report_pid(). */
         memcpy(fd, b->fd, sizeof(fd));
         report_pid(b, getpid());
         pre_exec_reset_process(false);

@@ -7,8 +7,8 @@
  * priority, so it could preempt the pool thread on the same CPU. The loop would then busy-wait for a second,
  * until the kernel throttles it.
  *
- * The data that the work function uses belongs to the worker thread while worker_is_busy() is true, and to the
- * event loop otherwise. Call all functions of this module from the event loop. */
+ * The data that the work function uses belongs to the worker thread while worker_is_busy() is true, and to
+ * the event loop otherwise. Call all functions of this module from the event loop. */
 #pragma once
 
 #include <stdbool.h>

@@ -22,7 +22,8 @@ struct readiness_check {
         span retry_interval; /* time between probes after a confirmed failure; zero means 5 s */
         /* A probe that fails after running this long needs no confirmation. Zero disables this. */
         span conclusive_after;
-        span expected_duration; /* How long a probe normally takes. A result counts as late only after this time. */
+        /* How long a probe normally takes. A result counts as late only after this time. */
+        span expected_duration;
 
         bool running, has_result;
         instant started, result_at;

@@ -2,12 +2,12 @@
  *
  * To the state machine, a strong arbiter is one more voter that never becomes the leader. Like a node, it
  * votes in elections, supports the leader's lease and stores the replicated state (docs/rules.md, rules 1, 4,
- * 6, 7 and 20 to 24). The state machine puts a request into output.arbiter_request. haven-core delivers the request to
- * the arbiter, and returns the reply as CLUSTER_EV_ARBITER. A reply may be lost, because the state machine
- * repeats the request for as long as it needs a reply.
+ * 6, 7 and 20 to 24). The state machine puts a request into output.arbiter_request. haven-core delivers the
+ * request to the arbiter, and returns the reply as CLUSTER_EV_ARBITER. A reply may be lost, because the state
+ * machine repeats the request for as long as it needs a reply.
  *
- * Every arbiter must implement the requests as follows. `highest_term` is the highest term of any VOTE or RENEW that
- * the arbiter has granted.
+ * Every arbiter must implement the requests as follows. `highest_term` is the highest term of any VOTE or
+ * RENEW that the arbiter has granted.
  *
  * PROBE promises nothing. In normal operation, every node sends it periodically to check that the arbiter is
  * reachable.
@@ -25,25 +25,25 @@
  *  - The arbiter stores a version of the replicated state that is newer than `newest`.
  * With a vote, `age` is the time since the arbiter last renewed a lease or was started; it must never
  * overstate that time. For an arbiter without a clock, `age` is how long the requester has seen no renewal. A
- * renewal binds the arbiter for `dead`, or for the `promise_duration` that its request named. If an earlier request
- * named a longer time, `lease_remaining` reports how much of that time remains.
+ * renewal binds the arbiter for `dead`, or for the `promise_duration` that its request named. If an earlier
+ * request named a longer time, `lease_remaining` reports how much of that time remains.
  *
- * RENEW is granted unless `highest_term` is higher than `term`. `highest_term` then becomes `term`, and is stored before
- * the reply is sent. If the vote of that term has not been cast yet, it goes to the requester. If two nodes
- * may have claimed the same term (disk arbiter), neither lease is renewed, and the reply has `vote_conflict` set.
- * The lease starts at cluster_event.requested_at, which the caller reads before it sends or writes any part of the
- * request. If the request carries the replicated state, a yes also means that the arbiter has stored that
- * state, unless it has a newer version or lacks the space (etcd). `stored` names the version that the arbiter
- * has.
+ * RENEW is granted unless `highest_term` is higher than `term`. `highest_term` then becomes `term`, and is
+ * stored before the reply is sent. If the vote of that term has not been cast yet, it goes to the requester.
+ * If two nodes may have claimed the same term (disk arbiter), neither lease is renewed, and the reply has
+ * `vote_conflict` set. The lease starts at cluster_event.requested_at, which the caller reads before it sends
+ * or writes any part of the request. If the request carries the replicated state, a yes also means that the
+ * arbiter has stored that state, unless it has a newer version or lacks the space (etcd). `stored` names the
+ * version that the arbiter has.
  *
  * Whenever the arbiter's replicated state is newer than the requester's `newest`, the reply includes it (rule
  * 7).
  *
- * An arbiter that has lost its persistent state grants no pre-vote, vote or renewal, and sets `state_lost` in every
- * reply. It first waits for `dead` from its start. A request with `may_readmit` that is sent after this wait then
- * gives it a term, a vote and the replicated state again (rule 6). The same applies if `highest_term` or the
- * replicated state is older than what the arbiter has reported before, which means that it was restored from
- * an old copy.
+ * An arbiter that has lost its persistent state grants no pre-vote, vote or renewal, and sets `state_lost` in
+ * every reply. It first waits for `dead` from its start. A request with `may_readmit` that is sent after this
+ * wait then gives it a term, a vote and the replicated state again (rule 6). The same applies if
+ * `highest_term` or the replicated state is older than what the arbiter has reported before, which means that
+ * it was restored from an old copy.
  *
  * An arbiter that cannot store the replicated state (fence) returns the requester's `newest` as `stored`.
  * docs/safety.md describes the consequences. */
@@ -80,8 +80,8 @@ struct arbiter_request {
          * such a request can give the vote back to an arbiter that has lost its state. */
         bool may_readmit;
         /* The replicated state that the arbiter is to store, or NULL if the arbiter is believed to have it
-         * already. It is sent only with RENEW, or with a request that has `may_readmit` set. The pointer is valid
-         * until the next step. */
+         * already. It is sent only with RENEW, or with a request that has `may_readmit` set. The pointer is
+         * valid until the next step. */
         const struct document *document;
         /* The highest term and version that the arbiter has reported to the requester; 0: none. An arbiter
          * whose own values are lower must have been restored from an old copy. */

@@ -142,8 +142,8 @@ enum cas_action cas_arbiter_evaluate_request(struct cas_arbiter *r, instant now,
         asked.run_id = FIXED_RUN_ID;
         asked.seq = 1;
         /* An arbiter without state may be readmitted only by a request that was made after a wait of `dead`
-         * (rule 6). A real witness proves this with a new `run_id`. Here the time of the request is known, and
-         * is checked directly. */
+         * (rule 6). A real witness proves this with a new `run_id`. Here the time of the request is known,
+         * and is checked directly. */
         w->waited = true;
         asked.may_readmit &= span_between(r->first_seen, asked_at).us >= timing_add_drift(q->dead).us;
         (void)witness_evaluate_request(w, now, &asked, ret_answer);

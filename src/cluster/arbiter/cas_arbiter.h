@@ -2,9 +2,9 @@
  * 24).
  *
  * The store has no clock and makes no decisions. Each node reads the key, and itself applies the rules of a
- * witness (witness_vote.h) to the value. It writes the result on the condition that the key still has the revision
- * that it read, which means that no other node has voted or renewed in between. A node measures the age of a
- * renewal on its own clock, from when it first saw that renewal, so it never overestimates the age.
+ * witness (witness_vote.h) to the value. It writes the result on the condition that the key still has the
+ * revision that it read, which means that no other node has voted or renewed in between. A node measures the
+ * age of a renewal on its own clock, from when it first saw that renewal, so it never overestimates the age.
  *
  * etcd keeps every value until its history is compacted, so constant renewals would fill it while a node is
  * offline. After many renewals in a row, the leader therefore moves the value to a second key, called the
@@ -32,8 +32,9 @@
 
 struct cas_arbiter {
         bool key_exists, seen;
-        int64_t revision;   /* of the key; 0: the key does not exist */
-        instant first_seen; /* when this node first saw the present values of `key_exists` and `state.voter` */
+        int64_t revision; /* of the key; 0: the key does not exist */
+        /* when this node first saw the present values of `key_exists` and `state.voter` */
+        instant first_seen;
         struct witness_state state;
         uint32_t lease_holder;
         uint64_t renewal; /* a value that is unique to each renewal; 0: none */
@@ -57,8 +58,8 @@ struct cas_arbiter {
 };
 
 /* Records the result of a read that has just completed. `revision` is 0 if neither key exists, and `quiet`
- * means that only the quiet key exists. Returns false if the value is not in haven's format; cas_arbiter_evaluate_request()
- * must then not be called. */
+ * means that only the quiet key exists. Returns false if the value is not in haven's format;
+ * cas_arbiter_evaluate_request() must then not be called. */
 bool cas_arbiter_on_read(struct cas_arbiter *r, instant now, int64_t revision, bool quiet,
                          const uint8_t *bytes, size_t n);
 
@@ -78,7 +79,7 @@ enum cas_action cas_arbiter_evaluate_request(struct cas_arbiter *r, instant now,
 /* Records that the swap has succeeded, and that the key now has this revision. */
 void cas_arbiter_on_swapped(struct cas_arbiter *r, instant now, int64_t revision);
 /* Handles a swap that the store has rejected, or whose outcome is unknown. Returns true if the preceding read
- * has renewed the lease anyway. `answer`, which came from cas_arbiter_evaluate_request(), is then updated to name the
- * version that the store still has. */
+ * has renewed the lease anyway. `answer`, which came from cas_arbiter_evaluate_request(), is then updated to
+ * name the version that the store still has. */
 bool cas_arbiter_on_swap_failed(struct cas_arbiter *r, instant now, instant asked_at,
                                 const struct witness_request *q, struct witness_reply *answer);

@@ -2,8 +2,9 @@
  * that it follows.
  *
  * Like the state machine, this code makes no system calls, reads no clock and allocates no memory. The caller
- * (src/quorum/witness or the simulator) authenticates the packets, saves `kept` to disk and sends the answers. The
- * replicated state is opaque bytes here, so a witness can store it without running the cluster's release. */
+ * (src/quorum/witness or the simulator) authenticates the packets, saves `kept` to disk and sends the
+ * answers. The replicated state is opaque bytes here, so a witness can store it without running the cluster's
+ * release. */
 #pragma once
 
 #include "cluster/arbiter/arbiter.h"
@@ -32,8 +33,8 @@ struct witness {
         /* The witness has discarded `state`, because that state was older than what the witness had reported
          * before. */
         bool state_outdated;
-        /* The witness has no state, and has waited until all of its earlier promises have expired. `run_id` was
-         * changed at the end of the wait. */
+        /* The witness has no state, and has waited until all of its earlier promises have expired. `run_id`
+         * was changed at the end of the wait. */
         bool waited;
         instant started;
         instant renewed; /* when it last renewed a lease; LONG_AGO: not since it started */

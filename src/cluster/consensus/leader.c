@@ -227,8 +227,8 @@ void leader_start_term(struct cluster *c)
                 fencing_suspect_silent_nodes(c);
         if (!c->has_newest_state)
                 replication_clear_sync_sets(c);
-        /* The state now counts as the newest, because replication_clear_sync_sets() has recorded any uncertainty in it
-         * (K3). */
+        /* The state now counts as the newest, because replication_clear_sync_sets() has recorded any
+         * uncertainty in it (K3). */
         c->has_newest_state = true;
         for (uint8_t i = 0; i < c->settings->node_count; i++) {
                 c->peer[i].acked_send_time = INSTANT_LONG_AGO;

@@ -5,10 +5,10 @@
  * changes the values in effect to the configured ones. It does so in steps, each of which is safe together
  * with the previous one, because some nodes learn of a step earlier than others.
  *
- * No lease may last longer than any node waits before it takes over (L <= D, less the margins in timing/timing.c).
- * When `dead` increases, all nodes therefore first wait longer, and only then do leases become longer. When
- * `dead` decreases, leases first become shorter, and the nodes shorten their wait only after the last long
- * lease has expired. */
+ * No lease may last longer than any node waits before it takes over (L <= D, less the margins in
+ * timing/timing.c). When `dead` increases, all nodes therefore first wait longer, and only then do leases
+ * become longer. When `dead` decreases, leases first become shorter, and the nodes shorten their wait only
+ * after the last long lease has expired. */
 #include "cluster/cluster_internal.h"
 
 #include "base/duration.h"
@@ -122,8 +122,8 @@ static bool next_timing_step(struct cluster *c, const struct document_timing *no
         return common && instant_reached(c->now, instant_add(c->timing_common, c->timing.dead_with_drift));
 }
 
-/* Logs why a change is deferred, once this has lasted for DEFERRAL_LOG_DELAY. Nodes are reloaded one after another,
- * so brief differences are normal. */
+/* Logs why a change is deferred, once this has lasted for DEFERRAL_LOG_DELAY. Nodes are reloaded one after
+ * another, so brief differences are normal. */
 static void log_deferred_change(struct cluster *c, const char *why, uint8_t node, const char *what)
 {
         if (c->deferred_since.us == INSTANT_LONG_AGO.us) {
@@ -200,8 +200,8 @@ bool membership_own_index_matches(const struct cluster *c, const struct document
 void membership_record_members(struct cluster *c)
 {
         struct document *d = &c->state.document;
-        struct voter_sets v =
-                voters_current_sets(c); /* Without a replicated state, these are the configured nodes. */
+        /* Without a replicated state, these are the configured nodes. */
+        struct voter_sets v = voters_current_sets(c);
 
         if (d->version.n == 0) {
                 d->members = c->settings->members;

@@ -111,8 +111,8 @@ struct peer {
         instant stalled_at; /* arrival of the peer's last delay report, which named the pause `stall` */
         span stall;
         span time_without_report; /* how long the peer has sent messages without a delay report */
-        instant delay_report_sent,
-                delay_report_due;      /* times of this node's last and next delay report to the peer */
+        /* times of this node's last and next delay report to the peer */
+        instant delay_report_sent, delay_report_due;
         struct restart_report restart; /* the latest report of the peer's current incarnation */
         instant restart_due;           /* time of this node's next such report to the peer */
         struct peer_fencing_state fencing;

@@ -96,8 +96,8 @@ static void store_peer_status(struct cluster *c, struct peer *p, const struct me
 
 static void store_group_reports(struct cluster *c, const struct message *m)
 {
-        lock_on_peer_request(
-                c, m->lock); /* Add the lock first, so that the sender's report about it is not skipped. */
+        /* Add the lock first, so that the sender's report about it is not skipped. */
+        lock_on_peer_request(c, m->lock);
         for (uint8_t g = 0; g < c->settings->group_count; g++)
                 c->facts[g][m->from].configured = c->facts[g][m->from].not_ready = false;
         for (uint8_t i = 0; i < m->group_count; i++) {
@@ -261,8 +261,8 @@ static void mark_peer_down(struct cluster *c, uint8_t node)
                             duration_format(span_between(p->heard, c->now), silent));
 }
 
-/* Logs that the peer's configuration differs or matches again, once this has lasted for CONFIG_MISMATCH_GRACE.
- * Reloading all nodes takes a while, and differences are normal during that time. */
+/* Logs that the peer's configuration differs or matches again, once this has lasted for
+ * CONFIG_MISMATCH_GRACE. Reloading all nodes takes a while, and differences are normal during that time. */
 static void check_config_mismatch(struct cluster *c, uint8_t node)
 {
         struct peer *p = &c->peer[node];

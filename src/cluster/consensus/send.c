@@ -7,9 +7,9 @@
  * serves as the follower's heartbeat, so a follower sends to the leader on its own only if the leader's
  * heartbeat is missing.
  *
- * If leases are shorter than two heartbeat intervals, lost messages are retransmitted (`retransmit` in timing/timing.h).
- * The leader repeats a heartbeat that is not acknowledged, and a follower repeats an acknowledgment that is
- * not followed by a grant. */
+ * If leases are shorter than two heartbeat intervals, lost messages are retransmitted (`retransmit` in
+ * timing/timing.h). The leader repeats a heartbeat that is not acknowledged, and a follower repeats an
+ * acknowledgment that is not followed by a grant. */
 #include "cluster/cluster_internal.h"
 #include "cluster/freeze/freeze.h"
 

@@ -46,8 +46,8 @@ void cluster_advance_shutdown(struct cluster *c)
 
         if (!c->leaving || c->left || (!detaches && !holds_no_groups(c)))
                 return;
-        /* The groups cannot fail over before the leader has removed the mark. A node that has just returned may not
-         * have heard the leader yet. */
+        /* The groups cannot fail over before the leader has removed the mark. A node that has just returned
+         * may not have heard the leader yet. */
         if (marked && !detaches && !instant_reached(c->now, c->detach.deadline))
                 return;
         if (c->role == ROLE_LEADER && has_remaining_voter(c)) {

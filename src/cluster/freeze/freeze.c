@@ -248,7 +248,8 @@ static const char *epoch_end_reason(const struct cluster *c, uint8_t g, const st
         return NULL;
 }
 
-/* Parks or stops the frozen group if it cannot be resumed under its epoch. Returns whether that is the case. */
+/* Parks or stops the frozen group if it cannot be resumed under its epoch. Returns whether that is the
+ * case. */
 static bool end_epoch_if_unresumable(struct cluster *c, uint8_t g, const struct assignment *a)
 {
         const char *ended = epoch_end_reason(c, g, a), *must_stop = freeze_end_reason(c, g);
@@ -267,7 +268,8 @@ static bool is_ready_to_resume(const struct cluster *c, uint8_t g, const struct 
 {
         bool successor_stops = a && freeze_is_handback(a) && peer_holds_epoch(c, a->from, g, a->from_epoch) &&
                                cluster_group_report(c, a->from, g).freeze == FREEZE_YIELDED;
-        /* A group cannot be frozen while it is resuming, so a lease that is about to end would cause a restart. */
+        /* A group cannot be frozen while it is resuming, so a lease that is about to end would cause a
+         * restart. */
         instant resumed = instant_add(c->now, span_us(c->timing.lease.us / 8));
 
         return cluster_has_lease(c, resumed) && !c->ownership[g].not_ready && !successor_stops &&

@@ -2,8 +2,8 @@
  * that loses its lease or its network removes the group's virtual IPs and freezes the group's processes. The
  * node resumes the group under the same epoch if no other node has served the group in the meantime.
  *
- * A frozen group is in the state OWNERSHIP_STARTING, so code that does not know about freezing treats the group as
- * held but not running. These functions are for use in src/cluster only. */
+ * A frozen group is in the state OWNERSHIP_STARTING, so code that does not know about freezing treats the
+ * group as held but not running. These functions are for use in src/cluster only. */
 #pragma once
 
 #include "cluster/cluster_internal.h"
@@ -46,17 +46,18 @@ bool freeze_is_supported(const struct cluster *c);
 /* Freezes the group if possible. Returns false if the caller must stop the group instead. `why` is for the
  * event log. */
 bool freeze_begin(struct cluster *c, uint8_t g, const char *why);
-/* Like freeze_begin(), for the source of a move. The group is frozen only if the move is due to a loss of this
- * node's network. */
+/* Like freeze_begin(), for the source of a move. The group is frozen only if the move is due to a loss of
+ * this node's network. */
 bool freeze_begin_for_move(struct cluster *c, uint8_t g);
 /* Resumes, parks or stops a frozen group when the time has come. `a` may be NULL. */
 void freeze_update_group(struct cluster *c, uint8_t g, const struct assignment *a);
 /* Returns why a frozen or parked group must be stopped whatever its assignment is, or NULL. */
 const char *freeze_end_reason(struct cluster *c, uint8_t g);
-/* Returns whether this node, as the source of a move, reports the release as soon as the addresses are removed,
- * because the target only has to resume the group (rule 45). */
+/* Returns whether this node, as the source of a move, reports the release as soon as the addresses are
+ * removed, because the target only has to resume the group (rule 45). */
 bool freeze_releases_early(const struct cluster *c, uint8_t g, const struct assignment *a);
-/* Updates the group's `struct group_freeze_state`. Called in every step, before the group is started. `a` may be NULL. */
+/* Updates the group's `struct group_freeze_state`. Called in every step, before the group is started. `a` may
+ * be NULL. */
 void freeze_track_group(struct cluster *c, uint8_t g, const struct assignment *a);
 /* Returns the value for `freeze` in this node's report on the group. */
 enum freeze_phase freeze_reported_phase(const struct cluster *c, uint8_t g);

@@ -1,8 +1,8 @@
 /* The leader's decisions about frozen groups (freeze.h; docs/rules.md, rule 42).
  *
- * A failover does not wait for a frozen owner. If that owner returns while its successor is still starting the
- * group, the leader hands the group back. A handback is recorded like a switchover from the successor, except
- * that the owner keeps its earlier epoch. */
+ * A failover does not wait for a frozen owner. If that owner returns while its successor is still starting
+ * the group, the leader hands the group back. A handback is recorded like a switchover from the successor,
+ * except that the owner keeps its earlier epoch. */
 #include "cluster/freeze/freeze.h"
 
 /* Each handback aborts the successor's start. Without this limit, a flapping node could prevent the failover
@@ -52,8 +52,8 @@ struct handback_state freeze_inherited_handback(const struct cluster *c, uint8_t
                                                                                 : (struct handback_state){0};
 }
 
-/* Returns whether the reports prove that, since this node froze the group, no node has held it under any epoch
- * but the present one. A node seals each epoch that it gives up, and forgets that only in a restart. */
+/* Returns whether the reports prove that, since this node froze the group, no node has held it under any
+ * epoch but the present one. A node seals each epoch that it gives up, and forgets that only in a restart. */
 static bool reports_prove_succession(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
         instant frozen = c->ownership[g].freezing.since;
@@ -140,8 +140,8 @@ static bool count_handback(struct handback_state *h, instant now)
         return true;
 }
 
-/* Returns whether a group in `restart-with` has failed over too, and has not gone back. The frozen group would
- * have to restart, so a handback would only abort the successor's start. */
+/* Returns whether a group in `restart-with` has failed over too, and has not gone back. The frozen group
+ * would have to restart, so a handback would only abort the successor's start. */
 static bool provider_has_moved(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
         for (uint64_t left = c->settings->group[g].restart_with & ~freeze_colocated_groups(c, g); left;

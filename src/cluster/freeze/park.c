@@ -17,7 +17,8 @@ bool park_is_possible(const struct cluster *c, uint8_t g)
         return true;
 }
 
-/* Returns the group's placement as it will be when this node has recovered and has been stable long enough. */
+/* Returns the group's placement as it will be when this node has recovered and has been stable long
+ * enough. */
 static struct placement place_after_recovery(const struct cluster *c, uint8_t g)
 {
         struct placement_query q;

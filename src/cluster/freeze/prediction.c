@@ -1,5 +1,5 @@
-/* Predicts whether a node would freeze a group or stop it (timing/restart_cost.h). The prediction serves the status
- * and the choice of the failure timeout; no safety rule depends on it. */
+/* Predicts whether a node would freeze a group or stop it (timing/restart_cost.h). The prediction serves the
+ * status and the choice of the failure timeout; no safety rule depends on it. */
 #include "cluster/cluster_internal.h"
 
 void cluster_set_unfreezable(struct cluster *c, uint8_t group, bool unfreezable)

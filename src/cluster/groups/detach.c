@@ -60,7 +60,8 @@ static bool owns_unconfigured_group(const struct cluster *c, uint8_t node)
         return false;
 }
 
-/* After a reload has restored a group, the leader would move it away from an owner that has not reported on it yet. */
+/* After a reload has restored a group, the leader would move it away from an owner that has not reported on
+ * it yet. */
 static bool has_reported_its_groups(const struct cluster *c, uint8_t node)
 {
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
@@ -71,7 +72,8 @@ static bool has_reported_its_groups(const struct cluster *c, uint8_t node)
         return true;
 }
 
-/* The mark stays while a node that has returned may run an unconfigured group, because detach_blocking_node() needs it. */
+/* The mark stays while a node that has returned may run an unconfigured group, because detach_blocking_node()
+ * needs it. */
 static bool may_attach(const struct cluster *c, uint8_t node)
 {
         if (!has_withdrawn_request(c, node))
@@ -96,7 +98,8 @@ void detach_update_as_leader(struct cluster *c)
         }
 }
 
-/* A group that already has an entry is suspect too. Fencing adds entries, and a former name keeps its entry. */
+/* A group that already has an entry is suspect too. Fencing adds entries, and a former name keeps its
+ * entry. */
 uint8_t detach_blocking_node(const struct cluster *c, uint8_t g)
 {
         const struct assignment *a = group_assignment(c, g);
@@ -268,8 +271,9 @@ static bool has_stopped_everything(const struct cluster *c)
         return c->leaving && !unconfigured_any_running(c);
 }
 
-/* The groups would stop if the first lease ended before the next heartbeat, so such a lease is not accepted. A node
- * that has stopped its groups to shut down needs no lease. It waits for the removal of the mark until `deadline` (consensus/shutdown.c). */
+/* The groups would stop if the first lease ended before the next heartbeat, so such a lease is not accepted.
+ * A node that has stopped its groups to shut down needs no lease. It waits for the removal of the mark until
+ * `deadline` (consensus/shutdown.c). */
 static void advance_rejoin(struct cluster *c)
 {
         if (is_marked_detached(c, c->settings->self) && !has_stopped_everything(c) &&

@@ -41,6 +41,7 @@ void detach_update_as_leader(struct cluster *c);
 bool detach_is_node_silent(const struct cluster *c, uint8_t node, instant now);
 /* Returns whether detach_is_node_silent() is true for the node, and the group might be running there. */
 bool detach_is_group_state_unknown(const struct cluster *c, uint8_t g, uint8_t node, instant now);
-/* Corrects the state and the reason of a group for which detach_is_group_state_unknown() is true on any node. */
+/* Corrects the state and the reason of a group for which detach_is_group_state_unknown() is true on any
+ * node. */
 enum group_state detach_adjust_status(const struct cluster *c, uint8_t g, instant now, enum group_state state,
                                       struct state_reason *r);

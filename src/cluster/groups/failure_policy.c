@@ -1,6 +1,8 @@
-/* The leader's part of the settings `on-failure` and `on-stop-failure`: what follows when a group has failed on a node.
+/* The leader's part of the settings `on-failure` and `on-stop-failure`: what follows when a group has failed
+ * on a node.
  *
- * Every decision follows from the state that the node keeps reporting, so a new leader continues where the last one stopped. */
+ * Every decision follows from the state that the node keeps reporting, so a new leader continues where the
+ * last one stopped. */
 #include "cluster/arbiter/fence_limit.h"
 #include "cluster/cluster_internal.h"
 #include "cluster/groups/policies.h"

@@ -1,8 +1,8 @@
 /* The setting `instances`: a group with `everywhere = yes` runs on only some of its nodes.
  *
- * Each node decides for itself, from what the other nodes report. Running instances stay where they are, and a missing one starts
- * on the first idle node of the group's list. Nothing in such a group is exclusive, so a surplus instance on a node without a
- * quorum is no safety problem. */
+ * Each node decides for itself, from what the other nodes report. Running instances stay where they are, and
+ * a missing one starts on the first idle node of the group's list. Nothing in such a group is exclusive, so a
+ * surplus instance on a node without a quorum is no safety problem. */
 #include "cluster/cluster_internal.h"
 #include "cluster/groups/policies.h"
 

@@ -109,9 +109,9 @@ bool maintenance_must_stop_group(const struct cluster *c, uint8_t g)
                 (maintenance_is_suspended(c, g) && !start_order_has_active_dependent(c, g, true)));
 }
 
-/* Returns the initial state of a group that no haven-core of this boot has known. This is OWNERSHIP_STOPPING, so
- * that leftover resources are stopped, unless haven has never managed the group. A node without a valid state
- * file cannot know whether it has run the group, so it always stops them. */
+/* Returns the initial state of a group that no haven-core of this boot has known. This is OWNERSHIP_STOPPING,
+ * so that leftover resources are stopped, unless haven has never managed the group. A node without a valid
+ * state file cannot know whether it has run the group, so it always stops them. */
 struct group_ownership ownership_initial_state(const struct cluster *c, const struct cluster_group *group)
 {
         if (c->valid && maintenance_was_never_managed(group, &c->state.document))
@@ -120,8 +120,8 @@ struct group_ownership ownership_initial_state(const struct cluster *c, const st
 }
 
 /* Tracks whether the state file on disk still says that haven has never managed the group. While it does, the
- * group must not start here. After a crash, ownership_initial_state() would trust that file and leave the group's
- * resources running. */
+ * group must not start here. After a crash, ownership_initial_state() would trust that file and leave the
+ * group's resources running. */
 void maintenance_track_never_managed(struct cluster *c, uint8_t g)
 {
         struct group_ownership *t = &c->ownership[g];

@@ -463,8 +463,8 @@ static void track_address_conflict(struct cluster *c, uint8_t g, const struct as
                 t->address_conflict = h.refused;
 }
 
-/* Makes a parked group the warm part of a new assignment. The node first waits until the leader has recorded the
- * release of the earlier epoch, because only a report of OWNERSHIP_NONE proves that release. */
+/* Makes a parked group the warm part of a new assignment. The node first waits until the leader has recorded
+ * the release of the earlier epoch, because only a report of OWNERSHIP_NONE proves that release. */
 static void update_parked_group(struct cluster *c, uint8_t g, const struct assignment *a)
 {
         struct group_ownership *t = &c->ownership[g];

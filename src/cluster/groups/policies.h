@@ -12,8 +12,8 @@ struct provider_digests restart_with_provider_digests(const struct cluster *c, u
 void restart_with_stop_if_needed(struct cluster *c, uint8_t g);
 /* Returns why a frozen or parked group must be stopped instead of being resumed, or NULL. */
 const char *restart_with_frozen_reason(struct cluster *c, uint8_t g);
-/* Records that the provider, which was frozen in the epoch `was`, resumes in the epoch `is`. A dependent that was
- * frozen with it, and has no other provider, then needs no restart. */
+/* Records that the provider, which was frozen in the epoch `was`, resumes in the epoch `is`. A dependent that
+ * was frozen with it, and has no other provider, then needs no restart. */
 void restart_with_on_provider_resumed(struct cluster *c, uint8_t provider, struct epoch was, struct epoch is);
 /* Returns whether a planned stop of the provider must wait for a dependent. */
 bool restart_with_delays_stop(const struct cluster *c, uint8_t provider);

@@ -65,7 +65,8 @@ static bool is_provider_down(const struct cluster *c, uint8_t provider)
         return start_order_needs_local_instance(c, provider) && is_down_on(c, c->settings->self, provider);
 }
 
-/* Returns whether the provider is about to be frozen, because it is moving away from a node without a network. */
+/* Returns whether the provider is about to be frozen, because it is moving away from a node without a
+ * network. */
 static bool is_provider_disconnected(const struct cluster *c, uint8_t provider)
 {
         const struct assignment *a = group_assignment(c, provider);
@@ -159,8 +160,8 @@ void restart_with_stop_if_needed(struct cluster *c, uint8_t g)
 
 const char *restart_with_frozen_reason(struct cluster *c, uint8_t g)
 {
-        /* A provider that was frozen together with the dependent may resume too, so its failover proves nothing
-         * yet. The dependent cannot resume before the provider has (setting `after`). */
+        /* A provider that was frozen together with the dependent may resume too, so its failover proves
+         * nothing yet. The dependent cannot resume before the provider has (setting `after`). */
         for (uint64_t left = c->settings->group[g].restart_with; left; left &= left - 1) {
                 uint8_t provider = (uint8_t)__builtin_ctzll(left);
                 const struct group_ownership *t = &c->ownership[provider];
@@ -182,7 +183,8 @@ void restart_with_on_provider_resumed(struct cluster *c, uint8_t provider, struc
         }
 }
 
-/* Returns a bit for the state of the group on the node. A frozen group has the bit FROZEN_STATE_BIT instead. */
+/* Returns a bit for the state of the group on the node. A frozen group has the bit FROZEN_STATE_BIT
+ * instead. */
 #define FROZEN_STATE_BIT (1U << 31)
 static unsigned state_bit(const struct cluster *c, uint8_t node, uint8_t g)
 {

@@ -32,8 +32,9 @@ static bool is_started(const struct cluster *c, uint8_t g)
         return false;
 }
 
-/* Returns whether a detached node has left the group running. A node detaches only while the groups that it owns are
- * started. With `instances`, the node may have been a spare, and another node starts an instance in its place. */
+/* Returns whether a detached node has left the group running. A node detaches only while the groups that it
+ * owns are started. With `instances`, the node may have been a spare, and another node starts an instance in
+ * its place. */
 static bool is_running_detached(const struct cluster *c, uint8_t g)
 {
         const struct assignment *a = group_assignment(c, g);

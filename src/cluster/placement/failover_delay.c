@@ -5,9 +5,9 @@
 /* The number of heartbeat intervals within which a running node is heard after a disturbance has ended. */
 #define RECONNECT_HEARTBEATS 3
 
-/* If this node was without a lease too, the disturbance may have affected the whole cluster, and the owner may
- * be about to return. The wait is no longer than the time without a lease. That time is normally zero when
- * only the owner fails, except with the fence arbiter, which has then powered the owner off. */
+/* If this node was without a lease too, the disturbance may have affected the whole cluster, and the owner
+ * may be about to return. The wait is no longer than the time without a lease. That time is normally zero
+ * when only the owner fails, except with the fence arbiter, which has then powered the owner off. */
 void failover_delay_track_lease(struct cluster *c)
 {
         if (!instant_before(c->now, c->shared.lease_end)) {

@@ -146,8 +146,8 @@ static bool has_pending_switchover(const struct cluster *c, uint64_t unit, uint8
         return false;
 }
 
-/* Returns whether an owner is starting a group of the unit by requests to a cloud provider. A failback must not
- * interrupt that start, because the owner's request could complete after that of the next owner. */
+/* Returns whether an owner is starting a group of the unit by requests to a cloud provider. A failback must
+ * not interrupt that start, because the owner's request could complete after that of the next owner. */
 static bool has_cloud_start_in_progress(const struct cluster *c, uint64_t unit)
 {
         for (; unit; unit &= unit - 1) {
@@ -300,8 +300,8 @@ void leader_make_decisions(struct cluster *c)
         bool listens = instant_before(c->now, c->listen_until) && arbiter_may_be_split(c); /* rule 47 */
         if (!c->state.document.maintenance && !listens)
                 update_assignments(c);
-        locks_update_as_leader(
-                c); /* Locks are also granted during maintenance, because programs keep running. */
+        /* Locks are also granted during maintenance, because programs keep running. */
+        locks_update_as_leader(c);
         if (!c->edited)
                 failure_policy_resign_if_needed(c);
 }

@@ -12,9 +12,9 @@
 
 #include <string.h>
 
-/* A node's eligibility for a group. Placement chooses a ELIGIBILITY_OK node, or a ELIGIBILITY_DEGRADED node if there is no
- * better one. If all nodes that could run the group are ELIGIBILITY_NOT_READY, the group waits until one of them is
- * ready. */
+/* A node's eligibility for a group. Placement chooses a ELIGIBILITY_OK node, or a ELIGIBILITY_DEGRADED node
+ * if there is no better one. If all nodes that could run the group are ELIGIBILITY_NOT_READY, the group waits
+ * until one of them is ready. */
 enum eligibility {
         ELIGIBILITY_OK,
         ELIGIBILITY_OFFLINE,
@@ -84,8 +84,9 @@ const char *placement_reason_text(enum placement_reason r);
 struct placement {
         uint8_t to; /* NODE_NONE: the group should have no owner */
         enum placement_reason reason;
-        uint8_t main_group; /* the group whose node list, failback setting and name count for the whole unit */
-        uint64_t unit;      /* the groups that are placed together: this one, and those linked by `with` */
+        /* the group whose node list, failback setting and name count for the whole unit */
+        uint8_t main_group;
+        uint64_t unit; /* the groups that are placed together: this one, and those linked by `with` */
 };
 
 /* Fills one entry of `ret` for each group in the settings. */

@@ -1,11 +1,11 @@
 /* This node's part in groups whose data is replicated to each of their nodes (docs/rules.md, K1 to K11).
  * sync_set.c has the leader's part.
  *
- * The replicated state records the synchronous set (`sync_set`): the nodes that have every acknowledged write.
- * The primary acknowledges a write only after all of these nodes have it. The group's owner requests changes
- * to the set, and lets the primary stop waiting for a replica only after the smaller set has been committed.
- * A primary that is cut off from the cluster therefore never acknowledges a write that its successor
- * lacks. */
+ * The replicated state records the synchronous set (`sync_set`): the nodes that have every acknowledged
+ * write. The primary acknowledges a write only after all of these nodes have it. The group's owner requests
+ * changes to the set, and lets the primary stop waiting for a replica only after the smaller set has been
+ * committed. A primary that is cut off from the cluster therefore never acknowledges a write that its
+ * successor lacks. */
 #include "cluster/cluster_internal.h"
 
 #include <assert.h>
@@ -218,8 +218,8 @@ static void update_sync_set_request(struct cluster *c, uint8_t g)
         if (!k->primary_reported || c->ownership[g].state == OWNERSHIP_STOPPING ||
             c->ownership[g].state == OWNERSHIP_STOP_FAILED)
                 return;
-        /* A frozen primary is cut off itself. If it dropped its replicas, it would return as the only node that can
-         * run the group. */
+        /* A frozen primary is cut off itself. If it dropped its replicas, it would return as the only node
+         * that can run the group. */
         if (c->ownership[g].freezing.phase != FREEZE_NONE) {
                 for (uint8_t i = 0; i < c->settings->node_count; i++)
                         k->responded_at[i] = k->marked_at[i] = c->now;
@@ -236,8 +236,8 @@ static void update_sync_set_request(struct cluster *c, uint8_t g)
 
 /* --- This node's own copy --- */
 
-/* Sets `was_out_of_sync` when this node sees that it is outside the synchronous set. If the node is in the set later, it
- * must have joined with its present data, so that data may receive the marker (K7).
+/* Sets `was_out_of_sync` when this node sees that it is outside the synchronous set. If the node is in the
+ * set later, it must have joined with its present data, so that data may receive the marker (K7).
  *
  * Only a version that a current leader has committed proves that the node is outside the set. The version on
  * this node's disk may date from before the node joined the set, and the data may have been replaced since. A
@@ -324,9 +324,9 @@ static uint8_t choose_upstream_node(const struct cluster *c, uint8_t g, const st
 }
 
 /* Returns whether this node's data may receive the group's first marker (K7). Only the first primary may
- * write that marker, while `initial_data` in the replicated state still allows it. This node must also hold the
- * group under the epoch of `a`. Otherwise the node may know the assignment only from its state file, and its
- * data may have been restored from a backup since. */
+ * write that marker, while `initial_data` in the replicated state still allows it. This node must also hold
+ * the group under the epoch of `a`. Otherwise the node may know the assignment only from its state file, and
+ * its data may have been restored from a backup since. */
 static bool may_write_first_marker(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
         const struct group_replication *k = &c->replication[g];

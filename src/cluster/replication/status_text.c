@@ -88,8 +88,8 @@ static uint64_t group_node_mask(const struct cluster *c, uint8_t g)
         return nodes & ~c->settings->vacant;
 }
 
-/* Explains why a group waits when it is unknown which node has its latest data. replication_clear_sync_sets() has then
- * cleared the synchronous set. */
+/* Explains why a group waits when it is unknown which node has its latest data. replication_clear_sync_sets()
+ * has then cleared the synchronous set. */
 static void explain_latest_data_unknown(const struct cluster *c, uint8_t g, char *text, size_t size)
 {
         uint8_t node = most_advanced_replica(c, g);
@@ -220,7 +220,8 @@ void replication_explain(const struct cluster *c, uint8_t g, const struct assign
         for (uint64_t left = group_node_mask(c, g); left; left &= left - 1) {
                 uint8_t node = (uint8_t)__builtin_ctzll(left);
                 struct replica_report copy = replication_node_report(c, node, g);
-                /* A copy that was just created also reports REPLICA_DATA_STALE until it joins the synchronous set. */
+                /* A copy that was just created also reports REPLICA_DATA_STALE until it joins the synchronous
+                 * set. */
                 bool new = copy.state == REPLICA_DATA_STALE && a->sync_set && !(a->sync_set & 1ULL << node);
                 append_formatted(text, size, "  %s %s", cluster_node_name(c, node),
                                  !peer_is_online(c, node) ? "is offline"

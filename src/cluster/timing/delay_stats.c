@@ -62,8 +62,8 @@ static uint64_t integer_sqrt(uint64_t x)
         return r;
 }
 
-/* Returns the statistics of a source over all periods. expected_worst_delay() derives the worst expected delay from them
- * as follows.
+/* Returns the statistics of a source over all periods. expected_worst_delay() derives the worst expected
+ * delay from them as follows.
  *
  * The maxima of the rounds are assumed to follow a Gumbel distribution, whose tail resembles that of idle
  * networks and schedulers. Ten years have 3e7 rounds, so once in that time a round's maximum is 13 standard
@@ -125,9 +125,9 @@ struct delay_summary delay_stats_summarize(const struct delay_stats *p)
 /* Returns the heartbeat interval for the failure timeout `dead`. Each heartbeat costs CPU time, so the
  * interval is as long as is safe.
  *
- * If `dead` is at least TUNING_LOW_RATE_TIMEOUT_MIN, a lost message can be retransmitted before the leases expire, and 100 ms
- * suffices. Without retransmission, the interval is a fifth of `dead`, as in a manual configuration. It is at
- * most 100 ms, and at least the smaller of 20 ms and a quarter of `dead`. */
+ * If `dead` is at least TUNING_LOW_RATE_TIMEOUT_MIN, a lost message can be retransmitted before the leases
+ * expire, and 100 ms suffices. Without retransmission, the interval is a fifth of `dead`, as in a manual
+ * configuration. It is at most 100 ms, and at least the smaller of 20 ms and a quarter of `dead`. */
 span tuning_heartbeat_interval(span dead, bool repeats)
 {
         if (repeats && dead.us >= TUNING_LOW_RATE_TIMEOUT_MIN.us)

@@ -25,8 +25,8 @@
 
 #define TUNING_ROUND_LENGTH span_s(10) /* length of a round; only the worst delay of each round counts */
 #define TUNING_ROUNDS_MIN   12         /* rounds that are needed before low delays are trusted */
-/* Number of periods that are kept, each of DELAY_ROUNDS_PER_PERIOD rounds. Together they cover eight days, so that they
- * include the load of a weekly backup. */
+/* Number of periods that are kept, each of DELAY_ROUNDS_PER_PERIOD rounds. Together they cover eight days, so
+ * that they include the load of a weekly backup. */
 #define DELAY_PERIOD_COUNT      32
 #define DELAY_ROUNDS_PER_PERIOD 2160
 

@@ -1,5 +1,5 @@
-/* The history of pauses and heartbeat gaps that are too long for the delay statistics of delay_stats.h. For use in
- * src/cluster only. */
+/* The history of pauses and heartbeat gaps that are too long for the delay statistics of delay_stats.h. For
+ * use in src/cluster only. */
 #pragma once
 
 #include "cluster/timing/restart_cost.h"

@@ -49,7 +49,8 @@ struct freeze_prediction {
         enum freeze_obstacle obstacle;
         uint8_t other; /* the group of FREEZE_OBSTACLE_DEPENDENCY, or the node of FREEZE_OBSTACLE_RELEASE */
 };
-/* Predicts whether `node` would freeze the group on losing its lease. freeze/freeze.c makes the actual decision. */
+/* Predicts whether `node` would freeze the group on losing its lease. freeze/freeze.c makes the actual
+ * decision. */
 struct freeze_prediction cluster_predict_freeze(const struct cluster *c, uint8_t group, uint8_t node);
 /* Records whether this node cannot freeze the group because of its kernel, its systemd or a unit. */
 void cluster_set_unfreezable(struct cluster *c, uint8_t group, bool unfreezable);
@@ -59,5 +60,6 @@ void cluster_set_unfreezable(struct cluster *c, uint8_t group, bool unfreezable)
 #define PAUSES_REPEAT_THRESHOLD 3 /* this many pauses within PAUSES_WINDOW count as repeated */
 #define PAUSES_WINDOW           span_s(86400)
 
-/* Returns the longest of this node's last PAUSES_REPEAT_THRESHOLD pauses, or 0 unless all lie within PAUSES_WINDOW. */
+/* Returns the longest of this node's last PAUSES_REPEAT_THRESHOLD pauses, or 0 unless all lie within
+ * PAUSES_WINDOW. */
 span cluster_repeated_pause(const struct cluster *c, instant now);

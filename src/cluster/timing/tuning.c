@@ -1,5 +1,5 @@
-/* Automatic tuning of `heartbeat` and `dead` (delay_stats.h). Each node measures delays and reports them to its
- * peers, and the leader chooses the timing from these reports. A change takes effect in the same way as a
+/* Automatic tuning of `heartbeat` and `dead` (delay_stats.h). Each node measures delays and reports them to
+ * its peers, and the leader chooses the timing from these reports. A change takes effect in the same way as a
  * change in the configuration (consensus/membership.c). */
 #include "base/duration.h"
 #include "cluster/cluster_internal.h"

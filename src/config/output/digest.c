@@ -34,8 +34,8 @@ static bool is_default_value(const struct config_setting *w, const char *value, 
 }
 
 /* Adds one line of the canonical text to the hash. An unchanged file must keep its digest across releases, so
- * a setting at its default value is hashed as the first release printed it (`original_default`). If the first release
- * did not have the setting, the line is skipped. */
+ * a setting at its default value is hashed as the first release printed it (`original_default`). If the first
+ * release did not have the setting, the line is skipped. */
 static void hash_line(void *user, const struct config_line *line)
 {
         uint64_t *hash = user;

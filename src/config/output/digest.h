@@ -1,6 +1,6 @@
 /* Digests of the configuration, which nodes compare to verify that their configurations agree. The digest of
- * the whole configuration is computed from its canonical text; schema/schema.h explains how it stays stable across
- * releases. */
+ * the whole configuration is computed from its canonical text; schema/schema.h explains how it stays stable
+ * across releases. */
 #pragma once
 
 #include "config/config.h"

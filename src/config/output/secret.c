@@ -236,8 +236,8 @@ static mask_fn *select_mask_function(const struct config_setting *w)
                                                                                        : NULL;
 }
 
-/* Copies one value in the format of config_print_quoted() to `raw`, without quotes and escapes. Returns the text
- * that follows the value. */
+/* Copies one value in the format of config_print_quoted() to `raw`, without quotes and escapes. Returns the
+ * text that follows the value. */
 static const char *unquote_value(const char *text, char *raw)
 {
         bool quoted = *text == '"';
@@ -339,8 +339,8 @@ void config_print_masked(const struct config *c, FILE *to)
 /* Registering the secrets that other programs might print. */
 
 /* Registers the parts of a secret, because a program may print only one part, such as the token in "Bearer
- * TOKEN". A part must have at least SECRET_PART_MIN bytes, and must either come first or not look like an ordinary
- * word. The host name after a login is not registered. */
+ * TOKEN". A part must have at least SECRET_PART_MIN bytes, and must either come first or not look like an
+ * ordinary word. The host name after a login is not registered. */
 static void register_secret_parts(const char *text, size_t length)
 {
         const char *at = memrchr(text, '@', length), *end = at ? at : text + length;

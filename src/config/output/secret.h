@@ -6,8 +6,8 @@
 #include "config/schema/schema.h"
 #include "config/value/url.h"
 
-/* Returns a copy of `text` with its secrets masked. `text` is the value of `w` as config_format_setting() formats it. The
- * caller frees the result. */
+/* Returns a copy of `text` with its secrets masked. `text` is the value of `w` as config_format_setting()
+ * formats it. The caller frees the result. */
 char *secret_mask_setting(const struct config_setting *w, const char *text);
 /* Like secret_mask_setting(), but for a single raw value from the file, which may be invalid. */
 char *secret_mask_raw_value(const struct config_setting *w, const char *value);
@@ -19,6 +19,6 @@ char *secret_mask_parameter(const char *name, const char *value);
 /* Returns a masked copy of a word that a syntax error quotes. The word follows the value of `setting`, and
  * may be the rest of that value. The caller frees the result. */
 char *secret_mask_stray_token(const char *setting, const char *word);
-/* Registers each secret in the configuration with redact_add_secret(), so that the secret is masked if another
- * program prints it. */
+/* Registers each secret in the configuration with redact_add_secret(), so that the secret is masked if
+ * another program prints it. */
 void secret_register_all(const struct config *c);

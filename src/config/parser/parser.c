@@ -28,8 +28,8 @@ enum token_type {
         TOKEN_PUNCTUATION /* One of PUNCTUATION, which is stored in `word`. */
 };
 
-/* The parser state for one file. config_scan_text() has already verified that quotes and braces are closed, and has
- * replaced comments with spaces. */
+/* The parser state for one file. config_scan_text() has already verified that quotes and braces are closed,
+ * and has replaced comments with spaces. */
 struct config_parser {
         struct config_tree *tree;
         int file;

@@ -17,8 +17,9 @@ struct scanner {
         struct config_tree *tree;
         int file;
         bool valid;
-        bool in_word;        /* The previous character belongs to an unquoted word. */
-        int confusable_line; /* Last line with an error about a misleading character; one per line is enough. */
+        bool in_word; /* The previous character belongs to an unquoted word. */
+        /* Last line with an error about a misleading character; one per line is enough. */
+        int confusable_line;
         int invisible_char_line; /* Last line with a warning about an invisible character. */
         int depth;
         int open_brace_line[SCAN_DEPTH_MAX]; /* The line of each open brace. */

@@ -1,8 +1,8 @@
 /* The syntax tree of a configuration file: sections, settings and values with their positions. The tree also
  * collects errors and warnings.
  *
- * The tree does not interpret keywords. parser.h creates it, build/build.h and validate/validate.h evaluate it, and then it is
- * freed. An allocation failure aborts the process. */
+ * The tree does not interpret keywords. parser.h creates it, build/build.h and validate/validate.h evaluate
+ * it, and then it is freed. An allocation failure aborts the process. */
 #pragma once
 
 #include "config/config.h"
@@ -36,8 +36,8 @@ struct config_tree_error {
 
 struct config_tree {
         struct config_entry *root;
-        /* The section name under which the settings table (schema/schema.h) lists this file's top level: "root" for
-         * haven.conf. NULL for a file that the table does not describe, such as a witness's. */
+        /* The section name under which the settings table (schema/schema.h) lists this file's top level:
+         * "root" for haven.conf. NULL for a file that the table does not describe, such as a witness's. */
         const char *schema_root;
         size_t file_count;
         char *file[CONFIG_FILES_MAX]; /* In the order in which they were read; 0 is the main file. */
@@ -56,8 +56,8 @@ int config_tree_add_file(struct config_tree *t, const char *name);
 /* Records an error, which makes the configuration invalid. */
 void config_error(struct config_tree *t, struct config_location where, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
-/* Records a warning about something that is valid but may be unintended. The first CONFIG_ERRORS_MAX warnings are
- * kept. */
+/* Records a warning about something that is valid but may be unintended. The first CONFIG_ERRORS_MAX warnings
+ * are kept. */
 void config_warning(struct config_tree *t, struct config_location where, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
 #define LOCATION_TEXT_SIZE 320
@@ -65,7 +65,8 @@ void config_warning(struct config_tree *t, struct config_location where, const c
  * if `where` is in that same file, and otherwise "line 7 of FILE". Returns `text`. */
 const char *config_format_location(const struct config_tree *t, int from, struct config_location where,
                                    char text[static LOCATION_TEXT_SIZE]);
-/* Returns true once CONFIG_ERRORS_MAX errors have been recorded, so that the caller can stop looking for more. */
+/* Returns true once CONFIG_ERRORS_MAX errors have been recorded, so that the caller can stop looking for
+ * more. */
 bool config_error_limit_reached(const struct config_tree *t);
 /* Reports all errors, sorted by file and line. */
 void config_report_errors(struct config_tree *t, config_error_fn *on_error, void *user);

@@ -107,7 +107,7 @@ struct config_director {
         struct config_pool *pool;
         size_t virtual_count;
         struct config_virtual_service *virtual;
-        /* A plan (resource/director/plan.h) that was prepared for this director. NULL except while a reload is being
-         * applied. */
+        /* A plan (resource/director/plan.h) that was prepared for this director. NULL except while a reload
+         * is being applied. */
         struct prebuilt_plan *prepared_plan;
 };

@@ -18,8 +18,8 @@ static const char *find_group_freeze_blocker(const struct config_group *g)
                 return "it runs on all of its nodes (everywhere = yes)";
         if (g->exclusive == EXCLUSIVE_DATA)
                 return "it has exclusive = data";
-        /* Without a virtual IP, clients connect to the node's own address. They would wait for a frozen server
-         * instead of being refused and trying the next node. */
+        /* Without a virtual IP, clients connect to the node's own address. They would wait for a frozen
+         * server instead of being refused and trying the next node. */
         if (!has_address)
                 return "it has no virtual IP";
         return has_server ? NULL : "it has no service, process or database";

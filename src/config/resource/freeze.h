@@ -11,7 +11,8 @@
 
 /* Returns whether the group is frozen when its node loses the lease. */
 bool config_group_can_freeze(const struct config_group *g);
-/* Returns whether the group's own settings or resources rule out freezing, and describes the cause in `text`. */
+/* Returns whether the group's own settings or resources rule out freezing, and describes the cause in
+ * `text`. */
 bool config_find_freeze_blocker(const struct config_group *g, char *text, size_t size);
 /* Returns whether `freeze-timeout` is neither 0s nor the default. The default does not count even if the file
  * states it, because the printed form of a configuration states all defaults. */

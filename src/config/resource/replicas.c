@@ -10,7 +10,8 @@
 #define REPLICA_DELAY_MIN span_s(1)
 #define REPLICA_DELAY_MAX span_s(14 * 24 * 3600) /* PostgreSQL accepts less than 25 days. */
 
-/* Validates a node name through value_type_nodes, so that the errors match those of every other list of nodes. */
+/* Validates a node name through value_type_nodes, so that the errors match those of every other list of
+ * nodes. */
 static int validate_node_name(const struct setting_target *to, const char *name, char *why, size_t size)
 {
         struct list {

@@ -5,8 +5,9 @@
  *
  * Nodes that run different releases compare digests of their configurations. A setting that the first release
  * (0.1.0) did not have must therefore not affect the digest while it has its default value. To achieve this,
- * give a new row `.original_default = ""`, and write its `default_value` exactly as the value is printed. If the default
- * of an existing row changes, set `original_default` to the default as the first release printed it. */
+ * give a new row `.original_default = ""`, and write its `default_value` exactly as the value is printed. If
+ * the default of an existing row changes, set `original_default` to the default as the first release printed
+ * it. */
 #pragma once
 
 #include "config/parser/syntax_tree.h"
@@ -64,8 +65,8 @@ struct config_setting {
 
 /* Returns the i-th of all rows in printing order, or NULL past the end. */
 const struct config_setting *schema_setting_at(size_t i);
-/* Iterates over the rows that schema_setting_applies_to() matches for this section. Start with `*i` = 0. Returns NULL at the
- * end. */
+/* Iterates over the rows that schema_setting_applies_to() matches for this section. Start with `*i` = 0.
+ * Returns NULL at the end. */
 const struct config_setting *schema_next_setting(const char *section, const char *kind, size_t *i);
 
 /* The settings of checks are a separate table, which haven-checker links without the others. */
@@ -109,8 +110,8 @@ char *config_format_setting(const struct config_setting *w, const struct setting
 void config_print_quoted(const char *text, FILE *to);
 
 /* Both functions append a copy of `text` to a NULL-terminated list of strings, which is NULL while empty.
- * They return 0, or -EINVAL with the reason in `why` if the list already has `most` entries. config_list_add_unique()
- * also rejects a duplicate. */
+ * They return 0, or -EINVAL with the reason in `why` if the list already has `most` entries.
+ * config_list_add_unique() also rejects a duplicate. */
 int config_list_add(char ***list, const char *text, size_t most, char *why, size_t size);
 int config_list_add_unique(char ***list, const char *text, size_t most, char *why, size_t size);
 void config_list_format(const struct config_setting *w, const struct setting_target *from,
@@ -128,8 +129,8 @@ extern const struct value_type value_type_optional_choice, value_type_optional_i
 extern const struct value_type value_type_label, value_type_inverted_bool, value_type_repeat_count,
         value_type_routes, value_type_routing_table; /* value/address.c */
 extern const struct value_type value_type_endpoint;  /* value/director.c */
-extern const struct value_type value_type_serial_lines, value_type_broadcasts,
-        value_type_multicast_ttl; /* value/link.c */
+/* value/link.c */
+extern const struct value_type value_type_serial_lines, value_type_broadcasts, value_type_multicast_ttl;
 extern const struct value_type value_type_span, value_type_int, value_type_port, value_type_bool,
         value_type_choice, value_type_text, value_type_path, value_type_name, value_type_device,
         value_type_ip, value_type_ips, value_type_endpoints, value_type_nodes, value_type_preferences,

@@ -1,4 +1,5 @@
-/* Rejects failure actions and instance limits that a group cannot support. Called by config_validate_constraints(). */
+/* Rejects failure actions and instance limits that a group cannot support. Called by
+ * config_validate_constraints(). */
 #include "config/validate/failure_actions.h"
 
 #include "config/schema/schema.h"

@@ -1,4 +1,5 @@
-/* Validates the heartbeat links: node addresses, multicast groups and serial lines. Called by config_validate(). */
+/* Validates the heartbeat links: node addresses, multicast groups and serial lines. Called by
+ * config_validate(). */
 #include "config/validate/validate.h"
 
 #include "config/schema/schema.h"

@@ -1,4 +1,5 @@
-/* Rejects `live-migration` in groups that cannot be migrated while they run. Called by config_validate_constraints(). */
+/* Rejects `live-migration` in groups that cannot be migrated while they run. Called by
+ * config_validate_constraints(). */
 #include "config/validate/live_migration.h"
 
 #include <string.h>

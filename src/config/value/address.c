@@ -113,7 +113,8 @@ static int parse_inverted_bool(const struct config_setting *w, const struct sett
         return error;
 }
 
-/* The default is not printed, so that the canonical text of a file without the setting stays the same in all releases. */
+/* The default is not printed, so that the canonical text of a file without the setting stays the same in all
+ * releases. */
 static void format_inverted_bool(const struct config_setting *w, const struct setting_target *from,
                                  struct value_strings *to)
 {

@@ -285,8 +285,8 @@ static void format_optional_choice(const struct config_setting *w, const struct 
 
 const struct value_type value_type_optional_choice = {"a keyword", parse_choice, format_optional_choice};
 
-/* Prints the number, unless it is the default 0. As with format_optional_choice(), this keeps the canonical text
- * the same in all releases. */
+/* Prints the number, unless it is the default 0. As with format_optional_choice(), this keeps the canonical
+ * text the same in all releases. */
 static void format_optional_int(const struct config_setting *w, const struct setting_target *from,
                                 struct value_strings *to)
 {
@@ -298,8 +298,8 @@ const struct value_type value_type_optional_int = {"a number", parse_integer, fo
 
 #define PROFILE_AUTO 3
 
-/* Validates the profile and records whether it is "auto". apply_timing_profile() in build/build.c derives the timing
- * values. */
+/* Validates the profile and records whether it is "auto". apply_timing_profile() in build/build.c derives the
+ * timing values. */
 static int parse_profile(const struct config_setting *w, const struct setting_target *to, const char *text,
                          char *why, size_t size)
 {

@@ -122,7 +122,8 @@ static bool has_safe_repeat_counts(const char *text)
         return true;
 }
 
-/* Validates and stores a Perl-compatible expression, which perl_regex_has_prefix() has recognized by its prefix. */
+/* Validates and stores a Perl-compatible expression, which perl_regex_has_prefix() has recognized by its
+ * prefix. */
 static int parse_perl_regex(const struct config_setting *w, const struct setting_target *to, const char *text,
                             char *why, size_t size)
 {

@@ -83,8 +83,8 @@ static void format_preferences(const struct config_setting *w, const struct sett
 
 const struct value_type value_type_preferences = {"numbers", parse_preferences, format_preferences};
 
-/* Stores the name of another group. validate/constraints.c verifies that the group exists, once all groups have been
- * read. */
+/* Stores the name of another group. validate/constraints.c verifies that the group exists, once all groups
+ * have been read. */
 static int parse_groups(const struct config_setting *w, const struct setting_target *to, const char *text,
                         char *why, size_t size)
 {

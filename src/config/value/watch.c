@@ -68,8 +68,8 @@ static int parse_names(const struct config_setting *w, const struct setting_targ
 
 const struct value_type value_type_names = {"names", parse_names, config_list_format};
 
-/* Stores a reference to a monitored service. validate/watch.c verifies that the service exists, once all watches
- * have been read. */
+/* Stores a reference to a monitored service. validate/watch.c verifies that the service exists, once all
+ * watches have been read. */
 static int parse_service_reference(const struct config_setting *w, const struct setting_target *to,
                                    const char *text, char *why, size_t size)
 {

@@ -3,20 +3,19 @@
  * resulting actions. All decisions about the cluster are made by the state machine.
  *
  * haven-core runs one event loop, and every function declared here is called from that thread. Worker threads
- * do only work that might block, such as writing the state file. Every event goes through core_dispatch_event(). An
- * action can report its result immediately, so events that arise while another event is being handled are
- * queued.
+ * do only work that might block, such as writing the state file. Every event goes through
+ * core_dispatch_event(). An action can report its result immediately, so events that arise while another
+ * event is being handled are queued.
  *
  * Conventions in src/daemon/core:
  *   turn       one call of core_dispatch_event(), including the events that are queued during the call
- *   *_turn()   is called in every turn, and must be fast
+ *   *_update() is called in every turn, and must be fast
  *   *_view()   fills in a part of the status (struct view)
  *   *_open()   is called at startup, some also later; an int result is 0 or a negative errno
  *   group      as an int, an index into config->group; as a uint32_t, the ID, which survives reloads
  *   node       an index into config->node
  *   ledger     the memory that is shared with the supervisor (state/shared_state.h)
- *   engine     the module that starts and stops the resources of groups (resource/engine/engine.h)
- *   board      the replicated alert state (monitor/watch/alert_state.h) */
+ *   engine     the module that starts and stops the resources of groups (resource/engine/engine.h) */
 #pragma once
 
 #include "api/api.h"
@@ -270,8 +269,8 @@ void core_restore_database_names(struct core *core);
  * core_validate_database_names(). Each line has the form "GROUP KIND NAME DATA", where DATA is the resource's
  * `data` setting. The caller frees the result. */
 char *core_list_database_names(const struct core *core);
-/* Returns whether `fresh` keeps the name of every database in `names`, which comes from core_list_database_names().
- * Prints a message to `to` for each renamed database. */
+/* Returns whether `fresh` keeps the name of every database in `names`, which comes from
+ * core_list_database_names(). Prints a message to `to` for each renamed database. */
 bool core_validate_database_names(const char *names, const struct config *fresh, FILE *to);
 
 /* group/health.c */
@@ -297,16 +296,18 @@ void core_health_set_outdated(struct core *core, int group, bool lesser, const c
 void core_health_set_disk_full(struct core *core, int group, bool full);
 /* How suitable this node is for a group that reads another group's database (setting `reads`):
  *
- *   READ_SOURCE_REPLICA    The local replica is readable.
- *   READ_SOURCE_PRIMARY   This node is the primary, so nodes with a replica are preferred.
+ *   READ_SOURCE_REPLICA  The local replica is readable.
+ *   READ_SOURCE_PRIMARY  This node is the primary, so nodes with a replica are preferred.
  *   READ_SOURCE_NONE     The local replica is unreadable or lags too much. */
 enum read_source { READ_SOURCE_REPLICA, READ_SOURCE_PRIMARY, READ_SOURCE_NONE };
 enum read_source core_health_get_read_source(const struct core *core, int group);
-/* Sets the value that core_health_get_read_source() returns, and informs the state machine if it has changed. */
+/* Sets the value that core_health_get_read_source() returns, and informs the state machine if it has
+ * changed. */
 void core_health_set_read_source(struct core *core, int group, enum read_source is, const char *text);
 
 /* Determines for each group with a `reads` setting how suitable this node is (enum read_source), and
- * records the result. Called after a report from a database and after a reload. Defined in group/read_source.c. */
+ * records the result. Called after a report from a database and after a reload. Defined in
+ * group/read_source.c. */
 void core_update_read_sources(struct core *core);
 
 /* group/notify.c */
@@ -331,9 +332,10 @@ int core_watch_reload(struct core *core);
 void core_watch_update(struct core *core);
 /* Handles the result of a check whose ID has the bit WATCH_CHECK_ID_FLAG. */
 void core_watch_on_check_result(struct core *core, uint32_t id, const struct check_result *result);
-/* These two functions exchange the replicated alert state, which is attached to heartbeats. core_alert_state_write()
- * writes at most `size` bytes for `node`, and returns their number. core_alert_state_read() reads what `node` has
- * sent. They are called by core_piggyback_write() and core_piggyback_read(). */
+/* These two functions exchange the replicated alert state, which is attached to heartbeats.
+ * core_alert_state_write() writes at most `size` bytes for `node`, and returns their number.
+ * core_alert_state_read() reads what `node` has sent. They are called by core_piggyback_write() and
+ * core_piggyback_read(). */
 size_t core_alert_state_write(void *user, int node, uint8_t *bytes, size_t size);
 void core_alert_state_read(void *user, int node, const uint8_t *bytes, size_t n);
 /* Queues a notification about a node or a group for every alert that subscribes to it. `on` is one bit of
@@ -354,8 +356,8 @@ int core_gather_open(struct core *core);
 void core_gather_close(struct core *core);
 /* Collects the last `count` events of all reachable nodes, and then answers `reply`. */
 void core_gather_events(void *user, int count, struct api_reply *reply);
-/* Transport callbacks for the data that is attached to heartbeats. core_piggyback_write() writes at most `size` bytes
- * for `node` and returns their number. core_piggyback_read() dispatches received data. */
+/* Transport callbacks for the data that is attached to heartbeats. core_piggyback_write() writes at most
+ * `size` bytes for `node` and returns their number. core_piggyback_read() dispatches received data. */
 size_t core_piggyback_write(void *user, int node, uint8_t *bytes, size_t size);
 void core_piggyback_read(void *user, int node, const uint8_t *bytes, size_t n);
 
@@ -575,8 +577,8 @@ int core_renumber_nodes(const struct core *core, struct config *fresh);
 
 /* config/confirm.c */
 /* Records that `old` is being replaced. If `confirm` is not zero, `old` is restored after that time unless
- * core_confirm_reload() is called first. If it is zero, the change is permanent. But if a revert is already pending,
- * `confirm` is ignored: that revert keeps its deadline, and undoes this change too.
+ * core_confirm_reload() is called first. If it is zero, the change is permanent. But if a revert is already
+ * pending, `confirm` is ignored: that revert keeps its deadline, and undoes this change too.
  *
  * Must be called before any module uses the new configuration, because applying it may terminate this
  * process. */
@@ -664,8 +666,8 @@ bool core_check_in_startup_grace(const struct core *core, int group, int check);
 int core_run_commands_open(struct core *core);
 bool core_has_run_commands(const struct core *core, int group);
 void core_run_commands_close(struct core *core);
-/* Recreates the file in the run directory through which `haven run` commands register (RUN_COMMANDS_LOCK_FILE), if it has
- * been deleted. */
+/* Recreates the file in the run directory through which `haven run` commands register
+ * (RUN_COMMANDS_LOCK_FILE), if it has been deleted. */
 void core_run_commands_ensure_file(struct core *core);
 /* Stops the group as soon as its `haven run` commands have exited, or when the lease expires. */
 void core_stop_group_after_commands(struct core *core, int group);
@@ -691,5 +693,6 @@ bool core_lock_is_revoked(const struct core *core, uint32_t id);
  * with its file and line to `to`. */
 bool core_locks_allow_reload(const struct core *core, const struct config *fresh, FILE *to);
 
-/* group/ocf_attributes.c: the callbacks with which the engine shares the state of promotable OCF agents between nodes. */
+/* group/ocf_attributes.c: the callbacks with which the engine shares the state of promotable OCF agents
+ * between nodes. */
 extern const struct engine_note_store core_attribute_ops;

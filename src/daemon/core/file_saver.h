@@ -1,5 +1,5 @@
-/* Keeps a file up to date with data in memory. The file is written in a worker thread (base/child/worker.h), so
- * that a slow disk delays no heartbeat. All functions and the callback run in the event loop. */
+/* Keeps a file up to date with data in memory. The file is written in a worker thread (base/child/worker.h),
+ * so that a slow disk delays no heartbeat. All functions and the callback run in the event loop. */
 #pragma once
 
 #include <stddef.h>

@@ -1,5 +1,5 @@
-/* Loads the state file when haven-core starts, and saves it through a worker thread (state_writer.h) when the state
- * machine asks for that. */
+/* Loads the state file when haven-core starts, and saves it through a worker thread (state_writer.h) when the
+ * state machine asks for that. */
 #include "daemon/core/core.h"
 
 #include "base/log.h"

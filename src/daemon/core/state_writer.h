@@ -1,4 +1,5 @@
-/* Writes the state file in a worker thread (base/child/worker.h). All functions are called from the event loop. */
+/* Writes the state file in a worker thread (base/child/worker.h). All functions are called from the event
+ * loop. */
 #pragma once
 
 #include "state/state_file.h"

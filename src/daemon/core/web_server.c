@@ -37,8 +37,8 @@ struct web_process {
         struct supervised helper; /* haven-web, which sends reports (tools/web/lifecycle.h) */
         pid_t predecessor;        /* a replaced haven-web, which serves until its successor listens */
         instant predecessor_until;
-        /* the configuration with which `arguments` was last compared; a different pointer means that a reload has
-         * happened */
+        /* the configuration with which `arguments` was last compared; a different pointer means that a reload
+         * has happened */
         const struct config *config;
         char *arguments; /* arguments of the running haven-web, one per line */
         instant examined;

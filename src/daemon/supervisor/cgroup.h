@@ -25,15 +25,15 @@ int cgroup_path_find(const char *mountinfo, const char *cgroup, char *path, size
  * `path` set to "". */
 int cgroup_create_root(const char *run_dir, char *path, size_t size, bool *ret_leftovers);
 
-/* Writes to `path` the cgroup that cgroup_create_root() would choose in the process `pid`, or in this process if
- * `pid` is 0. Returns 0 or a negative errno. */
+/* Writes to `path` the cgroup that cgroup_create_root() would choose in the process `pid`, or in this process
+ * if `pid` is 0. Returns 0 or a negative errno. */
 int cgroup_root_path_for_pid(pid_t pid, const char *run_dir, char *path, size_t size);
 /* Moves every process in and below `from` to the same place below `to`, and removes `from`. Returns 0, or a
  * negative errno after moving the processes back. */
 int cgroup_move(const char *from, const char *to);
 
-/* Returns whether the process is in the CGROUP_DATA_SUFFIX sibling of the supervisor's cgroup `path`, and must
- * therefore survive a release. */
+/* Returns whether the process is in the CGROUP_DATA_SUFFIX sibling of the supervisor's cgroup `path`, and
+ * must therefore survive a release. */
 bool cgroup_is_database_process(const char *path, pid_t pid);
 
 /* Sends SIGKILL to every process in the cgroup and below it. Returns 0 or a negative errno. */

@@ -318,8 +318,8 @@ void supervisor_stop_core(struct supervisor *s, bool again, instant now)
         s->stopping = true;
         s->stop_until = instant_add(now, STOP_TIMEOUT);
         /* A haven-core that is not ready yet has no handler for SIGTERM, and would die without stopping
-         * anything. If there are resources to stop, leave it to on_status_line() to send the signal once haven-core
-         * is ready. */
+         * anything. If there are resources to stop, leave it to on_status_line() to send the signal once
+         * haven-core is ready. */
         if (s->core && (s->core_ready || !supervisor_needs_release(s)))
                 kill(s->core, SIGTERM);
         else if (!s->core && !supervisor_needs_release(s))

@@ -1,9 +1,10 @@
 /* Lets the supervisor exit while the groups keep running, and lets the next supervisor continue as the same
  * incarnation (rule 39).
  *
- * In between, haven-detached (fd_holder.h) keeps the ledger and the guards' pipe. systemd kills whatever remains in a unit
- * that stops, so the holder runs in a scope unit, and the resources' cgroups move there and back. STATE_DIR/detached records
- * the holder and that cgroup. RUN_DIR/detached is a copy, so that the resources are found even if the state directory is lost. */
+ * In between, haven-detached (fd_holder.h) keeps the ledger and the guards' pipe. systemd kills whatever
+ * remains in a unit that stops, so the holder runs in a scope unit, and the resources' cgroups move there and
+ * back. STATE_DIR/detached records the holder and that cgroup. RUN_DIR/detached is a copy, so that the
+ * resources are found even if the state directory is lost. */
 #include "daemon/supervisor/supervisor.h"
 
 #include "base/file.h"

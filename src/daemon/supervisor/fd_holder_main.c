@@ -1,5 +1,5 @@
-/* The program haven-detached (fd_holder.h). The next havend opens this process's descriptors through /proc, and
- * then kills the process. */
+/* The program haven-detached (fd_holder.h). The next havend opens this process's descriptors through /proc,
+ * and then kills the process. */
 #include "daemon/supervisor/fd_holder.h"
 
 #include <errno.h>

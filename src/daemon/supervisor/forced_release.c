@@ -18,9 +18,9 @@
 /* Interval for retrying an address that could not be removed, and for checking on a release that haven-core
  * is still carrying out. */
 #define RECHECK_INTERVAL span_s(1)
-/* haven-core counts as hung if it has not woken up CORE_HANG_TIMEOUT after the time that it planned. Even a busy
- * machine delays a real-time process far less. A haven-core that has just started has no planned time yet,
- * and is allowed CORE_STARTUP_TIMEOUT, because it must read its files first. */
+/* haven-core counts as hung if it has not woken up CORE_HANG_TIMEOUT after the time that it planned. Even a
+ * busy machine delays a real-time process far less. A haven-core that has just started has no planned time
+ * yet, and is allowed CORE_STARTUP_TIMEOUT, because it must read its files first. */
 #define CORE_HANG_TIMEOUT    span_s(1)
 #define CORE_STARTUP_TIMEOUT span_s(10)
 /* How long the restart of haven-core waits for killed processes that do not exit, for example because they
@@ -96,9 +96,9 @@ bool supervisor_needs_release(const struct supervisor *s)
 }
 
 /* Returns whether haven-core hangs. haven-core wakes for each heartbeat, and records its next wakeup time in
- * shared memory. It hangs if that time is CORE_HANG_TIMEOUT in the past, and the supervisor has also seen the same
- * value for that long. The second condition is needed because both processes may have been paused together,
- * for example with their virtual machine. */
+ * shared memory. It hangs if that time is CORE_HANG_TIMEOUT in the past, and the supervisor has also seen the
+ * same value for that long. The second condition is needed because both processes may have been paused
+ * together, for example with their virtual machine. */
 static bool is_core_hung(struct supervisor *s, instant now)
 {
         instant due = {atomic_load(&s->shared->next_wakeup_us)};

@@ -217,9 +217,9 @@ void supervisor_resume_after_reexec(struct supervisor *s)
         }
         text_copy(oom, sizeof(oom), s->oom_adjust);
         supervisor_acquire_protections(s);
-        /* supervisor_acquire_protections() has saved the current oom_score_adj as the original value, but the previous
-         * supervisor had already changed it. Put back the true original, which that supervisor has passed
-         * on. */
+        /* supervisor_acquire_protections() has saved the current oom_score_adj as the original value, but the
+         * previous supervisor had already changed it. Put back the true original, which that supervisor has
+         * passed on. */
         text_copy(s->oom_adjust, sizeof(s->oom_adjust), oom);
         if (s->fallback_exe_fd != -1)
                 close(s->fallback_exe_fd);

@@ -1,6 +1,6 @@
 /* The supervisor, which is the first process of havend. It starts and restarts haven-core, and owns the
- * shared memory state (state/shared_state.h). If the lease expires and haven-core has not released the resources
- * that are listed there, the supervisor releases them by force.
+ * shared memory state (state/shared_state.h). If the lease expires and haven-core has not released the
+ * resources that are listed there, the supervisor releases them by force.
  *
  * The supervisor runs as root and is deliberately minimal: it has one thread and one poll() loop, uses few
  * libraries, and parses neither the configuration nor network input. If haven-core dies, the shared memory,

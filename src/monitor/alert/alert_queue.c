@@ -263,8 +263,8 @@ static void handle_temporary_failure(struct alert_destination *t, const char *wh
         text_copy(t->last_error, sizeof(t->last_error), why);
         if (t->count == 1)
                 /* The batch holds a single notification, so clear it: the retry may then choose a different
-                 * notification (see select_next_notification()). A batch of several notifications is kept instead, so that its
-                 * retry is the same mail with the same Message-ID. */
+                 * notification (see select_next_notification()). A batch of several notifications is kept
+                 * instead, so that its retry is the same mail with the same Message-ID. */
                 t->count = 0;
         schedule_delivery(d, t->retry_delay);
 }
@@ -468,9 +468,9 @@ static span deliver_if_due(struct alert_destination *t, const struct config_aler
         return SPAN_ZERO;
 }
 
-/* Ensures that a delivery state (`struct alert_destination`) exists for each alert, and for each mail recipient that is
- * retried separately. Also gives up on the notifications for such a recipient once they are older than
- * RECIPIENT_RETRY_LIMIT_US. */
+/* Ensures that a delivery state (`struct alert_destination`) exists for each alert, and for each mail
+ * recipient that is retried separately. Also gives up on the notifications for such a recipient once they are
+ * older than RECIPIENT_RETRY_LIMIT_US. */
 static void update_destinations(struct alert_queue *d)
 {
         const struct alert_record *r;

@@ -1,9 +1,10 @@
 /* The alert queue ("desk"), which holds pending notifications and delivers them. Runs in the event loop of
  * haven-core.
  *
- * Notifications are stored as records in the replicated alert state (monitor/watch/alert_state.h). Every node therefore has
- * the same queue, and the queue survives restarts and failovers. Normally only the cluster leader delivers. A
- * node that has seen no leader for a while delivers the notifications that no other node has received.
+ * Notifications are stored as records in the replicated alert state (monitor/watch/alert_state.h). Every node
+ * therefore has the same queue, and the queue survives restarts and failovers. Normally only the cluster
+ * leader delivers. A node that has seen no leader for a while delivers the notifications that no other node
+ * has received.
  *
  * A delivered notification is erased from the alert state. A failed delivery is retried after a delay that
  * grows from one second to 15 minutes. If the delivering node fails after a mail server has accepted a mail
@@ -40,8 +41,8 @@ struct alert_queue_hooks {
 };
 
 /* Creates the queue. `alerts` and `hooks->user` must outlive the queue, and `config` must stay valid until
- * alert_queue_reload() replaces it. `self` is this node's index in `config`, and `program` is the absolute path of
- * haven-alert. Returns 0 or a negative errno. */
+ * alert_queue_reload() replaces it. `self` is this node's index in `config`, and `program` is the absolute
+ * path of haven-alert. Returns 0 or a negative errno. */
 int alert_queue_new(uv_loop_t *loop, const struct config *config, int self, struct alert_state *alerts,
                     const char *program, const struct alert_queue_hooks *hooks,
                     struct alert_queue **ret_desk);

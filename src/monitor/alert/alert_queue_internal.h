@@ -11,9 +11,9 @@ struct alert_destination {
         struct alert_queue *queue;
         struct alert_destination *next;
         char name[NAME_SIZE];
-        char recipient
-                [NOTIFICATION_RECIPIENT_SIZE]; /* The single recipient, or empty for all recipients of the alert. */
-        struct delivery *delivery;             /* The delivery in progress, or NULL. */
+        /* The single recipient, or empty for all recipients of the alert. */
+        char recipient[NOTIFICATION_RECIPIENT_SIZE];
+        struct delivery *delivery; /* The delivery in progress, or NULL. */
         uint64_t batch[DELIVERY_BATCH_MAX];
         size_t count; /* Number of keys in `batch`. Retries use the same batch. */
         /* Reduced batch size, used to find out which notification of a rejected message caused the rejection.

@@ -32,10 +32,10 @@ struct delivery_setup {
         const struct config *config; /* Must be valid only during delivery_start(). */
         const struct config_alert *alert;
         const char *program; /* Absolute path of haven-alert. */
-        const struct notification
-                *notifications; /* Array of `count` notifications; exactly one for exec and mon. */
-        size_t count;           /* If 0, haven-alert only probes the destination and delivers nothing. */
-        const char *id;         /* Message ID, which stays the same across retries. */
+        /* Array of `count` notifications; exactly one for exec and mon. */
+        const struct notification *notifications;
+        size_t count;   /* If 0, haven-alert only probes the destination and delivers nothing. */
+        const char *id; /* Message ID, which stays the same across retries. */
         /* Number of earlier notifications for this alert that were dropped instead of delivered. */
         unsigned dropped;
         delivery_done_fn *on_done;

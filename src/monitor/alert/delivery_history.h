@@ -18,7 +18,8 @@ struct delivery_history {
         struct {
                 int64_t wall_us;
                 uint16_t messages;
-                /* Oldest first. When the array is full, two adjacent entries are merged into the later one. */
+                /* Oldest first. When the array is full, two adjacent entries are merged into the later
+                 * one. */
         } entry[DELIVERY_HISTORY_ENTRIES];
 };
 

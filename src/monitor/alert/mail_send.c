@@ -235,8 +235,8 @@ int mail_send(struct alert_message *m)
                          CURL_PROTOCOLS("smtp,smtps", CURLPROTO_SMTP | CURLPROTO_SMTPS));
         curl_easy_setopt(m->curl, CURLOPT_MAIL_FROM, mail_format_envelope_address(from, sender));
         curl_easy_setopt(m->curl, CURLOPT_MAIL_RCPT, to);
-        curl_easy_setopt(m->curl, CURLOPT_MAIL_RCPT_ALLLOWFAILS,
-                         1L); /* Deliver even if some recipients are rejected. */
+        /* Deliver even if some recipients are rejected. */
+        curl_easy_setopt(m->curl, CURLOPT_MAIL_RCPT_ALLLOWFAILS, 1L);
         curl_easy_setopt(m->curl, CURLOPT_UPLOAD, m->probe ? 0L : 1L);
         curl_easy_setopt(m->curl, CURLOPT_READFUNCTION, on_curl_read);
         curl_easy_setopt(m->curl, CURLOPT_READDATA, &t);

@@ -22,8 +22,8 @@ struct notification {
         char text[NOTIFICATION_TEXT_SIZE];
         char node[NAME_SIZE]; /* The node that reported the event. */
         int64_t wall_us;      /* Time of the event, in microseconds since 1970. */
-        char recipient
-                [NOTIFICATION_RECIPIENT_SIZE]; /* The single mail recipient to retry, or empty for all recipients. */
+        /* The single mail recipient to retry, or empty for all recipients. */
+        char recipient[NOTIFICATION_RECIPIENT_SIZE];
 };
 
 #define NOTIFICATION_RECORD_MAX 780
@@ -36,8 +36,9 @@ int notification_decode(const uint8_t *bytes, size_t size, struct notification *
 /* Formats a time as "2026-11-21T12:00:05Z". Returns `text`. */
 const char *notification_format_time(int64_t wall_us, char text[static NOTIFICATION_TIME_SIZE]);
 
-/* notification_format_subject() returns the subject line of a mail about `count` notifications, and notification_format_body()
- * returns its body, with one paragraph per notification. The caller frees each result. */
+/* notification_format_subject() returns the subject line of a mail about `count` notifications, and
+ * notification_format_body() returns its body, with one paragraph per notification. The caller frees each
+ * result. */
 char *notification_format_subject(const char *cluster, const struct notification *n, size_t count);
 char *notification_format_body(const char *cluster, const struct notification *n, size_t count);
 /* Returns `text` as a JSON string. Invalid UTF-8 is replaced, so that one bad byte does not cause the loss of

@@ -25,7 +25,8 @@ void *check_map_find(const struct check_map *t, uint32_t id);
  *
  *     for (id = 0; (x = check_map_next(t, &id)) != NULL; id++) */
 void *check_map_next(const struct check_map *t, uint32_t *id);
-/* Adds an object under an unused ID. Returns 0, -ENOMEM, or -ENOSPC if the table has CHECK_MAP_ENTRIES_MAX entries. */
+/* Adds an object under an unused ID. Returns 0, -ENOMEM, or -ENOSPC if the table has CHECK_MAP_ENTRIES_MAX
+ * entries. */
 int check_map_put(struct check_map *t, uint32_t id, void *object);
 /* Removes the object with this ID and returns it, or returns NULL. */
 void *check_map_remove(struct check_map *t, uint32_t id);

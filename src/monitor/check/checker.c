@@ -546,8 +546,8 @@ int checker_start_check(struct checker *c, uint32_t id, const struct config_chec
                         return r;
                 c->user_checker->parent = c;
         }
-        stop_check(as_user ? c : c->user_checker,
-                   id); /* A reload may have added or removed the `user` setting. */
+        /* A reload may have added or removed the `user` setting. */
+        stop_check(as_user ? c : c->user_checker, id);
         return start_check(as_user ? c->user_checker : c, id, check);
 }
 

@@ -41,8 +41,8 @@ struct check_result {
 
 /* Receives the result of a check. The function is called after the first probe, whenever the state or the
  * reason changes, and periodically while nothing changes. It is normally called from the event loop. The
- * exception is that checker_start_check() calls it directly if haven-checker cannot be started. The callback may
- * start and stop checks, but must not free the checker. */
+ * exception is that checker_start_check() calls it directly if haven-checker cannot be started. The callback
+ * may start and stop checks, but must not free the checker. */
 typedef void check_result_fn(void *user, uint32_t id, const struct check_result *result);
 
 /* Creates a checker without starting the process. `program` is the absolute path of haven-checker. Returns 0
@@ -58,14 +58,15 @@ void checker_free(struct checker *c);
  * Reusing an `id` reloads the check. An identical definition continues undisturbed. If only the timing
  * differs, the check keeps its state. If anything else differs, the check restarts as unknown.
  *
- * Returns 0, -EINVAL or -E2BIG as config_check_encode() does, -ENOMEM, or -ENOSPC if there are CHECK_MAP_ENTRIES_MAX checks. A
- * failure to start the process is not returned here, but is reported as an unknown result with
- * REASON_NO_CHECKER. The call takes a few microseconds, regardless of the number of checks. */
+ * Returns 0, -EINVAL or -E2BIG as config_check_encode() does, -ENOMEM, or -ENOSPC if there are
+ * CHECK_MAP_ENTRIES_MAX checks. A failure to start the process is not returned here, but is reported as an
+ * unknown result with REASON_NO_CHECKER. The call takes a few microseconds, regardless of the number of
+ * checks. */
 int checker_start_check(struct checker *c, uint32_t id, const struct config_check *check);
 /* Gives a trap check the last message that it had received before a restart or on another node. `told`,
- * `detail` and `message` are the fields of the same names in an earlier struct check_result. Call this directly
- * after checker_start_check(). If the check already has a newer message, the call has no effect. If haven-checker
- * is restarted, this module passes the message to the new process automatically. */
+ * `detail` and `message` are the fields of the same names in an earlier struct check_result. Call this
+ * directly after checker_start_check(). If the check already has a newer message, the call has no effect. If
+ * haven-checker is restarted, this module passes the message to the new process automatically. */
 void checker_restore_trap(struct checker *c, uint32_t id, instant told, int detail, const char *message);
 /* Makes the check report each failed probe individually, until `failures` probes in a row have failed.
  * Otherwise repeated failures with the same reason are reported only occasionally, so a caller could not

@@ -1,4 +1,5 @@
-/* Internal data structures of haven-core's checker interface, shared by checker.c and checker_state_file.c. */
+/* Internal data structures of haven-core's checker interface, shared by checker.c and
+ * checker_state_file.c. */
 #pragma once
 
 #include "base/child/supervised.h"
@@ -11,8 +12,8 @@
 struct checker_entry {
         uint32_t id;
         uint32_t generation;
-        uint8_t *
-                check; /* From config_check_encode(): the timing settings (`timing_size` bytes), then the rest. */
+        /* From config_check_encode(): the timing settings (`timing_size` bytes), then the rest. */
+        uint8_t *check;
         size_t check_size;
         size_t timing_size;
         char *target;

@@ -1,8 +1,8 @@
 /* Saves the states of the health checks in a file, so that a restarted haven-core can resume them within the
  * same boot.
  *
- * The format is big-endian: STATE_FILE_MAGIC, the boot ID, the time at which the states were last current, the
- * number of checks, and then the ID, identity hash and state of each check. haven-core keeps updating the
+ * The format is big-endian: STATE_FILE_MAGIC, the boot ID, the time at which the states were last current,
+ * the number of checks, and then the ID, identity hash and state of each check. haven-core keeps updating the
  * time in place while it runs. A state can stay unchanged for weeks, so its age must be measured from the
  * moment when haven-core stopped. */
 #include "monitor/check/checker_internal.h"

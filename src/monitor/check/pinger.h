@@ -37,8 +37,8 @@ void pinger_free(struct pinger *p);
 /* Sets this node's address, whose VRF is used for targets outside the local subnets. `own` may be NULL. */
 void pinger_set_own_address(struct pinger *p, const struct ip *own);
 
-/* Starts a query. `on_answer` is called exactly once from the event loop: at the first reply, or with `replied`
- * false at the timeout. The callback must not free the pinger.
+/* Starts a query. `on_answer` is called exactly once from the event loop: at the first reply, or with
+ * `replied` false at the timeout. The callback must not free the pinger.
  *
  * Returns 0, -EINVAL for no or too many targets, -EBUSY if PING_QUERIES_MAX queries are pending, or another
  * negative errno such as -EPERM if no ICMP socket can be opened. On error, `on_answer` is not called. */

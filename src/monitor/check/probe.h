@@ -1,9 +1,9 @@
 /* The interface that every check type implements in haven-checker. A probe is one execution of a check.
  *
  * A probe is started with `start`. It ends by calling its callback once from the event loop, never from
- * within `start`. Alternatively it is aborted with `abort`, and reports how far it got. A probe has no timer of
- * its own, because the runner aborts it at the timeout. An idle check needs no memory besides its definition;
- * everything else is allocated per probe.
+ * within `start`. Alternatively it is aborted with `abort`, and reports how far it got. A probe has no timer
+ * of its own, because the runner aborts it at the timeout. An idle check needs no memory besides its
+ * definition; everything else is allocated per probe.
  *
  * Check types that need an external library are in shared objects. An object is loaded with the first check
  * that needs it (runner/type_registry.c), so that other nodes do not load the library. */
@@ -29,9 +29,9 @@ struct probe_context {
 struct probe_result {
         enum probe_reason reason;
         int detail; /* Its meaning depends on `reason`; 0 if unused. */
-        char message
-                [PROBE_MESSAGE_SIZE]; /* Details for the operator, or empty. Set with probe_set_message(). */
-        instant trap_at;              /* When the last trap arrived (its status is in `detail`), or zero. */
+        /* Details for the operator, or empty. Set with probe_set_message(). */
+        char message[PROBE_MESSAGE_SIZE];
+        instant trap_at; /* When the last trap arrived (its status is in `detail`), or zero. */
         /* The probe has no result, because the built-in implementation of the check type cannot handle the
          * response. The implementation in the shared object (libcurl, for `http`) must repeat this probe and
          * perform all later ones. */

@@ -42,8 +42,8 @@ struct checker_packet {
         uint32_t id;                /* START, STOP, REPORT */
         uint32_t generation;        /* START, REPORT */
         struct check_health health; /* START: the state to resume from. REPORT: the current state. */
-        const uint8_t
-                *check; /* START: from config_check_encode(). After decoding, this points into the packet. */
+        /* START: from config_check_encode(). After decoding, this points into the packet. */
+        const uint8_t *check;
         size_t check_size;
         /* REPORT: the latest probe. START: the outcome to resume from. `outcome.message` is unused. */
         struct probe_outcome outcome;
@@ -61,7 +61,7 @@ int checker_packet_decode(const uint8_t *bytes, size_t size, struct checker_pack
 
 struct reader;
 struct writer;
-/* check_health_encode() encodes the state of a check, and check_health_decode() decodes it. The format is used both in
- * packets and in the file of saved states. */
+/* check_health_encode() encodes the state of a check, and check_health_decode() decodes it. The format is
+ * used both in packets and in the file of saved states. */
 void check_health_encode(struct writer *w, const struct check_health *v);
 void check_health_decode(struct reader *r, struct check_health *v);

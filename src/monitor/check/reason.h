@@ -61,8 +61,8 @@ const char *reason_name(enum probe_reason reason);
 /* Returns the reason for a socket error. `connected` tells whether the connection had been established. */
 enum probe_reason reason_from_errno(int error, bool connected);
 
-/* Returns true if `message` is a valid result text: shorter than PROBE_MESSAGE_SIZE bytes, and with nothing that
- * text_sanitize() would change. */
+/* Returns true if `message` is a valid result text: shorter than PROBE_MESSAGE_SIZE bytes, and with nothing
+ * that text_sanitize() would change. */
 bool probe_message_is_valid(const char *message, size_t n);
 /* Returns the length of the longest prefix of `text` that has at most `most` bytes and does not split a UTF-8
  * character. For use with "%.*s". */

@@ -83,8 +83,8 @@ size_t alert_state_count(const struct alert_state *b, enum alert_record_type kin
 uint32_t alert_state_sequence(const struct alert_state *b);
 
 /* Writes the next update ("post") for a peer into `bytes` and returns its length, or 0 if there is nothing to
- * send. `size` must be at least ALERT_STATE_UPDATE_SIZE_MIN. The transport may lose, duplicate or delay a post, because
- * later posts repeat the records until the peer has acknowledged them. */
+ * send. `size` must be at least ALERT_STATE_UPDATE_SIZE_MIN. The transport may lose, duplicate or delay a
+ * post, because later posts repeat the records until the peer has acknowledged them. */
 size_t alert_state_encode_update(struct alert_state *b, int peer, uint8_t *bytes, size_t size);
 /* Called for each record that a peer's post has changed. The callback may write to the board. */
 typedef void alert_record_changed_fn(void *user, const struct alert_record *record);

@@ -1,4 +1,5 @@
-/* Encodes and decodes the records in which nodes share the results of their health checks. Used by haven-core. */
+/* Encodes and decodes the records in which nodes share the results of their health checks. Used by
+ * haven-core. */
 #include "monitor/watch/check_record.h"
 
 #include "base/bytes.h"

@@ -9,9 +9,10 @@
  * and so on). It is notified of the recovery only if it was notified of the failure. No failure is notified
  * while a dependency fails, or while the service is silenced, disabled or flapping.
  *
- * Every node keeps all states, so that the node that runs a watch next can continue. watch_encode_target() encodes a
- * failure for the replicated alert state (alert_state.h), and watch_apply_target_record() applies such a record. These functions
- * read no clock and make no system calls. They take the time and check results, and produce notifications. */
+ * Every node keeps all states, so that the node that runs a watch next can continue. watch_encode_target()
+ * encodes a failure for the replicated alert state (alert_state.h), and watch_apply_target_record() applies
+ * such a record. These functions read no clock and make no system calls. They take the time and check
+ * results, and produce notifications. */
 #pragma once
 
 #include "base/instant.h"
@@ -67,8 +68,8 @@ struct watch_target {
         enum watch_target_state check[CHECKS_MAX];
         struct failure_streak streak[CHECKS_MAX];
         int failed_count;
-        instant failed_at
-                [ALERT_AFTER_COUNT_MAX];   /* Times of the latest failures seen by this node, newest first. */
+        /* Times of the latest failures seen by this node, newest first. */
+        instant failed_at[ALERT_AFTER_COUNT_MAX];
         char text[WATCH_TARGET_TEXT_SIZE]; /* The latest message from its checks. */
         /* The service was down when this node took over the watch, and has been down ever since. */
         bool inherited_failure;
@@ -77,8 +78,8 @@ struct watch_target {
         instant unblocked_at;  /* When this node last saw the dependencies recover. */
         bool flapping;
         int transition_count;
-        instant transition_at
-                [WATCH_TRANSITIONS_MAX]; /* Times of the latest changes between up and down, newest first. */
+        /* Times of the latest changes between up and down, newest first. */
+        instant transition_at[WATCH_TRANSITIONS_MAX];
         struct watch_notify_state notify_state[ALERTS_MAX];
         bool changed; /* Changed since its record was last written. */
 };

@@ -12,7 +12,8 @@ struct watches {
         size_t suppression_count;
         struct watch_suppression suppressions[SUPPRESSIONS_MAX];
         /* For each service, whether a failing dependency blocks it. This is a cache that is valid during one
-         * call of watches_send_due_notifications(). The values are DEPENDENCY_UNEVALUATED, DEPENDENCY_EVALUATING, DEPENDENCY_OK and DEPENDENCY_FAILING (watch_notify.c). */
+         * call of watches_send_due_notifications(). The values are DEPENDENCY_UNEVALUATED,
+         * DEPENDENCY_EVALUATING, DEPENDENCY_OK and DEPENDENCY_FAILING (watch_notify.c). */
         uint8_t blocked[WATCHES_MAX][SERVICES_MAX];
 };
 

@@ -11,9 +11,9 @@
 #include <stdio.h>
 #include <string.h>
 
-/* Record format of a service: version u8, name string, state u8, flags u8 (FLAG_FLAPPING, FLAG_UNCHECKABLE), since
- * u64, message string. One entry follows for each alert that was notified: text_hash() of its name u32, flags
- * u8 (FLAG_ACK_NOTIFIED), times u32, when u64.
+/* Record format of a service: version u8, name string, state u8, flags u8 (FLAG_FLAPPING, FLAG_UNCHECKABLE),
+ * since u64, message string. One entry follows for each alert that was notified: text_hash() of its name u32,
+ * flags u8 (FLAG_ACK_NOTIFIED), times u32, when u64.
  *
  * Later additions to the format are entries of the same form, with names that no alert can have. An older
  * release skips them like the entries of an unknown alert. */
@@ -24,8 +24,8 @@
 /* Precedes an alert's name if the alert was told that the service is "unknown" rather than down. */
 #define ENTRY_UNCHECKABLE "(blind)"
 
-/* WATCH_TARGET_UNCHECKABLE is stored as WATCH_TARGET_UNKNOWN with FLAG_UNCHECKABLE. An older release takes that for a service
- * without a result. */
+/* WATCH_TARGET_UNCHECKABLE is stored as WATCH_TARGET_UNKNOWN with FLAG_UNCHECKABLE. An older release takes
+ * that for a service without a result. */
 enum { FLAG_FLAPPING = 1, FLAG_UNCHECKABLE = 2, FLAG_ACK_NOTIFIED = 1 };
 
 /* Returns the name under which the entry of this alert is stored. */

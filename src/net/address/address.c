@@ -357,9 +357,9 @@ static int remove_from_kernel(struct address *a)
 }
 
 /* The time limits for resetting TCP connections before an address is released. All addresses that are
- * released within one period of TCP_RESET_BUDGET_PERIOD share a total of TCP_RESET_TIME_BUDGET, which is enough for a few thousand
- * connections. In addition, one address may use at most a quarter of the time that is left on its lease,
- * because the event loop must be free to renew the lease in time. */
+ * released within one period of TCP_RESET_BUDGET_PERIOD share a total of TCP_RESET_TIME_BUDGET, which is
+ * enough for a few thousand connections. In addition, one address may use at most a quarter of the time that
+ * is left on its lease, because the event loop must be free to renew the lease in time. */
 #define TCP_RESET_TIME_BUDGET   span_ms(20)
 #define TCP_RESET_BUDGET_PERIOD span_ms(200)
 

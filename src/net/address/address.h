@@ -1,5 +1,5 @@
-/* The internal state of a virtual IP and of struct vip_manager, shared by the files of this module (address.c,
- * announce.c, verify.c, duplicate_probe.c and others). The public interface is vip.h.
+/* The internal state of a virtual IP and of struct vip_manager, shared by the files of this module
+ * (address.c, announce.c, verify.c, duplicate_probe.c and others). The public interface is vip.h.
  *
  * Each address has one timer. Each task stores its next deadline in `due`, and the timer is set to the
  * earliest of them. Once the address is held and verified, normally no deadline is set, so the address needs
@@ -43,12 +43,13 @@ enum vip_task {
         VIP_TASK_VERIFY, /* Send the first verification request, right after the first announcement. */
         VIP_TASK_VERIFY_TIMEOUT, /* Report that the address is still not verified. */
         VIP_TASK_RESTORE,        /* Restore the address after a pause, because it was removed repeatedly. */
-        /* Add the address again so that it comes after the node's own address on the interface (source_address.c). This
-         * was deferred because the last such reordering was too recent. */
+        /* Add the address again so that it comes after the node's own address on the interface
+         * (source_address.c). This was deferred because the last such reordering was too recent. */
         VIP_TASK_REORDER,
         VIP_TASK_REPORT_ROUTES,    /* Report the result of adding the routes. */
         VIP_TASK_REFRESH_LIFETIME, /* Renew the kernel's lifetime of the address, half of which has passed. */
-        /* Report that the node has become cut off from the address's clients, or no longer is (reachability.c). */
+        /* Report that the node has become cut off from the address's clients, or no longer is
+         * (reachability.c). */
         VIP_TASK_REPORT_ISOLATION,
         VIP_TASK_COUNT,
 };
@@ -83,8 +84,8 @@ struct vmac {
         bool configured;     /* Its sysctls have been set. */
         int error;           /* Why the interface cannot be set up, or 0. */
         instant retry_at;
-        /* While the address is held, its `endpoint` is that of the macvlan (`selected`), and otherwise that of
-         * the parent. The other one is kept open, because opening and closing a packet socket is slow. */
+        /* While the address is held, its `endpoint` is that of the macvlan (`selected`), and otherwise that
+         * of the parent. The other one is kept open, because opening and closing a packet socket is slow. */
         struct neighbor_endpoint *other_endpoint;
         bool selected;
 };
@@ -120,8 +121,8 @@ struct address {
         struct mac mac;
         bool carrier;
         char carrier_text[VIP_STATUS_TEXT_SIZE]; /* The reason why there is no carrier. */
-        struct neighbor_endpoint
-                *endpoint; /* NULL on an interface without neighbors, such as lo or a tunnel. */
+        /* NULL on an interface without neighbors, such as lo or a tunnel. */
+        struct neighbor_endpoint *endpoint;
 
         struct vmac vmac;
 
@@ -134,8 +135,8 @@ struct address {
         instant lease_end;
         instant refresh_at; /* When half of the lifetime that was given to the kernel has passed. */
         instant kernel_end; /* Until when the kernel is certain to keep the address. */
-        /* A time slot has been reserved for the next lifetime update, and VIP_TASK_REFRESH_LIFETIME is set to that slot
-         * (lifetime.c). */
+        /* A time slot has been reserved for the next lifetime update, and VIP_TASK_REFRESH_LIFETIME is set to
+         * that slot (lifetime.c). */
         bool has_refresh_slot;
         /* The lease expired before the address was released, so no later lease applies to it
          * (address_expire_lease()). */
@@ -184,8 +185,10 @@ struct address {
         /* The time of the last removal that was counted in `removals`. Further removals shortly afterward are
          * not counted. */
         instant burst_at;
-        bool promote_secondaries; /* The interface has enable_promote_secondaries enabled (select_interface.c). */
-        /* When the address was last added again so that it comes after the node's own address (source_address.c). */
+        /* The interface has enable_promote_secondaries enabled (select_interface.c). */
+        bool promote_secondaries;
+        /* When the address was last added again so that it comes after the node's own address
+         * (source_address.c). */
         instant reordered_at;
         instant defended_at;
 };
@@ -218,8 +221,8 @@ struct vip_manager {
         struct interfaces interfaces;
         struct netlink_monitor *monitor;
         int sender;
-        struct neighbor_listener
-                *listeners; /* The list of listening sockets, one for each interface and family. */
+        /* The list of listening sockets, one for each interface and family. */
+        struct neighbor_listener *listeners;
         struct address *first;
         struct address_table vips; /* The addresses of the list `first`, indexed by IP address. */
         struct promote_secondaries_cache promotion;
@@ -243,8 +246,8 @@ struct vip_manager {
         struct vmac_worker *vmac_worker; /* NULL until a virtual MAC address is used. */
         struct vip_scheduler *scheduler;
         struct reachability_state reachability;
-        char aged_text[VIP_STATUS_TEXT_SIZE +
-                       40];        /* The buffer for the result of vip_verify_status_text(). */
+        /* The buffer for the result of vip_verify_status_text(). */
+        char aged_text[VIP_STATUS_TEXT_SIZE + 40];
         struct local_address *own; /* A cache of the node's own addresses (source_address.c). */
         size_t own_count;
         /* The value of `interfaces.own_changes` + 1 at the time when `own` was filled. 0 means that the cache
@@ -283,8 +286,8 @@ void address_sync_with_interface(struct address *a);
 bool vip_is_managed(void *takeover, const struct ip *ip);
 
 /* Continues an address_acquire() as far as currently possible (acquire.c): probes the network, or adds and
- * announces the address. The result is ADDRESS_EV_ACQUIRED or ADDRESS_EV_REFUSED. Does nothing unless `acquiring`
- * is set. */
+ * announces the address. The result is ADDRESS_EV_ACQUIRED or ADDRESS_EV_REFUSED. Does nothing unless
+ * `acquiring` is set. */
 void vip_acquire_continue(struct address *a);
 /* Adds the address without further probing. */
 void vip_acquire_now(struct address *a, instant now);
@@ -295,21 +298,21 @@ void vip_acquire_retry_later(struct address *a, instant now, const char *why);
 int vip_scheduler_new(uv_loop_t *loop, struct vip_scheduler **ret_share);
 /* Frees `s`, which may be NULL. */
 void vip_scheduler_free(struct vip_scheduler *s);
-/* Runs the due tasks of the address through address_run_due_tasks(). If the addresses have used up their time slice in
- * this loop iteration, the address is queued and its tasks run later. */
+/* Runs the due tasks of the address through address_run_due_tasks(). If the addresses have used up their time
+ * slice in this loop iteration, the address is queued and its tasks run later. */
 void vip_scheduler_submit(struct address *a, bool urgent);
 void vip_scheduler_dequeue(struct address *a);
 
-/* Attaches the lease filter to the interfaces that lack it (lease_gate/manager.c). Call it when the interfaces have
- * changed. */
+/* Attaches the lease filter to the interfaces that lack it (lease_gate/manager.c). Call it when the
+ * interfaces have changed. */
 void vip_gate_attach_missing(struct vip_manager *t);
 /* Returns true if the lease filter is about to be attached to the interface, but is not attached yet. */
 bool vip_gate_is_attach_pending(struct vip_manager *t, unsigned ifindex);
 /* Call this function when an address has entered or left the interface. */
 void vip_gate_recheck_interface(struct vip_manager *t, unsigned ifindex);
 
-/* Adds the address to the kernel or renews its lifetime there, together with its routes (lifetime.c). Returns 0
- * or a negative errno. */
+/* Adds the address to the kernel or renews its lifetime there, together with its routes (lifetime.c). Returns
+ * 0 or a negative errno. */
 int vip_write_to_kernel(struct address *a, instant now);
 /* Works like vip_write_to_kernel(), for an address that an earlier haven-core has left in the kernel. If many
  * addresses are being adopted, the update of the lifetime can be deferred. */
@@ -344,8 +347,8 @@ void vmac_select_endpoint(struct address *a, bool macvlan);
 bool vmac_has_fault(const struct address *a, char text[static VIP_STATUS_TEXT_SIZE]);
 /* Returns true if the macvlan interface is up and has the lease filter. Requests both otherwise. */
 bool vmac_is_ready(struct address *a);
-/* The following functions change the lease filter, and return 0 or a negative errno. vmac_allow_traffic() lets the
- * address's MAC address pass until the lease expires. */
+/* The following functions change the lease filter, and return 0 or a negative errno. vmac_allow_traffic()
+ * lets the address's MAC address pass until the lease expires. */
 int vmac_allow_traffic(struct address *a);
 /* Applies the state of a virtual IP in the filter to the macvlan interface that has the address, if any. */
 int vmac_register_in_gate(struct vip_manager *t, const struct ip *ip, bool leased);

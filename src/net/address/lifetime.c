@@ -1,5 +1,6 @@
 /* Sets and renews the kernel's lifetime (valid_lft) of a held address. The lifetime is a dead man's switch.
- * It backs up the eBPF lease filter (lease_gate/gate.h), and is the only such protection if there is no filter. */
+ * It backs up the eBPF lease filter (lease_gate/gate.h), and is the only such protection if there is no
+ * filter. */
 
 #include "net/address/address.h"
 
@@ -16,10 +17,10 @@ bool vip_is_lease_expired(const struct address *a, instant now)
         return instant_reached(now, a->lease_end);
 }
 
-/* If the lease filter is in effect, the lifetime of an address is extended by one second for every ADDRESSES_PER_EXTRA_SECOND
- * addresses, so that it needs fewer updates. The more addresses an interface has, the longer Linux takes for
- * each update: half a millisecond with a thousand IPv6 addresses. Addresses with routes get no extension,
- * because their lifetime updates also serve to restore missing routes. */
+/* If the lease filter is in effect, the lifetime of an address is extended by one second for every
+ * ADDRESSES_PER_EXTRA_SECOND addresses, so that it needs fewer updates. The more addresses an interface has,
+ * the longer Linux takes for each update: half a millisecond with a thousand IPv6 addresses. Addresses with
+ * routes get no extension, because their lifetime updates also serve to restore missing routes. */
 #define ADDRESSES_PER_EXTRA_SECOND 32
 
 static bool can_extend_lifetime(const struct address *a)
@@ -138,8 +139,8 @@ void vip_lifetime_refresh(struct address *a, instant now)
                 return; /* The timer will call this function again. */
         }
         a->has_refresh_slot = false;
-        /* After a failure, `refresh_at` stays in the past, so the next renewal tries again. netlink/monitor.c reports if
-         * the address or its interface is gone. */
+        /* After a failure, `refresh_at` stays in the past, so the next renewal tries again. netlink/monitor.c
+         * reports if the address or its interface is gone. */
         address_schedule_task(a, VIP_TASK_REFRESH_LIFETIME, INSTANT_NEVER);
         vip_write_to_kernel(a, now);
 }

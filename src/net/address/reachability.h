@@ -2,8 +2,8 @@
  *
  * Each gateway and each `verify` host is probed once per interface, however many addresses depend on it. Each
  * address is checked for replies from a host other than the active node. The survey has no timer. At least
- * once a second, the caller sets the role of each address, calls reachability_collect_replies(), evaluates the neighbors,
- * and calls reachability_send_probes(). */
+ * once a second, the caller sets the role of each address, calls reachability_collect_replies(), evaluates
+ * the neighbors, and calls reachability_send_probes(). */
 #pragma once
 
 #include "net/address/vip.h"
@@ -53,13 +53,13 @@ struct address_role {
  * there is no such problem. */
 struct address_findings {
         char conflict[REACHABILITY_TEXT_SIZE]; /* Another host replies for the address. */
-        char unverified
-                [REACHABILITY_TEXT_SIZE]; /* A required neighbor is reachable, but ignores the address. */
+        /* A required neighbor is reachable, but ignores the address. */
+        char unverified[REACHABILITY_TEXT_SIZE];
         /* The address is outside all subnets of its interface, and has neither a default route of its own nor
          * a `verify` host to confirm that it is reachable. */
         char off_subnet[REACHABILITY_TEXT_SIZE];
-        char unannounced
-                [REACHABILITY_TEXT_SIZE]; /* The interface has neighbors, but haven cannot send to them. */
+        /* The interface has neighbors, but haven cannot send to them. */
+        char unannounced[REACHABILITY_TEXT_SIZE];
 };
 
 /* Called from the loop when the node has become cut off from the address's clients, or reaches them again. */

@@ -1,9 +1,9 @@
 /* Removes addresses from the kernel without an event loop, for the supervisor and for the cleanup at
  * startup.
  *
- * One `struct vip_remover` serves a whole batch of addresses. If possible, remove the addresses in reverse order
- * of their addition. When the first IPv4 address of a network is removed, the kernel has to set up all the
- * others again. */
+ * One `struct vip_remover` serves a whole batch of addresses. If possible, remove the addresses in reverse
+ * order of their addition. When the first IPv4 address of a network is removed, the kernel has to set up all
+ * the others again. */
 #pragma once
 
 #include "net/address/netlink/interfaces.h"

@@ -5,14 +5,14 @@
 #include <stdio.h>
 #include <string.h>
 
-/* More than REMOVALS_MAX removals within REMOVAL_WINDOW_S seconds indicate a network manager that will keep removing the
- * address. The group is then better off on another node. */
+/* More than REMOVALS_MAX removals within REMOVAL_WINDOW_S seconds indicate a network manager that will keep
+ * removing the address. The group is then better off on another node. */
 #define REMOVALS_MAX     RESTORE_LIMIT
 #define REMOVAL_WINDOW_S 60
 
 /* `ip addr flush`, and thus every network restart, repeats its removals until no address is left. All
- * removals within REMOVAL_BURST_WINDOW therefore count as one. From the second of them on, the address is restored only
- * after RESTORE_DELAY, so that the flush can finish. */
+ * removals within REMOVAL_BURST_WINDOW therefore count as one. From the second of them on, the address is
+ * restored only after RESTORE_DELAY, so that the flush can finish. */
 #define REMOVAL_BURST_WINDOW span_s(1)
 #define RESTORE_DELAY        span_ms(50)
 

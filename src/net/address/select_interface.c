@@ -78,8 +78,8 @@ static bool enable_promote_secondaries(const struct net_interface *link)
         return value != '0';
 }
 
-/* How long the value of enable_promote_secondaries is cached. The cache avoids reading /proc for each of a thousand
- * addresses that are added to one interface at once. */
+/* How long the value of enable_promote_secondaries is cached. The cache avoids reading /proc for each of a
+ * thousand addresses that are added to one interface at once. */
 #define SYSCTL_CACHE_MAX_AGE span_ms(100)
 
 static bool ensure_promote_secondaries(struct vip_manager *t, const struct net_interface *link)

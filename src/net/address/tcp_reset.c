@@ -23,8 +23,8 @@
         (1u << TCP_ESTABLISHED | 1u << TCP_SYN_SENT | 1u << TCP_FIN_WAIT1 | 1u << TCP_FIN_WAIT2 |            \
          1u << TCP_CLOSE_WAIT | 1u << TCP_LAST_ACK | 1u << TCP_CLOSING)
 
-/* destroy_listed_sockets() builds the requests in a buffer of the same size as the reply, so a request must not be
- * larger than the message about its connection. */
+/* destroy_listed_sockets() builds the requests in a buffer of the same size as the reply, so a request must
+ * not be larger than the message about its connection. */
 static_assert(sizeof(struct inet_diag_req_v2) <= sizeof(struct inet_diag_msg), "orders fit where answers do");
 
 struct reset_context {

@@ -19,15 +19,15 @@
 #define NEIGHBOR_CACHE_MAX_AGE_MS 10
 
 /* After this time without a confirmation, the status shows only when the address was last verified. The
- * periodic network checks (reachability.c) normally confirm a verification every 10 s, but they cannot if there is
- * no gateway and no `verify` host. */
+ * periodic network checks (reachability.c) normally confirm a verification every 10 s, but they cannot if
+ * there is no gateway and no `verify` host. */
 #define VERIFIED_MAX_AGE span_s(300)
 
 void vip_verify_start(struct address *a, instant now)
 {
         a->queried_count = a->required_count = a->replied_count = 0;
-        address_schedule_task(a, VIP_TASK_VERIFY,
-                              now); /* Defer the requests, so that they do not delay adding the address. */
+        /* Defer the requests, so that they do not delay adding the address. */
+        address_schedule_task(a, VIP_TASK_VERIFY, now);
         address_schedule_task(a, VIP_TASK_VERIFY_TIMEOUT, instant_add(now, span_s(VERIFY_TIMEOUT_S)));
 }
 

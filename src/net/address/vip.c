@@ -28,8 +28,8 @@ static void on_interfaces_changed(void *user)
 {
         struct vip_manager *t = user;
 
-        vip_gate_attach_missing(
-                t); /* Attach the filter first, because an address might be added to a new interface. */
+        /* Attach the filter first, because an address might be added to a new interface. */
+        vip_gate_attach_missing(t);
         for (struct address *a = t->first; a; a = a->next)
                 if (!a->freed)
                         address_sync_with_interface(a);

@@ -23,8 +23,8 @@ struct vip_manager;
 struct address;
 
 enum address_state {
-        /* The interface is missing or not known yet, or a probe is waiting for a carrier. address_status_text()
-         * gives the reason. */
+        /* The interface is missing or not known yet, or a probe is waiting for a carrier.
+         * address_status_text() gives the reason. */
         ADDRESS_WAITING,
         ADDRESS_ABSENT,    /* The interface is known, and this node does not hold the address. */
         ADDRESS_PROBING,   /* Checking whether another host answers for the address. */
@@ -174,12 +174,12 @@ const char *address_status_text(const struct address *a);
 bool vip_find_interface(struct vip_manager *t, const struct ip *local, char name[static VIP_IFNAME_SIZE],
                         bool *ret_carrier);
 
-/* The following functions manage the eBPF lease filter (lease_gate/gate.h), with which the kernel itself blocks a held
- * address once the lease has expired. At startup, call them in this order: vip_gate_remove_leftovers(),
- * vip_gate_load(), vip_gate_add_address() for each address that is already held, and
- * vip_gate_attach_all(). A restarted haven-core must skip the first call, which would remove the addresses
- * that it is about to adopt. The last call atomically replaces the filter of an earlier haven-core on each
- * interface. Addresses that are taken or released later are registered automatically. `instance`
+/* The following functions manage the eBPF lease filter (lease_gate/gate.h), with which the kernel itself
+ * blocks a held address once the lease has expired. At startup, call them in this order:
+ * vip_gate_remove_leftovers(), vip_gate_load(), vip_gate_add_address() for each address that is already held,
+ * and vip_gate_attach_all(). A restarted haven-core must skip the first call, which would remove the
+ * addresses that it is about to adopt. The last call atomically replaces the filter of an earlier haven-core
+ * on each interface. Addresses that are taken or released later are registered automatically. `instance`
  * distinguishes this havend from others in the network namespace. */
 #define VIP_GATE_TEXT_SIZE 200 /* Equal to LEASE_GATE_ERROR_SIZE. */
 /* Removes from the kernel the addresses that are registered in the filter of an earlier run. */

@@ -1,9 +1,9 @@
 /* The part of a virtual IP that concerns its virtual MAC address, and the lease filter's entries for such MAC
  * addresses.
  *
- * Such a virtual IP is configured on a macvlan interface (vmac_worker.c). Its `ifindex` and `device` still name
- * the parent interface, which determines the carrier and the neighbors. Duplicate address probes are sent
- * from the parent, because a frame from the virtual MAC address would draw the traffic to this node. */
+ * Such a virtual IP is configured on a macvlan interface (vmac_worker.c). Its `ifindex` and `device` still
+ * name the parent interface, which determines the carrier and the neighbors. Duplicate address probes are
+ * sent from the parent, because a frame from the virtual MAC address would draw the traffic to this node. */
 #include "net/address/address.h"
 #include "net/address/vmac_link.h"
 

@@ -4,8 +4,8 @@
  *         haven-bgp bird|frr SOCKET SESSIONS HASH [ADDRESS=MED]...
  *
  * The program queries the daemon repeatedly. It prints a report (report.h) and exits when the report's hash
- * differs from HASH, and at the latest after BGP_REPORT_INTERVAL. It gives up its privileges as soon as it has
- * connected to the socket. */
+ * differs from HASH, and at the latest after BGP_REPORT_INTERVAL. It gives up its privileges as soon as it
+ * has connected to the socket. */
 #include "net/bgp/query.h"
 
 #include "base/child/sandbox.h"
@@ -19,7 +19,8 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-/* The pause between two queries starts short, because a route that was just added is about to be announced. */
+/* The pause between two queries starts short, because a route that was just added is about to be
+ * announced. */
 #define POLL_INTERVAL_INITIAL span_ms(20)
 #define POLL_INTERVAL_NORMAL  span_ms(250)
 /* The pause is at least this many times as long as the last query, which limits the load on the daemon. */

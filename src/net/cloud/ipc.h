@@ -1,8 +1,9 @@
 /* The messages between haven-core and haven-cloud, the helper process that calls a provider's API.
  *
  * haven-core sends one request at a time, and haven-cloud answers with one reply. Immediately before each API
- * call that changes an assignment, haven-cloud sends a reply with the result CLOUD_NEEDS_PERMISSION, and waits for a
- * permission. A node whose lease has expired, or whose haven-core hangs, therefore begins no such call. */
+ * call that changes an assignment, haven-cloud sends a reply with the result CLOUD_NEEDS_PERMISSION, and
+ * waits for a permission. A node whose lease has expired, or whose haven-core hangs, therefore begins no such
+ * call. */
 #pragma once
 
 #include "base/net/ip.h"
@@ -17,7 +18,8 @@
 /* The time limit of a request in haven-cloud. A script's assignment may take `provider-timeout` instead. */
 #define CLOUD_REQUEST_TIMEOUT span_s(25)
 
-/* The settings that one haven-cloud process serves. Unused bytes are zero, so memcmp() compares two of them. */
+/* The settings that one haven-cloud process serves. Unused bytes are zero, so memcmp() compares two of
+ * them. */
 struct cloud_account_settings {
         char credentials[PROVIDER_TEXT_SIZE];
         char url[PROVIDER_TEXT_SIZE]; /* Without a final slash. "" for AWS means the URL of the region. */

@@ -3,8 +3,8 @@
  *
  * The active node reads the assignment, assigns the address if necessary, and reads until the provider
  * confirms it. The node then keeps reading, at first often, because a request of the previous active node can
- * complete late and a read can be outdated. An address is never unassigned: after a stop, the next active node
- * might already have it. */
+ * complete late and a read can be outdated. An address is never unassigned: after a stop, the next active
+ * node might already have it. */
 #pragma once
 
 #include "net/cloud/ipc.h"

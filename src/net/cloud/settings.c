@@ -35,8 +35,8 @@ static void copy_command(struct cloud_account_settings *a, char *const *command)
 {
         for (size_t used = 0; command && *command; command++, a->command_argc++) {
                 size_t size = strlen(*command) + 1;
-                assert(used + size <=
-                       sizeof(a->command)); /* config_validate_providers() has checked the length. */
+                /* config_validate_providers() has checked the length. */
+                assert(used + size <= sizeof(a->command));
                 memcpy(a->command + used, *command, size);
                 used += size;
         }

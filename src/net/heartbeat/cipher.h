@@ -37,7 +37,8 @@ void cipher_wipe(struct packet_cipher *s);
 /* Builds the packet for a body of `n` bytes. Returns the number of bytes written, or -EMSGSIZE. */
 int cipher_encrypt(const struct packet_cipher *s, const uint8_t *body, size_t n, uint8_t *packet,
                    size_t size);
-/* As cipher_encrypt(), but with a nonce from the caller, who must never use it again with this key. For tests. */
+/* As cipher_encrypt(), but with a nonce from the caller, who must never use it again with this key. For
+ * tests. */
 int cipher_encrypt_with_nonce(const struct packet_cipher *s, const uint8_t nonce[static CIPHER_NONCE_SIZE],
                               const uint8_t *body, size_t n, uint8_t *packet, size_t size);
 

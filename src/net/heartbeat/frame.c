@@ -31,8 +31,8 @@ static uint32_t compute_crc(const uint8_t *bytes, size_t n)
         return ~crc;
 }
 
-/* The state of the COBS encoder. Each code byte is the distance to the next zero, or 0xff if COBS_RUN_MAX bytes
- * without a zero follow. */
+/* The state of the COBS encoder. Each code byte is the distance to the next zero, or 0xff if COBS_RUN_MAX
+ * bytes without a zero follow. */
 struct cobs_encoder {
         uint8_t *frame;
         size_t n;

@@ -1,4 +1,5 @@
-/* The sections of a heartbeat that report on the sender's groups (struct group_report), for use by packet.c only. */
+/* The sections of a heartbeat that report on the sender's groups (struct group_report), for use by packet.c
+ * only. */
 #pragma once
 
 #include "base/bytes.h"
@@ -19,7 +20,8 @@ static inline struct epoch get_epoch(struct reader *r)
         return e;
 }
 
-/* Each encoder writes nothing if its section would be empty. Each decoder clears `*good` on an invalid value. */
+/* Each encoder writes nothing if its section would be empty. Each decoder clears `*good` on an invalid
+ * value. */
 void packet_put_group_reports(struct writer *w, const struct message *m);
 void packet_put_migrations(struct writer *w, const struct message *m);
 void packet_put_frozen_groups(struct writer *w, const struct message *m);

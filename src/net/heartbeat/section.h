@@ -3,8 +3,8 @@
 
 #include "base/bytes.h"
 
-/* The body is big-endian. A fixed part is followed by sections, which are encoded as fields (base/bytes.h). An
- * absent section means the default value. A known section must have exactly the content that is listed
+/* The body is big-endian. A fixed part is followed by sections, which are encoded as fields (base/bytes.h).
+ * An absent section means the default value. A known section must have exactly the content that is listed
  * below.
  *
  * To add a section, append it to the enum, call its put_...() function from packet_encode(), and handle it in
@@ -34,14 +34,16 @@ enum packet_section_tag {
         SECTION_REPLICA_REPORTS,
         SECTION_PENALTY, /* penalty u16; absent: 0 */
         SECTION_LOCK,    /* the name of a requested lock, 2 to 31 bytes */
-        /* The delays that the sender has measured, for tuning the heartbeat timing (struct delay_report): flags
-         * u8 (1 `too_few_rounds`, 2 `retransmits`), `source` u8, `node` u8; then `stall`, `expected_max`, `without_worst` and `worst_delay`,
-         * each u32 in microseconds; then `worst_age`, u32 in milliseconds. Absent: no report. */
+        /* The delays that the sender has measured, for tuning the heartbeat timing (struct delay_report):
+         * flags u8 (1 `too_few_rounds`, 2 `retransmits`), `source` u8, `node` u8; then `stall`,
+         * `expected_max`, `without_worst` and `worst_delay`, each u32 in microseconds; then `worst_age`, u32
+         * in milliseconds. Absent: no report. */
         SECTION_DELAY_REPORT,
         SECTION_SIZE_TEST, /* size_test.h; not part of the message */
         SECTION_MIGRATIONS, /* after SECTION_GROUP_REPORTS; per group in a live migration: group u32, phase u8, epoch */
         SECTION_FROZEN, /* after SECTION_GROUP_REPORTS; per frozen or yielded group: group u32, phase u8 */
-        /* struct restart_report: unfreezable u64, group u32; then `cost` and `gap`, each u32 in milliseconds */
+        /* struct restart_report: unfreezable u64, group u32; then `cost` and `gap`, each u32 in
+         * milliseconds */
         SECTION_RESTART_REPORT,
         SECTION_TAG_COUNT,
 };

@@ -42,9 +42,9 @@ struct size_test_section {
  * no test. */
 bool size_test_next_section(struct size_test *t, instant now, uint16_t padding,
                             struct size_test_section *ret_section);
-/* size_test_append_section() appends the section to a heartbeat, and size_test_append_padding() appends the padded section of a
- * test packet. `body` holds a message of `n` bytes in a buffer of PACKET_BODY_MAX bytes. Both return the new
- * length. */
+/* size_test_append_section() appends the section to a heartbeat, and size_test_append_padding() appends the
+ * padded section of a test packet. `body` holds a message of `n` bytes in a buffer of PACKET_BODY_MAX bytes.
+ * Both return the new length. */
 size_t size_test_append_section(uint8_t *body, size_t n, const struct size_test_section *section);
 size_t size_test_append_padding(uint8_t *body, size_t n, uint16_t padding);
 

@@ -45,8 +45,8 @@ struct transport {
         uint32_t id[NODES_MAX]; /* text_hash() of each node's name */
         char cluster[NAME_SIZE];
         struct packet_cipher cipher;
-        struct packet_cipher
-                second_cipher; /* as `cipher`, but with the second key first, for peers that lack the first */
+        /* as `cipher`, but with the second key first, for peers that lack the first */
+        struct packet_cipher second_cipher;
         struct incarnation own; /* the incarnation of this node's outgoing messages */
         struct transport_peer peer[NODES_MAX];
         instant unknown_logged_at;
@@ -147,9 +147,9 @@ static enum packet_result decode_and_validate(struct transport *t, int node, int
         return PACKET_REPLAYED;
 }
 
-/* Passes the data that is piggybacked on the current packet to the `on_piggyback` hook. This is called for every
- * copy of a message, and not only for the first one, because the first may have come over a link that carries
- * no such data. */
+/* Passes the data that is piggybacked on the current packet to the `on_piggyback` hook. This is called for
+ * every copy of a message, and not only for the first one, because the first may have come over a link that
+ * carries no such data. */
 static void deliver_piggyback(struct transport *t, int node)
 {
         size_t n;

@@ -39,8 +39,8 @@ struct transport_hooks {
          * `from` is NULL if the link has no addresses. */
         void (*on_rejected)(void *user, int node, int link, enum packet_result why, const struct ip *from);
         /* Supplies data to piggyback on a packet to `node`. Writes up to `size` bytes, which is at most
-         * PIGGYBACK_SIZE_MAX, and returns their number, or 0 for no data. The data is sent only on UDP links, and may
-         * be lost, duplicated or delayed. */
+         * PIGGYBACK_SIZE_MAX, and returns their number, or 0 for no data. The data is sent only on UDP links,
+         * and may be lost, duplicated or delayed. */
         size_t (*get_piggyback)(void *user, int node, uint8_t *bytes, size_t size);
         /* Delivers piggybacked data. The data is from that node, for this node and this cluster, and is not a
          * replay. */

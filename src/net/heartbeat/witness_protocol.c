@@ -17,8 +17,8 @@
 #define REPLY_STATE_LOST     4U
 #define REPLY_STATE_OUTDATED 8U
 
-/* The fixed part is followed by fields (base/bytes.h). An unknown field is skipped, unless its tag has the bit
- * FIELD_REQUIRED. */
+/* The fixed part is followed by fields (base/bytes.h). An unknown field is skipped, unless its tag has the
+ * bit FIELD_REQUIRED. */
 #define FIELD_DOCUMENT      1
 #define FIELD_WATERMARK     2
 #define FIELD_STORAGE_ERROR 3
@@ -111,8 +111,8 @@ int witness_reply_encode(const struct witness_reply *a, uint8_t *body, size_t si
 }
 
 /* Reads the optional fields that follow the fixed part of a request or an answer. For an answer, `ret_told`
- * and `ret_version` are NULL, because an answer has no FIELD_WATERMARK, and its FIELD_DOCUMENT does not begin with
- * a version. */
+ * and `ret_version` are NULL, because an answer has no FIELD_WATERMARK, and its FIELD_DOCUMENT does not begin
+ * with a version. */
 static enum packet_result get_fields(struct reader *r, struct arbiter_watermark *ret_told,
                                      struct version *ret_version, const uint8_t **ret_document,
                                      size_t *ret_size)

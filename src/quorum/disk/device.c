@@ -154,9 +154,9 @@ int disk_device_read_message(const struct disk_device *a, uint8_t from, uint8_t 
 
 /* --- Recognizing foreign data --- */
 
-/* Signatures of file systems and other formats, used to name them in messages. disk_device_has_foreign_data() also detects
- * data that has no entry here, except for metadata that is stored only at the end of the device (DRBD, old
- * RAID formats). */
+/* Signatures of file systems and other formats, used to name them in messages. disk_device_has_foreign_data()
+ * also detects data that has no entry here, except for metadata that is stored only at the end of the device
+ * (DRBD, old RAID formats). */
 static const struct format_signature {
         uint32_t offset;
         uint8_t n;

@@ -25,9 +25,9 @@ struct disk_device {
 int disk_device_open(struct disk_device *a, const char *path, bool write, char why[static DISK_ERROR_SIZE]);
 void disk_device_close(struct disk_device *a);
 
-/* disk_device_read() and disk_device_write() transfer exactly `n` bytes at offset `at`. `n` and `at` must be multiples of
- * DISK_BLOCK_SIZE, and `bytes` must be aligned to DISK_BLOCK_SIZE. Both functions return 0 or a negative errno, which
- * is -ENODATA for a read past the end. */
+/* disk_device_read() and disk_device_write() transfer exactly `n` bytes at offset `at`. `n` and `at` must be
+ * multiples of DISK_BLOCK_SIZE, and `bytes` must be aligned to DISK_BLOCK_SIZE. Both functions return 0 or a
+ * negative errno, which is -ENODATA for a read past the end. */
 int disk_device_read(const struct disk_device *a, uint64_t at, uint8_t *bytes, size_t n);
 int disk_device_write(const struct disk_device *a, uint64_t at, const uint8_t *bytes, size_t n);
 
@@ -37,9 +37,9 @@ int disk_device_write(const struct disk_device *a, uint64_t at, const uint8_t *b
 int disk_device_verify_header(const struct disk_device *a, const char *cluster, uint8_t node_count,
                               struct disk_header *ret_header, char why[static DISK_ERROR_SIZE]);
 
-/* Reads a consistent snapshot of both records of `node`. `bytes` must hold 2 * DISK_RECORD_SIZE bytes, and `ret_n`
- * receives the two lengths. Returns 0 or a negative errno, which is -EAGAIN if the records kept changing
- * during the reads. */
+/* Reads a consistent snapshot of both records of `node`. `bytes` must hold 2 * DISK_RECORD_SIZE bytes, and
+ * `ret_n` receives the two lengths. Returns 0 or a negative errno, which is -EAGAIN if the records kept
+ * changing during the reads. */
 int disk_device_read_records(const struct disk_device *a, const struct disk_header *h, uint8_t node,
                              uint8_t *bytes, size_t ret_n[static 2]);
 /* Reads the message from node `from` to node `to`, and stores its length in `ret_n`. Returns 0 or a negative

@@ -26,7 +26,8 @@ struct disk_setup {
         struct incarnation writer;
         span interval; /* Time between reads in normal operation. */
         struct disk_keys keys;
-        /* The callbacks may call disk_arbiter_submit_request() and disk_arbiter_send_packet(), but not disk_arbiter_free().
+        /* The callbacks may call disk_arbiter_submit_request() and disk_arbiter_send_packet(), but not
+         * disk_arbiter_free().
          *
          * `on_reply` delivers the answer to the latest request, which was issued at time `asked`. The answer
          * `a`, including the replicated state that it points to, is valid only during the call. */

@@ -1,11 +1,11 @@
 /* The format of the arbiter disk: a header, followed by one area per node that only this node writes.
  *
- *     0                  header block, which identifies the cluster
- *     DISK_SCRATCH_OFFSET       a block for test writes, which is never read
- *     DISK_NODE_AREAS_OFFSET    areas of node 0, 1, ... (index in the replicated state), DISK_NODE_AREA_SIZE bytes each:
- *         record 0, record 1     the node's ballot or lease renewal; written alternately, so that a
- *                                torn write leaves the previous record intact
- *         mail to node 0, 1, ... the latest packet for that node (the disk as a heartbeat link)
+ *     0                       header block, which identifies the cluster
+ *     DISK_SCRATCH_OFFSET     a block for test writes, which is never read
+ *     DISK_NODE_AREAS_OFFSET  areas of node 0, 1, ... (index in the replicated state), DISK_NODE_AREA_SIZE bytes each:
+ *                             record 0, record 1     the node's ballot or lease renewal; written alternately, so that a
+ *                             torn write leaves the previous record intact
+ *                             mail to node 0, 1, ... the latest packet for that node (the disk as a heartbeat link)
  *
  * All writes are whole blocks of 4096 bytes. A record is valid only if its checksum, its position and the
  * disk's UUID are correct. The checksum detects torn writes. The authentication tag, which is keyed with the

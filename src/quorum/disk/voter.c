@@ -90,8 +90,8 @@ static instant last_record_change(const struct disk_voter *v)
  *
  * "Recently" means within the longest of three times. The first is the election timeout. The second is the
  * time in which the leader's next renewal should become visible: one interval plus two disk operations. The
- * third is the amount by which the `promise_duration` in the leader's record exceeds the failure timeout; a ballot
- * before that time would not let this node take over any sooner. */
+ * third is the amount by which the `promise_duration` in the leader's record exceeds the failure timeout; a
+ * ballot before that time would not let this node take over any sooner. */
 static bool has_active_leader(const struct disk_voter *v, const struct arbiter_request *q, instant now)
 {
         span near = span_max(q->election, span_add(v->interval, span_multiply(v->last_duration, 2)));
@@ -107,8 +107,8 @@ static bool has_active_leader(const struct disk_voter *v, const struct arbiter_r
 }
 
 /* Returns how much longer this node must wait before it may override the records of the other nodes. Each
- * record forbids this for the time `promise_duration` after its last change. This node's own record is skipped,
- * because for its own earlier lease the node never has to wait longer than the failure timeout. */
+ * record forbids this for the time `promise_duration` after its last change. This node's own record is
+ * skipped, because for its own earlier lease the node never has to wait longer than the failure timeout. */
 static span remaining_lease_wait(const struct disk_voter *v, instant now)
 {
         span left = SPAN_ZERO;
@@ -376,9 +376,9 @@ bool disk_voter_complete_operation(struct disk_voter *v, const struct voter_resu
                 .type = q->type, .term = q->term, .highest_term = highest_known_term(v), .stored = v->newest};
         ret_answer->granted = evaluate_request(v, result, ret_answer);
         if (q->type == ARBITER_RENEW && !v->op.wrote)
-                /* No renewal was written, because find_denial_reason() forbade it when the operation began. Without a
-                 * write before the read the lease is not renewed, even if find_denial_reason() has no objection after
-                 * the read. */
+                /* No renewal was written, because find_denial_reason() forbade it when the operation began.
+                 * Without a write before the read the lease is not renewed, even if find_denial_reason() has
+                 * no objection after the read. */
                 ret_answer->granted = false;
         if (version_compare(v->newest, q->newest) > 0 && v->newest_readable)
                 ret_answer->document = &v->newest_document;

@@ -3,8 +3,8 @@
  *
  * This is Disk Paxos (Gafni and Lamport, "Disk Paxos", 2003) with a single disk. Each node writes its own
  * record and then reads the records of all others. If two nodes do this concurrently, at least one of them
- * sees the other's write. This provides the guarantees that cluster/arbiter/arbiter.h requires for its two main
- * requests:
+ * sees the other's write. This provides the guarantees that cluster/arbiter/arbiter.h requires for its two
+ * main requests:
  *
  * VOTE: A candidate for leader writes a ballot for the election's term, and then reads. The ballot fails if
  * another node's record has the same or a higher term (rules.md rule 21). The answer also gives an age, which
@@ -59,8 +59,8 @@ struct disk_voter {
         /* The first valid read of all records is complete. No request is processed before that, because the
          * node must first know its own record. */
         bool ready;
-        /* The record of each node. For this node, `node[self]` is the last write that is known to have reached
-         * the disk. */
+        /* The record of each node. For this node, `node[self]` is the last write that is known to have
+         * reached the disk. */
         struct voter_peer node[DISK_NODES_MAX];
         bool written;        /* This incarnation has attempted a write. */
         bool needs_rekey;    /* This node's records must be rewritten with the current key. */
@@ -137,6 +137,6 @@ void disk_voter_wake(struct disk_voter *v, instant now);
 bool disk_voter_complete_operation(struct disk_voter *v, const struct voter_result *result,
                                    struct arbiter_reply *ret_answer, instant *ret_asked);
 
-/* Returns the latest time at which disk_voter_begin_operation() must be called, or INSTANT_NEVER while an operation is
- * in progress. */
+/* Returns the latest time at which disk_voter_begin_operation() must be called, or INSTANT_NEVER while an
+ * operation is in progress. */
 instant disk_voter_deadline(const struct disk_voter *v);

@@ -5,8 +5,9 @@
 
 #define ETCD_SOCKET_FD 3 /* Descriptor of the socket in haven-etcd. */
 /* The suffix that turns the name of the normal etcd key into the name of the "quiet" key. The value is moved
- * to the quiet key while the leader renews its lease by reading rather than writing (cluster/arbiter/cas_arbiter.h). A
- * cluster name cannot contain this character, so the quiet key cannot be the key of another cluster. */
+ * to the quiet key while the leader renews its lease by reading rather than writing
+ * (cluster/arbiter/cas_arbiter.h). A cluster name cannot contain this character, so the quiet key cannot be
+ * the key of another cluster. */
 #define ETCD_QUIET_KEY_SUFFIX "!"
 
 enum etcd_op {

@@ -302,8 +302,9 @@ static json_t *post_json(struct etcd_client *a, const char *path, const char *bo
 }
 
 /* Checks whether etcd is full (NOSPACE alarm), and returns an error if it is. The check is made only for
- * ETCD_PROBE requests, and is not repeated for ALARM_CHECK_INTERVAL_S seconds after it has passed. haven stores nothing
- * in etcd in normal operation, so a full etcd would otherwise go unnoticed until its vote is needed. */
+ * ETCD_PROBE requests, and is not repeated for ALARM_CHECK_INTERVAL_S seconds after it has passed. haven
+ * stores nothing in etcd in normal operation, so a full etcd would otherwise go unnoticed until its vote is
+ * needed. */
 static int check_nospace_alarm(struct etcd_client *a, long timeout_ms)
 {
         const json_t *error;

@@ -55,14 +55,14 @@ struct fencer_pill_params;
  * key under which credential_cache.h caches them. */
 void fence_agent_cache_key(const struct config_fence *f, const struct fencer_pill_params *pill,
                            struct fence_cache_key *ret_needs);
-/* Prepares the calls of device `f` for `node`, except for the password and the user, which fence_agent_add_credentials()
- * adds. `pill` is NULL if this node cannot write poison pills. Returns 0, or a negative errno with the error
- * and its remedy in `text`. */
+/* Prepares the calls of device `f` for `node`, except for the password and the user, which
+ * fence_agent_add_credentials() adds. `pill` is NULL if this node cannot write poison pills. Returns 0, or a
+ * negative errno with the error and its remedy in `text`. */
 int fence_agent_prepare(const struct config *c, const struct config_fence *f, int node,
                         const struct fencer_pill_params *pill, struct fence_agent *ret_agent,
                         char text[static FENCE_AGENT_TEXT_SIZE]);
-/* Adds the password and the user to a prepared agent. `known` is the result of fence_cache_find(), and may be NULL.
- * Returns 0, or a negative errno with a message in `text`. */
+/* Adds the password and the user to a prepared agent. `known` is the result of fence_cache_find(), and may be
+ * NULL. Returns 0, or a negative errno with a message in `text`. */
 int fence_agent_add_credentials(struct fence_agent *a, const struct fence_cache_entry *known,
                                 char text[static FENCE_AGENT_TEXT_SIZE]);
 void fence_agent_wipe(struct fence_agent *a);

@@ -29,8 +29,8 @@ struct fence_cache_entry {
 
 struct fence_cache;
 
-/* Creates an empty cache. `on_news` is called when the latest request of fence_cache_refresh() has been completed,
- * successfully or not. Returns 0 or -ENOMEM. */
+/* Creates an empty cache. `on_news` is called when the latest request of fence_cache_refresh() has been
+ * completed, successfully or not. Returns 0 or -ENOMEM. */
 int fence_cache_new(uv_loop_t *loop, void (*on_news)(void *user), void *user, struct fence_cache **ret_known);
 void fence_cache_free(struct fence_cache *k);
 /* Starts a worker thread that reads the password, user and program for each of the `count` entries in

@@ -482,8 +482,8 @@ static void on_cache_updated(void *user)
                         start_fencing(f->job[i]);
 }
 
-/* Starts to read the passwords, users and programs of all fence devices into the cache (credential_cache.h). If no
- * memory or thread is available, the cached values stay in use. */
+/* Starts to read the passwords, users and programs of all fence devices into the cache (credential_cache.h).
+ * If no memory or thread is available, the cached values stay in use. */
 static void refresh_cache(struct fencer *f, const struct config *c)
 {
         const struct fencer_pill_params *pill = f->has_pill ? &f->pill : NULL;

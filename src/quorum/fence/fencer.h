@@ -46,8 +46,8 @@ int fencer_new(uv_loop_t *loop, fencer_done_fn *on_end, void *user, struct fence
  * afterwards. */
 void fencer_free(struct fencer *f);
 
-/* Starts to read the devices' passwords and users in advance, if that is due (credential_cache.h). Must be called
- * periodically, and whenever the configuration may have changed. */
+/* Starts to read the devices' passwords and users in advance, if that is due (credential_cache.h). Must be
+ * called periodically, and whenever the configuration may have changed. */
 void fencer_refresh_cache(struct fencer *f, const struct config *c);
 /* Starts to fence the node. The result is passed to `on_end` later, never during this call. Returns 0,
  * -EALREADY if the node is already being fenced, -ENODEV if it has no device, or -ENOMEM. */
@@ -64,8 +64,8 @@ const char *fencer_outcome(const struct fencer *f, int node);
 /* Clears the outcome, because the node is online again. */
 void fencer_clear_outcome(struct fencer *f, int node);
 
-/* Returns the cache of the devices' passwords, users and programs (credential_cache.h), which is valid as long as the
- * fencer. */
+/* Returns the cache of the devices' passwords, users and programs (credential_cache.h), which is valid as
+ * long as the fencer. */
 const struct fence_cache *fencer_get_cache(const struct fencer *f);
 
 /* Copies the parameters for poison pills. Without them, no pill can be written. */

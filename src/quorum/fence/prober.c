@@ -23,8 +23,8 @@
 #define RETRY_INTERVAL        span_s(30)
 /* If a query takes this long to fail, the failure is reported without a second query to confirm it. */
 #define SLOW_FAILURE_THRESHOLD span_s(12)
-/* After this many refused logins in a row, the device is queried only every LOGIN_RETRY_INTERVAL, to avoid locking
- * the account. */
+/* After this many refused logins in a row, the device is queried only every LOGIN_RETRY_INTERVAL, to avoid
+ * locking the account. */
 #define LOGIN_FAILURES_MAX   3
 #define LOGIN_RETRY_INTERVAL span_s(900)
 /* No queries run for this long after a node has gone offline, because it may be fenced next. */

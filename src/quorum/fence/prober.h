@@ -27,6 +27,6 @@ void fence_prober_cancel_queries(struct fence_prober *p);
 void fence_prober_run(struct fence_prober *p, const struct fence_prober_input *view,
                       const struct fencer_pill_params *pill, const struct problem_sink *to);
 
-/* Runs the readiness checks of the fence devices, and reports their problems to `to`. This is fence_prober_run()
- * for the prober that belongs to the fencer. Defined in fencer.c. */
+/* Runs the readiness checks of the fence devices, and reports their problems to `to`. This is
+ * fence_prober_run() for the prober that belongs to the fencer. Defined in fencer.c. */
 void fencer_problems(struct fencer *f, struct fence_prober_input view, const struct problem_sink *to);

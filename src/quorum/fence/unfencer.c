@@ -17,8 +17,8 @@
 
 #define STATUS_INTERVAL span_s(20) /* time between status queries */
 #define RETRY_INTERVAL  span_s(5)
-/* Retry interval after FAST_RETRIES_MAX failures of a device with a password, so that refused logins do not lock
- * the account. */
+/* Retry interval after FAST_RETRIES_MAX failures of a device with a password, so that refused logins do not
+ * lock the account. */
 #define SLOW_RETRY_INTERVAL span_s(900)
 #define FAST_RETRIES_MAX    3
 

@@ -168,16 +168,17 @@ static void sleep_ms(long ms)
 
 /* What a new read of the target's status block shows:
  *
- *     TARGET_UNCHANGED     nothing conclusive
+ *     TARGET_UNCHANGED        nothing conclusive
  *     TARGET_ACCEPTED_PILL    the target has accepted the pill, and has an armed watchdog
- *     TARGET_REBOOTED   the target was seen running, and has since rebooted
+ *     TARGET_REBOOTED         the target was seen running, and has since rebooted
  *     TARGET_BOOT_ID_DIFFERS  the boot ID has changed, but the previous boot was never seen running
  *
- * TARGET_BOOT_ID_DIFFERS does not prove a reset, because the new boot may have begun before the pill was written. */
+ * TARGET_BOOT_ID_DIFFERS does not prove a reset, because the new boot may have begun before the pill was
+ * written. */
 enum target_change { TARGET_UNCHANGED, TARGET_ACCEPTED_PILL, TARGET_REBOOTED, TARGET_BOOT_ID_DIFFERS };
 
-/* Reads the target's status block again and compares it with `status`, the content seen earlier. Sets `*alive`
- * once the block's counter has changed, which shows that the target is running under that boot ID.
+/* Reads the target's status block again and compares it with `status`, the content seen earlier. Sets
+ * `*alive` once the block's counter has changed, which shows that the target is running under that boot ID.
  *
  * Only a change that is observed here says anything about the present. The content that was read first may be
  * left over from an earlier boot, if the current boot cannot reach the disk or has not written yet. */

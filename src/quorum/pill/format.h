@@ -1,7 +1,8 @@
 /* The disk format of poison pills. A poison pill tells a node to reset itself, and works even if the node has
  * lost its network but can still read the shared disk.
  *
- * Each node writes two blocks in its own area (quorum/disk/format.h), in the unused slot for messages to itself:
+ * Each node writes two blocks in its own area (quorum/disk/format.h), in the unused slot for messages to
+ * itself:
  *
  *     life    The status block, which the node's haven-pill writes once per second: the boot ID,
  *             the watchdog timeout and the pill that the node has accepted.
@@ -13,8 +14,8 @@
  * and considers the node reset when the watchdog timeout has passed or a new boot ID appears. A lack of
  * updates proves nothing, because the node may only have lost the disk.
  *
- * docs/protocol-arbiters.md specifies every byte. Except for pill_read_boot_id(), these functions make no system
- * calls. */
+ * docs/protocol-arbiters.md specifies every byte. Except for pill_read_boot_id(), these functions make no
+ * system calls. */
 #pragma once
 
 #include "base/instant.h"
@@ -42,8 +43,8 @@ struct pill_table {
         struct poison_pill to[DISK_NODES_MAX];
 };
 
-/* pill_status_offset() returns the byte offset on the disk of a node's status block. pill_table_offset() returns
- * the offset of the block with the pills that the node has written. */
+/* pill_status_offset() returns the byte offset on the disk of a node's status block. pill_table_offset()
+ * returns the offset of the block with the pills that the node has written. */
 uint64_t pill_status_offset(uint8_t node);
 uint64_t pill_table_offset(uint8_t node);
 

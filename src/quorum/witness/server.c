@@ -241,9 +241,9 @@ static void on_packet(uv_udp_t *udp, ssize_t n, const uv_buf_t *buffer, const st
                 return;
         }
         struct served_cluster *s = find_cluster_of_packet(p, packet, (size_t)n);
-        /* If the packet is for no known cluster, still pass it to cipher_decrypt() with the first cluster's key,
-         * only to learn why it is rejected. The reason may be something other than a wrong cluster name, such
-         * as an invalid header. */
+        /* If the packet is for no known cluster, still pass it to cipher_decrypt() with the first cluster's
+         * key, only to learn why it is rejected. The reason may be something other than a wrong cluster name,
+         * such as an invalid header. */
         enum packet_result why =
                 cipher_decrypt(s ? &s->cipher : &p->served[0].cipher, packet, (size_t)n, p->body, &length);
         if (why == PACKET_ACCEPTED)

@@ -1,8 +1,9 @@
 /* Internal header of the haven-witness program. The witness votes in many clusters, runs no resources, and
  * has no privileges.
  *
- * src/cluster/arbiter/witness_vote.c decides how to vote. The code in this directory decrypts requests, saves each promise
- * to disk before the answer is sent, counts rejected packets, and reports its status on a control socket. */
+ * src/cluster/arbiter/witness_vote.c decides how to vote. The code in this directory decrypts requests, saves
+ * each promise to disk before the answer is sent, counts rejected packets, and reports its status on a
+ * control socket. */
 #pragma once
 
 #include "api/api.h"

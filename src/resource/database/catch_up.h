@@ -8,9 +8,9 @@
 
 #include "resource/database/engine.h"
 
-/* Updates two fields of d->observed: `behind` (the replica needs a long time to apply its backlog) and `caught_up`
- * (the replica is ready for the announced switchover). Before a switchover, also ends the client sessions
- * that keep the replica from applying changes. Call this after the engine's inspect(). */
+/* Updates two fields of d->observed: `behind` (the replica needs a long time to apply its backlog) and
+ * `caught_up` (the replica is ready for the announced switchover). Before a switchover, also ends the client
+ * sessions that keep the replica from applying changes. Call this after the engine's inspect(). */
 void data_catch_up_update(struct data_context *d);
 /* Returns the delay in ms before the next loop iteration: `pause`, or less while a switchover waits for the
  * replica to catch up. */

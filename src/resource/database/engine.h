@@ -1,9 +1,9 @@
 /* The interface between haven-data and its database engines (PostgreSQL, MariaDB and DRBD).
  *
  * haven-data is a single-threaded loop that manages one server. In each iteration, the engine inspects the
- * server (a "look") and then takes one step toward the desired state (protocol.h). A look or a step may block on
- * the server or the disk for at most DATA_TIMEOUT_MS; nothing else depends on this process. Longer work runs
- * as a "job", which is a child process that runs while the loop continues.
+ * server (a "look") and then takes one step toward the desired state (protocol.h). A look or a step may block
+ * on the server or the disk for at most DATA_TIMEOUT_MS; nothing else depends on this process. Longer work
+ * runs as a "job", which is a child process that runs while the loop continues.
  *
  * Each assignment of the group to a node has a number, the epoch. A node "enters" an epoch by recording it in
  * the state file just before the server is promoted. The epoch ends when the server stops being the primary,
@@ -47,24 +47,24 @@ struct data_engine {
          * have been read. A nonzero result terminates haven-data; the engine gives the reason with
          * data_set_status(). */
         int (*init)(struct data_context *d);
-        /* Inspects the server and fills in d->observed, of which only the status text is kept from the previous
-         * iteration. Sets `role`, `position`, `waits`, `complete`, `answers`, `reported_replicas`, `replica`, `data` and,
-         * if known, `lag`. An engine that has probe() also fills in d->inspection.
+        /* Inspects the server and fills in d->observed, of which only the status text is kept from the
+         * previous iteration. Sets `role`, `position`, `waits`, `complete`, `answers`, `reported_replicas`,
+         * `replica`, `data` and, if known, `lag`. An engine that has probe() also fills in d->inspection.
          *
-         * `data` is DATA_REPLICA_EMPTY if there is no data, and DATA_REPLICA_UNVERIFIED if there is any; the caller then
-         * checks the marker. It is DATA_REPLICA_STALE if the engine can tell that the data is older than
-         * d->persistent records, and DATA_REPLICA_UNKNOWN while the engine cannot tell yet.
+         * `data` is DATA_REPLICA_EMPTY if there is no data, and DATA_REPLICA_UNVERIFIED if there is any; the
+         * caller then checks the marker. It is DATA_REPLICA_STALE if the engine can tell that the data is
+         * older than d->persistent records, and DATA_REPLICA_UNKNOWN while the engine cannot tell yet.
          *
          * `role` must be DATA_ROLE_PRIMARY for every server that accepts writes, regardless of who promoted
          * it. A running server that does not respond in time keeps its previous role (d->previous.role).
          * DATA_ROLE_FAILED is reserved for failed steps. */
         void (*inspect)(struct data_context *d);
-        /* Takes one step toward replicating from d->desired.owner. If the owner is DATA_NO_NODE or this node, the
-         * server is to run read-only, or stay stopped if there is no data. A server that accepts writes is
-         * stopped first. */
+        /* Takes one step toward replicating from d->desired.owner. If the owner is DATA_NO_NODE or this node,
+         * the server is to run read-only, or stay stopped if there is no data. A server that accepts writes
+         * is stopped first. */
         enum data_step_result (*step_as_replica)(struct data_context *d);
-        /* Takes one step toward being the primary. Called only if d->desired.epoch has not ended and the local
-         * data may be used.
+        /* Takes one step toward being the primary. Called only if d->desired.epoch has not ended and the
+         * local data may be used.
          *
          * Before the first write, the server must be set up to wait for the replicas in d->desired.wait. The
          * engine must call data_begin_primary_epoch() immediately before the server begins to accept writes.
@@ -86,8 +86,8 @@ struct data_engine {
          * must be repeated. Runs in a child process that has none of the engine's descriptors. May be
          * NULL. */
         bool (*probe)(struct data_context *d);
-        /* Ends the client sessions that keep this replica from applying changes or from being promoted, and returns
-         * their number. Must be cheap if there are none. May be NULL. */
+        /* Ends the client sessions that keep this replica from applying changes or from being promoted, and
+         * returns their number. Must be cheap if there are none. May be NULL. */
         unsigned (*kill_blocking_sessions)(struct data_context *d);
 };
 
@@ -125,24 +125,24 @@ struct data_server_process {
 struct data_context {
         const struct data_engine *engine;
         struct data_settings settings;
-        struct data_desired_state
-                desired;  /* Desired state; DATA_GOAL_DOWN without an epoch until haven-core has sent one. */
+        /* Desired state; DATA_GOAL_DOWN without an epoch until haven-core has sent one. */
+        struct data_desired_state desired;
         bool has_desired; /* haven-core has sent a desired state. */
-        struct data_observed_state observed,
-                previous; /* Observed state, and its value at the end of the previous iteration. */
-        /* The last look found no data. observed.data can then be DATA_REPLICA_STALE instead of DATA_REPLICA_EMPTY. That
-         * happens if this node once had data according to its state file, and the cluster might otherwise
-         * start with an empty database. */
+        /* Observed state, and its value at the end of the previous iteration. */
+        struct data_observed_state observed, previous;
+        /* The last look found no data. observed.data can then be DATA_REPLICA_STALE instead of
+         * DATA_REPLICA_EMPTY. That happens if this node once had data according to its state file, and the
+         * cluster might otherwise start with an empty database. */
         bool empty;
         struct data_inspection inspection;
-        uint64_t unresponsive_ms,
-                stalled_ms; /* How long inspection.unresponsive and observed.stalled have been true for this server process. */
+        /* How long inspection.unresponsive and observed.stalled have been true for this server process. */
+        uint64_t unresponsive_ms, stalled_ms;
         struct data_persistent_state persistent;
         struct data_job job;
         struct data_job side_job; /* A second job, independent of `job`. */
         struct data_server_process server;
-        /* A promotion is in progress: data_begin_primary_epoch() was called, but no look has seen the server as
-         * primary yet. */
+        /* A promotion is in progress: data_begin_primary_epoch() was called, but no look has seen the server
+         * as primary yet. */
         bool promoting;
         int ipc_fd; /* Socket to haven-core. */
         /* Descriptor that wakes the loop while it is readable, or -1. This is the pidfd of a server that
@@ -152,9 +152,9 @@ struct data_context {
 };
 
 /* Records on disk that this node becomes the primary in d->desired.epoch (K5). If haven-core permits it
- * (desired.mark and desired.committed), also writes the marker file that identifies the data (K7, persistent_state.h). Must
- * be called before the server accepts writes. Returns 0, or a negative errno, in which case the promotion
- * must not proceed. */
+ * (desired.mark and desired.committed), also writes the marker file that identifies the data (K7,
+ * persistent_state.h). Must be called before the server accepts writes. Returns 0, or a negative errno, in
+ * which case the promotion must not proceed. */
 int data_begin_primary_epoch(struct data_context *d);
 /* Records that the promotion failed or that the server is no longer the primary. The server cannot be
  * promoted again until the cluster assigns the group to this node with a new epoch. */
@@ -166,13 +166,13 @@ void data_end_primary_epoch(struct data_context *d);
  * modify the data. */
 int data_invalidate_replica(struct data_context *d);
 /* Undoes data_invalidate_replica(), so that the data counts as up to date again. Call this only if all of the
- * following hold: the data was DATA_REPLICA_VERIFIED before, it is complete again, and any writes that it has lost
- * existed on no other node. Returns 0 or a negative errno. */
+ * following hold: the data was DATA_REPLICA_VERIFIED before, it is complete again, and any writes that it has
+ * lost existed on no other node. Returns 0 or a negative errno. */
 int data_revalidate_replica(struct data_context *d);
 
-/* Starts a job, whose output is collected in d->job.output_tail. `argv[0]` must be an absolute path. `environment`
- * lists additional "NAME=VALUE" entries and may be NULL. Returns 0 or a negative errno; -EBUSY means that a
- * job is already running. */
+/* Starts a job, whose output is collected in d->job.output_tail. `argv[0]` must be an absolute path.
+ * `environment` lists additional "NAME=VALUE" entries and may be NULL. Returns 0 or a negative errno; -EBUSY
+ * means that a job is already running. */
 int data_job_start(struct data_context *d, const char *name, char *const argv[], char *const environment[]);
 static inline bool data_job_is_running(const struct data_context *d)
 {

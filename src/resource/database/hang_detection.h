@@ -1,20 +1,21 @@
 /* Distinguishes a hung server from a busy one, and kills a hung primary when haven-core requests it. Part of
  * haven-data.
  *
- * An engine's inspect() times out after DATA_TIMEOUT_MS, which a busy server can exceed every time. A separate
- * probe process therefore connects like a new client, reads from and writes to the disks that hold the data,
- * and waits without a time limit. Any response ends the probe, including an error. haven-core decides what to
- * do about a probe that does not finish (resource/types/database/hang_detector.h). */
+ * An engine's inspect() times out after DATA_TIMEOUT_MS, which a busy server can exceed every time. A
+ * separate probe process therefore connects like a new client, reads from and writes to the disks that hold
+ * the data, and waits without a time limit. Any response ends the probe, including an error. haven-core
+ * decides what to do about a probe that does not finish (resource/types/database/hang_detector.h). */
 #pragma once
 
 #include "resource/database/engine.h"
 
 /* Starts the probe process when it is due, and records whether the server responds: sets d->observed.stalled,
- * d->observed.answers_unknown, d->unresponsive_ms and d->stalled_ms. Call this after the engine's inspect(). */
+ * d->observed.answers_unknown, d->unresponsive_ms and d->stalled_ms. Call this after the engine's
+ * inspect(). */
 void data_hang_detect(struct data_context *d);
 /* Replaces the status text while the server is stalled. Call this after the engine's step. */
 void data_hang_set_status(struct data_context *d);
 /* Kills the server and its children if haven-core has declared it hung, that is, if the server is still the
- * primary in the epoch d->desired.hung. Also restores the status text that data_hang_set_status() replaced. Call
- * this before the engine's inspect(). */
+ * primary in the epoch d->desired.hung. Also restores the status text that data_hang_set_status() replaced.
+ * Call this before the engine's inspect(). */
 void data_hang_kill_if_requested(struct data_context *d);

@@ -140,8 +140,8 @@ static void update_lag(struct data_context *d)
                 d->observed.lag = d->desired.delay * 1000;
 }
 
-/* Sets d->observed.epoch and d->observed.left, and records the end of the epoch if the server is no longer the primary
- * (K5).
+/* Sets d->observed.epoch and d->observed.left, and records the end of the epoch if the server is no longer
+ * the primary (K5).
  *
  * A server that accepts writes is reported with the epoch of this node's last promotion. If that epoch has
  * already ended, the server has no right to accept writes, and is reported without an epoch. */

@@ -19,8 +19,8 @@
  * it from the synchronous set. */
 #define READY_DEBOUNCE_MS 1000
 
-static struct data_operation_request
-        pending_request; /* The call that has not been handled yet; none if its ID is 0. */
+/* The call that has not been handled yet; none if its ID is 0. */
+static struct data_operation_request pending_request;
 static struct data_operation_report report;
 
 static struct {
@@ -247,8 +247,8 @@ static const char *find_cancel_reason(const struct data_context *d)
         return NULL;
 }
 
-/* Takes one step of a restart or a rebuild. Returns DATA_STEP_DONE if the caller should also take the main loop's
- * normal step in this iteration. */
+/* Takes one step of a restart or a rebuild. Returns DATA_STEP_DONE if the caller should also take the main
+ * loop's normal step in this iteration. */
 static enum data_step_result step_restart_or_rebuild(struct data_context *d)
 {
         const struct data_operations *engine = d->engine->operations;

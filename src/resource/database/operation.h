@@ -19,21 +19,21 @@ enum data_replay_state {
         DATA_REPLAY_OTHER,   /* The server is down, is the primary, is connecting, or needs a repair. */
 };
 
-/* The functions of an engine that implement the operations. All rely on the engine's inspect() in the same loop
- * iteration. A function that fails or refuses sets the status text with data_set_status(). */
+/* The functions of an engine that implement the operations. All rely on the engine's inspect() in the same
+ * loop iteration. A function that fails or refuses sets the status text with data_set_status(). */
 struct data_operations {
-        pid_t (*get_server_pid)(
-                struct data_context *d); /* Returns the server's process ID, or 0 if it is not running. */
+        /* Returns the server's process ID, or 0 if it is not running. */
+        pid_t (*get_server_pid)(struct data_context *d);
         enum data_replay_state (*get_replay_state)(struct data_context *d);
-        /* Pause and resume replay. Each is called repeatedly until get_replay_state() shows its effect. DATA_STEP_FAILED
-         * ends the operation. */
+        /* Pause and resume replay. Each is called repeatedly until get_replay_state() shows its effect.
+         * DATA_STEP_FAILED ends the operation. */
         enum data_step_result (*pause)(struct data_context *d);
         void (*resume)(struct data_context *d);
         /* Returns true if the server would start with its current configuration files. Sets
          * *ret_lowers_limits as described for `lowers_limits` in operation_protocol.h. */
         bool (*check_restart)(struct data_context *d, bool *ret_lowers_limits);
-        /* Makes the engine's step_as_replica() replace the data with a new copy. Without `accept_loss`, the old data
-         * is deleted only if the primary is known to have all of it. */
+        /* Makes the engine's step_as_replica() replace the data with a new copy. Without `accept_loss`, the
+         * old data is deleted only if the primary is known to have all of it. */
         bool (*rebuild_begin)(struct data_context *d, bool accept_loss);
         /* Takes one step of a rebuild; called in each iteration until the new copy is in place. The engine's
          * step_as_replica() runs in the same iteration only if this function returns DATA_STEP_DONE. */

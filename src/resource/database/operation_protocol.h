@@ -6,9 +6,9 @@
  *   haven-data  {"report": {"call": 7, "refusal": "", "id": 7, "operation": "pause", "state": "running",
  *                "error": "", "ready": true, "lowers_limits": false, "pid": 1234}}
  *
- * The messages use the socket that protocol.h describes. After the first call, haven-data sends a report whenever
- * the report changes. haven-core answers status requests from the latest report, because each message
- * interrupts any query that haven-data is waiting for. */
+ * The messages use the socket that protocol.h describes. After the first call, haven-data sends a report
+ * whenever the report changes. haven-core answers status requests from the latest report, because each
+ * message interrupts any query that haven-data is waiting for. */
 #pragma once
 
 #include "resource/database/protocol.h"

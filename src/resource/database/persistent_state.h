@@ -42,9 +42,9 @@ int data_state_save(const struct data_settings *s, const struct data_persistent_
 /* Returns true if this node has ever had the group's data, or has begun to copy it. */
 bool data_state_has_history(const struct data_persistent_state *m);
 
-/* Classifies existing data as DATA_REPLICA_UNVERIFIED, DATA_REPLICA_VERIFIED or DATA_REPLICA_STALE, by comparing its marker
- * with the state file. A marker without a record in the state file, as after `haven init`, proves nothing and
- * yields DATA_REPLICA_UNVERIFIED. */
+/* Classifies existing data as DATA_REPLICA_UNVERIFIED, DATA_REPLICA_VERIFIED or DATA_REPLICA_STALE, by
+ * comparing its marker with the state file. A marker without a record in the state file, as after
+ * `haven init`, proves nothing and yields DATA_REPLICA_UNVERIFIED. */
 enum data_replica_state data_marker_validate(const struct data_settings *s,
                                              const struct data_persistent_state *m);
 /* Records that this node is in the synchronous set that want->epoch and want->serial identify. Writes both

@@ -2,11 +2,11 @@
  *
  * haven-data manages one database server for one replicated resource (docs/architecture.md). haven-core
  * starts it as root with `haven-data ENGINE`, and passes a SOCK_SEQPACKET socket as descriptor 3. Each
- * message is one JSON object of at most DATA_MESSAGE_SIZE_MAX bytes. haven-core sends the settings first, and then
- * the complete desired state ("want") whenever it changes. haven-data sends the complete observed state
- * (struct data_observed_state) whenever it changes and at least once per second. It also sends one-time events for the
- * log. A change of the settings requires a new haven-data process; the server keeps running, and the new
- * process takes it over.
+ * message is one JSON object of at most DATA_MESSAGE_SIZE_MAX bytes. haven-core sends the settings first, and
+ * then the complete desired state ("want") whenever it changes. haven-data sends the complete observed state
+ * (struct data_observed_state) whenever it changes and at least once per second. It also sends one-time
+ * events for the log. A change of the settings requires a new haven-data process; the server keeps running,
+ * and the new process takes it over.
  *
  *   core        {"settings": {"cluster": "shop", "group": "shop-db", "resource": "main", "self": "alpha",
  *                "data": "/var/lib/postgresql/15/main", "port": 0, "config": "", "programs": "",
@@ -32,9 +32,10 @@
  * In this protocol, "lead" and "leader" refer to the database primary, and "follow" and "follower" to a
  * replica.
  *
- * Unknown keys are ignored. A missing key is read as 0, empty or null, unless data_message_decode() requires it. In
- * memory, a node is an index into data_settings.node, or the corresponding bit of a mask. Messages contain
- * only node names, so the two sides may number the nodes differently. Entries without a name are not sent. */
+ * Unknown keys are ignored. A missing key is read as 0, empty or null, unless data_message_decode() requires
+ * it. In memory, a node is an index into data_settings.node, or the corresponding bit of a mask. Messages
+ * contain only node names, so the two sides may number the nodes differently. Entries without a name are not
+ * sent. */
 #pragma once
 
 #include "base/net/ip.h"
@@ -94,10 +95,10 @@ struct data_settings {
         char memory[DATA_PATH_SIZE];
         /* Password of the replication user; printable, and the same on all nodes. */
         char secret[DATA_SECRET_SIZE];
-        char disk
-                [DATA_PATH_SIZE]; /* Backing disk, for an engine that replicates a whole disk; otherwise "". */
-        char filesystem
-                [DATA_NAME_SIZE]; /* File system to create on a blank disk, such as "xfs"; "" for none. */
+        /* Backing disk, for an engine that replicates a whole disk; otherwise "". */
+        char disk[DATA_PATH_SIZE];
+        /* File system to create on a blank disk, such as "xfs"; "" for none. */
+        char filesystem[DATA_NAME_SIZE];
         bool keep;     /* Snapshot the data that only this node has before the disk is overwritten. */
         uint16_t port; /* 0 means the port in the server's configuration. */
         uint32_t start_timeout, stop_timeout; /* In seconds; 0 selects the engine's default. */
@@ -137,8 +138,8 @@ struct data_desired_state {
         uint64_t set;
         uint32_t serial;
         bool committed;
-        /* This node is in `set`, and haven-data may record that in the marker file (persistent_state.h), provided that
-         * the local data is the group's data (K7). */
+        /* This node is in `set`, and haven-data may record that in the marker file (persistent_state.h),
+         * provided that the local data is the group's data (K7). */
         bool mark;
         enum data_start_mode begin;
         bool alone; /* Maintenance mode: a stopped server stays stopped, and no data is replaced. */

@@ -118,8 +118,8 @@ static const char *find_resume_reason(const struct data_context *d, enum data_re
 }
 
 /* Returns true if an operator has paused replication, or has stopped it in maintenance mode. haven sometimes
- * stops replication itself, but never in a step that returns DATA_STEP_DONE while there is a primary. state.steady
- * therefore tells an operator's stop from haven's own. */
+ * stops replication itself, but never in a step that returns DATA_STEP_DONE while there is a primary.
+ * state.steady therefore tells an operator's stop from haven's own. */
 static bool is_paused_by_operator(const struct data_context *d, enum data_replay_state replay)
 {
         return data_has_primary(d) && (needs_resume(replay) || (replay == DATA_REPLAY_STOPPED &&

@@ -26,18 +26,18 @@ struct director_backend_ops {
         void (*remove_standby_table)(struct director *d);
         /* Performs the next step of `d->task`. Called repeatedly until the task has ended. */
         void (*step_task)(struct director *d);
-        /* Writes to the kernel the services whose desired state has changed (farm_pop_changed_service()), and starts
-         * a verification of the whole table when one is due. Called between tasks, if the director is active
-         * or keeps a preloaded table on a standby node. */
+        /* Writes to the kernel the services whose desired state has changed (farm_pop_changed_service()), and
+         * starts a verification of the whole table when one is due. Called between tasks, if the director is
+         * active or keeps a preloaded table on a standby node. */
         void (*maintain_table)(struct director *d);
         /* Returns true while an asynchronous operation is running. No step is scheduled during that time, so
          * the backend must call director_reschedule() when the operation ends. */
         bool (*is_busy)(const struct director *d);
-        /* Returns the time at which the backend itself needs maintain_table() to run again, even if no server changes,
-         * or INSTANT_NEVER. */
+        /* Returns the time at which the backend itself needs maintain_table() to run again, even if no server
+         * changes, or INSTANT_NEVER. */
         instant (*next_deadline)(const struct director *d);
-        /* Reads the director's services and their counters, for director_read_table(). `*ret_age` is the age of the
-         * result. If the result is more than a second old, a refresh is scheduled. */
+        /* Reads the director's services and their counters, for director_read_table(). `*ret_age` is the age
+         * of the result. If the result is more than a second old, a refresh is scheduled. */
         int (*read_table)(struct director *d, struct lb_table *ret_table, size_t *ret_foreign, span *ret_age);
 };
 

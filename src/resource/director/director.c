@@ -366,8 +366,8 @@ int director_new(const struct director_setup *setup, struct director_plan *plan,
         return 0;
 }
 
-/* Frees the director itself. This is deferred because an event callback can call director_free() while run_step()
- * is still using the structure. */
+/* Frees the director itself. This is deferred because an event callback can call director_free() while
+ * run_step() is still using the structure. */
 static void on_timer_closed(uv_handle_t *timer)
 {
         free(timer->data);

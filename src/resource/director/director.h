@@ -1,9 +1,10 @@
-/* A director (load balancer) on this machine. It is used by haven-core (src/resource/types/director/director.c) and by
- * haven-ldirectord.
+/* A director (load balancer) on this machine. It is used by haven-core
+ * (src/resource/types/director/director.c) and by haven-ldirectord.
  *
  * A director works from a plan (plan.h), which lists the configured virtual services, real servers and health
- * checks. Its farm (server_farm.h) tracks which of these servers are healthy. While the director is active, it keeps
- * the kernel's load balancing table (IPVS or nftables) consistent with the plan and the check results.
+ * checks. Its farm (server_farm.h) tracks which of these servers are healthy. While the director is active,
+ * it keeps the kernel's load balancing table (IPVS or nftables) consistent with the plan and the check
+ * results.
  *
  * Health checks start as soon as the director is created, and run on standby nodes too, so a node that takes
  * over already knows which servers are healthy. On a node that is eligible to take over, the IPVS table is
@@ -59,12 +60,14 @@ struct director_setup {
         enum director_backend_type backend;
         /* Nftables only: apply source NAT, so that servers see the director as the client. */
         bool masquerade;
-        bool sweep;              /* also remove services that the director does not own */
-        bool allow_keep_on_stop; /* When stopping, leave the services that have plan_service.stays set in the kernel. */
+        bool sweep; /* also remove services that the director does not own */
+        /* When stopping, leave the services that have plan_service.stays set in the kernel. */
+        bool allow_keep_on_stop;
         director_event_fn *on_event;
-        /* The following callbacks are optional. `is_local_server` returns whether the configuration makes this node a
-         * real server with the address `ip`. `on_change` reports a change that was made to the kernel's
-         * table. `on_check_result` reports every health check result; `check` is an index into plan.check. */
+        /* The following callbacks are optional. `is_local_server` returns whether the configuration makes
+         * this node a real server with the address `ip`. `on_change` reports a change that was made to the
+         * kernel's table. `on_check_result` reports every health check result; `check` is an index into
+         * plan.check. */
         bool (*is_local_server)(void *user, const struct ip *ip);
         void (*on_change)(void *user, const struct lb_change *change);
         void (*on_check_result)(void *user, size_t check, const struct check_result *result);

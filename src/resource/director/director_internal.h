@@ -48,7 +48,8 @@ struct director_ipvs {
                 PHASE_COMPARE,       /* compare with the desired table */
                 PHASE_APPLY,         /* apply the changes */
         } phase;
-        /* Copy of director.task_serial. If the two differ, a new task has begun and this state must be reset. */
+        /* Copy of director.task_serial. If the two differ, a new task has begun and this state must be
+         * reset. */
         uint32_t task_serial;
         struct lb_table owned;     /* keys of the services that the director owns */
         struct lb_table last_read; /* the kernel's table at the last full read, with counters */
@@ -94,11 +95,12 @@ struct director {
         struct director_hooks hooks;
 
         bool active;
-        bool eligible;    /* the director might be started at any time */
-        bool may_preload; /* True once no table from a previous process is waiting to be adopted or stopped. */
-        bool preloaded;   /* not active, but the kernel might hold some of the director's services */
-        struct local_addresses
-                local_addresses; /* this machine's addresses when the standby table was last computed */
+        bool eligible; /* the director might be started at any time */
+        /* True once no table from a previous process is waiting to be adopted or stopped. */
+        bool may_preload;
+        bool preloaded; /* not active, but the kernel might hold some of the director's services */
+        /* this machine's addresses when the standby table was last computed */
+        struct local_addresses local_addresses;
         /* Incremented for each task, so that the results of an earlier task can be recognized as stale. */
         uint32_t task_serial;
         enum director_task task;
@@ -124,7 +126,8 @@ struct director {
         uv_timer_t *timer;      /* runs a step later */
         bool freed;             /* director_free() was called; the struct is freed when `timer` is closed */
 
-        instant maintenance_due; /* when to read the maintenance directories; INSTANT_NEVER if there are none */
+        /* when to read the maintenance directories; INSTANT_NEVER if there are none */
+        instant maintenance_due;
         struct maintenance_scanner *maintenance;
         bool has_fallback_commands; /* at least one service has a fallback command */
         /* For each service, whether its fallback command last ran with "start" or "stop" (enum told). */
@@ -139,9 +142,9 @@ const char *director_state_path(const struct director *d, const char *what,
 /* Schedules a step because the desired state of a service might have changed. */
 void director_schedule_update(struct director *d);
 
-/* Task control for the backends. director_begin_task() starts a task and abandons the current one. director_finish_task()
- * ends the task and reports `event`. director_fail_task() records an error, ends the task and schedules a retry.
- * director_reschedule() recomputes when the next step is due. */
+/* Task control for the backends. director_begin_task() starts a task and abandons the current one.
+ * director_finish_task() ends the task and reports `event`. director_fail_task() records an error, ends the
+ * task and schedules a retry. director_reschedule() recomputes when the next step is due. */
 void director_begin_task(struct director *d, enum director_task task);
 void director_finish_task(struct director *d, enum director_event event, const char *text);
 void director_fail_task(struct director *d, const char *text);

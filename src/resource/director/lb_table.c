@@ -1,5 +1,5 @@
-/* Builds, sorts, searches and compares load balancing tables. See lb_table.h; table_diff.c computes the differences
- * between tables. */
+/* Builds, sorts, searches and compares load balancing tables. See lb_table.h; table_diff.c computes the
+ * differences between tables. */
 #include "resource/director/lb_table.h"
 
 #include <errno.h>

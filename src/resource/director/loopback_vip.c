@@ -1,4 +1,5 @@
-/* Adds a virtual IP to the loopback interface, and manages the ARP sysctls that hide it. See loopback_vip.h. */
+/* Adds a virtual IP to the loopback interface, and manages the ARP sysctls that hide it. See
+ * loopback_vip.h. */
 #include "resource/director/loopback_vip.h"
 
 #include "base/file.h"

@@ -23,8 +23,8 @@ enum plan_use_policy {
 /* The `on-up` and `on-down` commands of a real server or a virtual service. */
 struct plan_hooks {
         char pool[NAME_SIZE]; /* empty for a virtual service */
-        char name
-                [SERVICE_KEY_TEXT_SIZE]; /* "10.0.0.11:80", or the virtual service as in "tcp 10.0.0.111:80" */
+        /* "10.0.0.11:80", or the virtual service as in "tcp 10.0.0.111:80" */
+        char name[SERVICE_KEY_TEXT_SIZE];
         struct config_hooks commands;
 };
 
@@ -134,24 +134,24 @@ int plan_merge_config(const struct config_director *d, struct director_plan *pla
 bool plan_is_supported_by_nft(const struct director_plan *p, char why[static PLAN_ERROR_SIZE]);
 /* The error for a plan whose ldirectord files have not been read yet. */
 #define PLAN_ERROR_FILES_PENDING (-EAGAIN)
-/* Builds a plan that contains only the names of the files, which are to be read later. Returns PLAN_ERROR_FILES_PENDING,
- * or -ENOMEM. */
+/* Builds a plan that contains only the names of the files, which are to be read later. Returns
+ * PLAN_ERROR_FILES_PENDING, or -ENOMEM. */
 int plan_init_with_pending_files(const struct config_director *d, struct director_plan *ret_plan,
                                  char why[static PLAN_ERROR_SIZE]);
 /* Moves the services and checks of `from`, which must have no files, to `to`. Returns 0, or -ENOMEM with
  * `from` unchanged. */
 int plan_append(struct director_plan *to, struct director_plan *from);
 
-/* A plan that a worker thread has built in advance from the same configuration. config_director.prepared_plan points
- * to it. */
+/* A plan that a worker thread has built in advance from the same configuration. config_director.prepared_plan
+ * points to it. */
 struct prebuilt_plan {
         bool taken;
         int error;
         char error_text[PLAN_ERROR_SIZE];
         struct director_plan plan;
 };
-/* Moves the prebuilt plan `d->prepared_plan` to `ret_plan`, and returns the result of building it. If there is no
- * prebuilt plan, or it has already been taken, builds a new one with plan_from_config(). */
+/* Moves the prebuilt plan `d->prepared_plan` to `ret_plan`, and returns the result of building it. If there
+ * is no prebuilt plan, or it has already been taken, builds a new one with plan_from_config(). */
 int plan_take_or_build(const struct config_director *d, struct director_plan *ret_plan,
                        char why[static PLAN_ERROR_SIZE]);
 

@@ -187,8 +187,8 @@ static int resolve_port(void *user, const char *name, uint8_t protocol, uint16_t
         return 0;
 }
 
-/* Logs a parser warning. plan_parser_callbacks() sets no `check_writable` callback, because havend has its own log and never
- * writes the log files that ldirectord.cf names. */
+/* Logs a parser warning. plan_parser_callbacks() sets no `check_writable` callback, because havend has its
+ * own log and never writes the log files that ldirectord.cf names. */
 static void on_parser_warning(void *user, int line, const char *text)
 {
         log_warning("director: %s:%d: %s", (const char *)user, line, text);

@@ -7,7 +7,8 @@
 #include <string.h>
 
 #define LISTED_MAX 16 /* maximum number of services, and of servers, reported individually */
-/* A service whose USE_ONCE_HEALTHY servers have no check result yet is not confirmed as down for this long. */
+/* A service whose USE_ONCE_HEALTHY servers have no check result yet is not confirmed as down for this
+ * long. */
 #define FIRST_CHECK_GRACE_US span_s(30).us
 
 static const struct problem_type virtual_service_down = {

@@ -31,8 +31,8 @@ void director_drains_free(struct drain_list *d);
  * Returns 0, -ENOMEM, or -ENOSPC if the list already has DRAINS_MAX entries. */
 int director_drains_set(struct drain_list *d, const struct ip *ip, uint16_t port, bool drain);
 
-/* Saves a change that director_drains_set() has just made, by appending a line or by rewriting the file. Returns 0 or
- * a negative errno. */
+/* Saves a change that director_drains_set() has just made, by appending a line or by rewriting the file.
+ * Returns 0 or a negative errno. */
 int director_save_drain(const char *path, struct drain_list *d, const struct drain_entry *server, bool drain);
 int director_save_services(const char *path, const struct lb_table *t); /* saves only the services' keys */
 /* These two functions load the saved state. An unreadable file yields an empty result, and invalid lines are

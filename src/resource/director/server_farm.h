@@ -34,10 +34,10 @@ const struct director_plan *farm_get_plan(const struct farm *f);
 /* Records the result of a health check. Returns true if a server changed state. The caller must then update
  * the services that farm_pop_changed_service() returns. */
 bool farm_record_check_result(struct farm *f, size_t check, enum check_state health, instant now);
-/* Takes initial server states from `actual`, the kernel's current table, which must be sorted. A USE_ONCE_HEALTHY
- * server normally gets no connections until its checks succeed. If such a server already has a nonzero weight
- * in the kernel, it passed its checks under the program that added it. The server then stays in use until a
- * check fails. */
+/* Takes initial server states from `actual`, the kernel's current table, which must be sorted. A
+ * USE_ONCE_HEALTHY server normally gets no connections until its checks succeed. If such a server already has
+ * a nonzero weight in the kernel, it passed its checks under the program that added it. The server then stays
+ * in use until a check fails. */
 void farm_adopt_kernel_state(struct farm *f, const struct lb_table *actual);
 /* Limits the server that `check` probes to `percent` (0 to 100) of its weight. If several checks set a limit,
  * the lowest applies. Returns true if the value changed. */
@@ -54,13 +54,14 @@ void farm_advance_slow_start(struct farm *f, instant now);
 /* Returns when farm_advance_slow_start() must be called next, or INSTANT_NEVER. */
 instant farm_next_deadline(const struct farm *f, instant now);
 
-/* Dequeues the next service for which the result of farm_build_service() might have changed. Returns SIZE_MAX if
- * there is none. */
+/* Dequeues the next service for which the result of farm_build_service() might have changed. Returns SIZE_MAX
+ * if there is none. */
 size_t farm_pop_changed_service(struct farm *f);
-/* Computes the desired table entry for service `i`. The caller frees it with lb_service_free_servers(). Returns 0 or
- * -ENOMEM. */
+/* Computes the desired table entry for service `i`. The caller frees it with lb_service_free_servers().
+ * Returns 0 or -ENOMEM. */
 int farm_build_service(const struct farm *f, size_t i, instant now, struct virtual_service *ret_service);
-/* Computes the whole desired table, sorted. The caller frees it with lb_table_free(). Returns 0 or -ENOMEM. */
+/* Computes the whole desired table, sorted. The caller frees it with lb_table_free(). Returns 0 or
+ * -ENOMEM. */
 int farm_build_table(const struct farm *f, instant now, struct lb_table *ret_table);
 
 bool farm_is_service_up(const struct farm *f, size_t service);

@@ -35,6 +35,7 @@ enum standby_scope standby_service_scope(const struct plan_service *p, standby_i
  * lb_service_free_servers(). Returns 0, -ENOENT if the service must be omitted from the table, or -ENOMEM. */
 int standby_build_service(const struct farm *f, size_t i, instant now, standby_is_local_fn *own,
                           const void *user, struct virtual_service *ret_service);
-/* Computes the whole standby table, sorted. The caller frees it with lb_table_free(). Returns 0 or -ENOMEM. */
+/* Computes the whole standby table, sorted. The caller frees it with lb_table_free(). Returns 0 or
+ * -ENOMEM. */
 int standby_build_table(const struct farm *f, instant now, standby_is_local_fn *own, const void *user,
                         struct lb_table *ret_table);

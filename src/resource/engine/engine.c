@@ -1,5 +1,5 @@
-/* Holds the groups of this node, passes haven-core's commands on to them (group/group.h), and applies configuration
- * reloads. */
+/* Holds the groups of this node, passes haven-core's commands on to them (group/group.h), and applies
+ * configuration reloads. */
 #include "resource/engine/engine.h"
 
 #include "base/log.h"
@@ -27,7 +27,8 @@ struct engine {
         size_t group_count;
         struct resource_group *group[GROUPS_MAX]; /* Indexed like the groups of the current configuration. */
         bool creating_groups;                     /* Groups are being created, so reports are suppressed. */
-        /* A timer that sends the ENGINE_INELIGIBLE reports that were suppressed while `creating_groups` was true. */
+        /* A timer that sends the ENGINE_INELIGIBLE reports that were suppressed while `creating_groups` was
+         * true. */
         struct loop_timer *deferred_report_timer;
         instant notes_due; /* When group_refresh_stray_note() is due next. */
         struct prerequisites *check_users;

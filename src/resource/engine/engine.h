@@ -64,7 +64,8 @@ enum engine_report_type {
          * because this node is cut off from the clients of a virtual IP. */
         ENGINE_PREFERENCE_LOWERED,
         ENGINE_PREFERENCE_RESTORED, /* The condition of ENGINE_PREFERENCE_LOWERED has ended. */
-        /* There is a new report about this node's copy of the replicated data; engine_get_replica_view() returns it. */
+        /* There is a new report about this node's copy of the replicated data; engine_get_replica_view()
+         * returns it. */
         ENGINE_REPLICA_STATUS,
         ENGINE_INFO, /* An informational event, such as a verified address; the state is unchanged. */
 };
@@ -73,8 +74,8 @@ struct engine_report {
         enum engine_report_type type;
         int group; /* An index into config.group. */
         struct engine_epoch epoch;
-        enum resource_type_id
-                resource; /* The type of the resource for ENGINE_INFO, otherwise RESOURCE_NONE. */
+        /* The type of the resource for ENGINE_INFO, otherwise RESOURCE_NONE. */
+        enum resource_type_id resource;
         const char *text; /* The reason, for operators; valid only during the callback. */
 };
 
@@ -83,8 +84,9 @@ struct engine_report {
 typedef void engine_report_fn(void *user, const struct engine_report *report);
 
 /* Callbacks for reading and writing notes. A note is a short named string that is replicated to all nodes.
- * The instances of a promotable agent use notes to share attributes. group/stray_resources.c uses notes to tell other
- * nodes about stray resources, which were started outside haven on a node that does not own their group. */
+ * The instances of a promotable agent use notes to share attributes. group/stray_resources.c uses notes to
+ * tell other nodes about stray resources, which were started outside haven on a node that does not own their
+ * group. */
 struct engine_note_store {
         /* Sets a note, or deletes it if `text` is NULL. Returns 0 or a negative errno. */
         int (*put)(void *user, const char *name, const char *text);
@@ -113,8 +115,8 @@ struct engine_setup {
         const char *guard_path;       /* The path of haven-guard, the parent of each `process` resource. */
         const char *checker_path;     /* The absolute path of haven-checker, for directors; "" if missing. */
         const char *data_helper_path; /* The absolute path of haven-data, for databases; "" if missing. */
-        const char
-                *data_dir; /* The directory for the persistent state of databases; searchable by all users. */
+        /* The directory for the persistent state of databases; searchable by all users. */
+        const char *data_dir;
         /* The password with which the database servers authenticate to each other. */
         const char *data_secret;
         int supervisor_fd; /* The read end of a pipe that reports EOF when the supervisor has exited. */
@@ -142,8 +144,8 @@ void engine_free(struct engine *e);
 enum engine_start_scope { ENGINE_START_WARM, ENGINE_START_ALL };
 
 /* Starts the group under `epoch`, which its processes get in HAVEN_EPOCH as "TERM.N". The group may already
- * be running, for example when ENGINE_START_ALL follows ENGINE_START_WARM. With `probe`, each virtual IP is added only
- * after checking that no other host answers for it. */
+ * be running, for example when ENGINE_START_ALL follows ENGINE_START_WARM. With `probe`, each virtual IP is
+ * added only after checking that no other host answers for it. */
 void engine_start_group(struct engine *e, int group, struct engine_epoch epoch, enum engine_start_scope part,
                         bool probe);
 /* Stops the group in reverse order: first the exclusive resources, after which ENGINE_RELEASED is reported,
@@ -178,18 +180,18 @@ void engine_on_lease_expired(struct engine *e, int group);
 /* Removes the addresses of a started group and freezes its processes. Reports ENGINE_FROZEN or
  * ENGINE_FREEZE_FAILED. engine_start_group() resumes the group. */
 void engine_freeze_group(struct engine *e, int group);
-/* Makes the next engine_stop_group() treat the group's services and processes like its warm part. They are then
- * stopped after the addresses and after ENGINE_RELEASED. */
+/* Makes the next engine_stop_group() treat the group's services and processes like its warm part. They are
+ * then stopped after the addresses and after ENGINE_RELEASED. */
 void engine_release_early(struct engine *e, int group);
-/* Reports that a health check (src/monitor/check) of the running group has failed. The engine restarts the group in
- * place, or reports ENGINE_FAILED if no restart is allowed. */
+/* Reports that a health check (src/monitor/check) of the running group has failed. The engine restarts the
+ * group in place, or reports ENGINE_FAILED if no restart is allowed. */
 void engine_on_check_failed(struct engine *e, int group, const char *text);
 /* Begins to check whether another host answers for the group's virtual IPs (the duplicate address probe).
  * Call this function when the group might soon be started here with `probe`, so that the start does not have
  * to wait for the check. */
 void engine_start_address_probes(struct engine *e, int group);
-/* Cancels engine_start_address_probes(), because the group stays on its current node. That node rightly answers for the
- * addresses, and its replies must not be counted as a conflict by a later probe. */
+/* Cancels engine_start_address_probes(), because the group stays on its current node. That node rightly
+ * answers for the addresses, and its replies must not be counted as a conflict by a later probe. */
 void engine_cancel_address_probes(struct engine *e, int group);
 /* Turns cluster-wide maintenance on or off. During maintenance, failures are only reported. When maintenance
  * ends, failed resources are recovered. */
@@ -209,15 +211,16 @@ bool engine_in_maintenance(const struct engine *e, int group);
  * if it was an earlier haven-core that started the group. The call is idempotent. */
 void engine_set_ready(struct engine *e, int group, bool ready, bool held);
 /* Sets the desired state of this node's copy of the group's replicated data. Call it before each start and
- * whenever the state changes. `instructions` is NULL if this node is to have no copy. With `rests`, no clients are to
- * be served and the database is shut down. The call is idempotent. */
+ * whenever the state changes. `instructions` is NULL if this node is to have no copy. With `rests`, no
+ * clients are to be served and the database is shut down. The call is idempotent. */
 void engine_set_replication(struct engine *e, int group, const struct replication_instructions *instructions,
                             bool rests);
 /* Tells the group's mirrors which node owns the group (-1 for none), and under which epoch. `planned` means
  * that the node that holds the group is healthy, so a move is a switchover. Call it on the nodes of the
  * group. The call is idempotent. */
 void engine_set_group_owner(struct engine *e, int group, int owner, struct engine_epoch epoch, bool planned);
-/* Returns the last reported state of the group's database (resource/types/database/database.h), or NULL if the group has none. */
+/* Returns the last reported state of the group's database (resource/types/database/database.h), or NULL if
+ * the group has none. */
 const struct replica_view *engine_get_replica_view(const struct engine *e, int group);
 /* Prepares for the shutdown of havend: undoes what the resources have set up in advance of a start, and
  * begins to shut down local database replicas. No group may be started afterward. Returns true if databases

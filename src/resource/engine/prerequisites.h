@@ -15,7 +15,8 @@ enum prerequisite_type {
         PREREQUISITE_DIRECTORY,
         PREREQUISITE_DEVICE, /* A device that must exist; it is not opened. */
         PREREQUISITE_FILE,   /* A file that must be readable; it is not opened. */
-        /* A program that systemd runs with its own PATH. A name without a slash is looked up in systemd's directories. */
+        /* A program that systemd runs with its own PATH. A name without a slash is looked up in systemd's
+         * directories. */
         PREREQUISITE_UNIT_PROGRAM,
         /* A marker that is not checked itself. It says that something runs before the resource's program, and
          * might create or mount the paths that come later in the list. */
@@ -30,8 +31,8 @@ struct prerequisite {
 struct prerequisites;
 
 /* Starts a probe if one is due, and raises a problem for the first prerequisite that is not met. Call it from
- * the `report_problems` function of a resource type. `*check` must be NULL before the first call. `list` is copied.
- * Returns the problem, which the caller may adjust, or NULL if the last probe has found none. */
+ * the `report_problems` function of a resource type. `*check` must be NULL before the first call. `list` is
+ * copied. Returns the problem, which the caller may adjust, or NULL if the last probe has found none. */
 struct problem *prerequisites_check(struct prerequisites **check, const struct resource *r,
                                     const struct prerequisite *list, size_t count,
                                     const struct problem_sink *to);

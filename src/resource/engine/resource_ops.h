@@ -1,10 +1,11 @@
 /* The interface between a group and its resources: the operations that each resource type implements, and the
  * state that all resources have.
  *
- * The file of each type (resource/types/address/address.c, resource/types/service/service.c, resource/types/process/process.c, resource/types/script/script.c, ...) defines a `struct resource_ops`, and embeds
- * `struct resource` as the first member of its own struct. A type only performs operations and reports the
- * results. group/group.c decides on their order and on retries. All of this code runs in haven-core's event
- * loop. */
+ * The file of each type (resource/types/address/address.c, resource/types/service/service.c,
+ * resource/types/process/process.c, resource/types/script/script.c, ...) defines a `struct resource_ops`, and
+ * embeds `struct resource` as the first member of its own struct. A type only performs operations and reports
+ * the results. group/group.c decides on their order and on retries. All of this code runs in haven-core's
+ * event loop. */
 #pragma once
 
 #include "base/handle.h"
@@ -58,7 +59,8 @@ enum resource_event {
         RESOURCE_EV_REPLICA_STATUS, /* haven-data has reported the state of its copy; the event has no text. */
 };
 
-/* Whether the processes of a started resource are frozen. Every change of the resource's state resets this. */
+/* Whether the processes of a started resource are frozen. Every change of the resource's state resets
+ * this. */
 enum resource_freeze_state { RESOURCE_THAWED, RESOURCE_FREEZING, RESOURCE_FROZEN };
 
 struct resource;
@@ -70,22 +72,24 @@ struct resource_context {
         struct engine_setup setup; /* Its `config` is the current configuration. */
         instant lease_end;
         bool loop_running; /* The event loop is running, so nothing may block anymore. */
-        struct systemd_bus *
-                bus; /* The connection to systemd; NULL until a service needs it (resource/types/service/systemd_bus.h). */
+        /* The connection to systemd; NULL until a service needs it (resource/types/service/systemd_bus.h). */
+        struct systemd_bus *bus;
         /* Databases that are shutting down after their resource was withdrawn. */
         struct data_helper *stopping_databases;
         /* Called when `stopping_databases` and `final_stops` have become empty; may be NULL. */
         void (*on_shutdown_done)(void *user);
         void *shutdown_user;
-        struct crm_tools *
-                crm_tools; /* The emulated Pacemaker tools; NULL until an OCF agent is called (resource/types/ocf/crm_tools.h). */
+        /* The emulated Pacemaker tools; NULL until an OCF agent is called
+         * (resource/types/ocf/crm_tools.h). */
+        struct crm_tools *crm_tools;
         struct resource_group *groups; /* All groups, as a linked list. */
-        /* Promotable agents that are stopping after their resource was removed (resource/types/ocf/final_stop.h). */
+        /* Promotable agents that are stopping after their resource was removed
+         * (resource/types/ocf/final_stop.h). */
         struct final_stop *final_stops;
-        struct bgp_daemon *
-                bgp_daemons; /* The routing daemons that are being watched (resource/types/address/bgp_daemon.h). */
-        struct cloud_account
-                *cloud_accounts; /* NULL unless an address has a provider (net/cloud/account.h). */
+        /* The routing daemons that are being watched (resource/types/address/bgp_daemon.h). */
+        struct bgp_daemon *bgp_daemons;
+        /* NULL unless an address has a provider (net/cloud/account.h). */
+        struct cloud_account *cloud_accounts;
 };
 
 typedef void resource_event_fn(void *user, struct resource *r, enum resource_event event, const char *text);
@@ -107,13 +111,14 @@ struct resource_ops {
         /* Stops the resource from any state, even during start() or probe(), or if the state is unknown.
          * Reports RESOURCE_EV_STOPPED or RESOURCE_EV_STOP_FAILED, possibly before returning. */
         void (*stop)(struct resource *r);
-        /* Freezes the processes of the started resource, and calls resource_report_freeze_result(), possibly before
-         * returning. start() and stop() thaw the processes. NULL unless the type has FREEZE_BY_CGROUP. */
+        /* Freezes the processes of the started resource, and calls resource_report_freeze_result(), possibly
+         * before returning. start() and stop() thaw the processes. NULL unless the type has
+         * FREEZE_BY_CGROUP. */
         void (*freeze)(struct resource *r);
         /* Undoes freeze() without reporting a result. Required if `freeze` is set. */
         void (*thaw)(struct resource *r);
-        /* Returns why freeze() would fail on this node, as far as that is known in advance, or NULL. Required if
-         * `freeze` is set. */
+        /* Returns why freeze() would fail on this node, as far as that is known in advance, or NULL. Required
+         * if `freeze` is set. */
         const char *(*freeze_blocker)(const struct resource *r);
         /* Probes whether the resource is running. Reports RESOURCE_EV_PRESENT, RESOURCE_EV_ABSENT or
          * RESOURCE_EV_PROBE_FAILED, possibly before returning. */
@@ -125,16 +130,16 @@ struct resource_ops {
          * operation fails. */
         bool (*on_timeout)(struct resource *r);
         /* Applies the settings of a reloaded configuration that can change without a restart, which are those
-         * that resource_matches_config() does not compare. Returns 0, or a negative errno if the old settings stay in
-         * effect. May be NULL. */
+         * that resource_matches_config() does not compare. Returns 0, or a negative errno if the old settings
+         * stay in effect. May be NULL. */
         int (*reconfigure)(struct resource *r, const struct config_resource *config);
-        /* Returns true if reconfigure() can apply `config` without a restart, although resource_matches_config() finds it
-         * different. May be NULL. */
+        /* Returns true if reconfigure() can apply `config` without a restart, although
+         * resource_matches_config() finds it different. May be NULL. */
         bool (*can_reload)(const struct resource *r, const struct config_resource *config);
-        /* Tells the resource whether it might have to start at any time (`set_ready`), so that it can prepare.
-         * `held` means that this node holds the group. After a restart of haven-core, the resource might then
-         * still be running, and probe() or stop() will be called before any start. Called repeatedly. May be
-         * NULL. */
+        /* Tells the resource whether it might have to start at any time (`set_ready`), so that it can
+         * prepare. `held` means that this node holds the group. After a restart of haven-core, the resource
+         * might then still be running, and probe() or stop() will be called before any start. Called
+         * repeatedly. May be NULL. */
         void (*set_ready)(struct resource *r, bool ready, bool held);
         /* Undoes whatever the resource has set up on this node in advance of a start, because the resource is
          * being removed or havend is shutting down. destroy() is called afterward. May be NULL. */
@@ -152,16 +157,17 @@ struct resource_ops {
          * must keep serving. Called again after each event of the resource. May be NULL. */
         bool (*delays_switchover)(struct resource *r, struct engine_epoch epoch);
         void (*renew_lease)(struct resource *r); /* Called when world->lease_end changes; may be NULL. */
-        /* Called when the lease has expired before the group stopped (engine_on_lease_expired()). May be NULL. */
+        /* Called when the lease has expired before the group stopped (engine_on_lease_expired()). May be
+         * NULL. */
         void (*on_lease_expired)(struct resource *r);
         void (*announce)(struct resource *r); /* Announces a virtual IP on the network again. May be NULL. */
         /* Returns the state name for the status output, or NULL to use resource_state_name(). May be NULL. */
         const char *(*status_name)(const struct resource *r);
         /* Returns the detail text for the status output, or NULL to use the usual one. May be NULL. */
         const char *(*status_detail)(const struct resource *r);
-        /* Raises the problems that the resource has on this node now, and starts its readiness checks when they are due
-         * (base/problem/readiness.h). Called at least once a second on every node of the group, in any state. Must not block,
-         * and must not call resource_report(). May be NULL. */
+        /* Raises the problems that the resource has on this node now, and starts its readiness checks when
+         * they are due (base/problem/readiness.h). Called at least once a second on every node of the group,
+         * in any state. Must not block, and must not call resource_report(). May be NULL. */
         void (*report_problems)(struct resource *r, const struct problem_sink *to);
 };
 
@@ -175,7 +181,8 @@ struct resource {
         struct engine_epoch epoch;
         bool probe;
         bool ineligible; /* RESOURCE_EV_INELIGIBLE was reported, and no RESOURCE_EV_ELIGIBLE since. */
-        bool less_preferred; /* RESOURCE_EV_PREFERENCE_LOWERED was reported, and no RESOURCE_EV_PREFERENCE_RESTORED since. */
+        /* RESOURCE_EV_PREFERENCE_LOWERED was reported, and no RESOURCE_EV_PREFERENCE_RESTORED since. */
+        bool less_preferred;
         bool stray;             /* RESOURCE_EV_STRAY was reported, and still applies. */
         bool stray_is_harmless; /* The stray instance cannot write, because it is a read-only mount. */
         bool on_standby;        /* The current probe is on a node that does not run the group. */
@@ -224,7 +231,8 @@ void resource_free(struct resource *r);
 void resource_teardown_and_free(struct resource *r);
 /* Returns true if a running resource can change from one definition to the other without being replaced. */
 bool resource_configs_compatible(const struct config_resource *a, const struct config_resource *b);
-/* Returns true if `config` matches the resource's definition, in the sense of resource_configs_compatible(). */
+/* Returns true if `config` matches the resource's definition, in the sense of
+ * resource_configs_compatible(). */
 bool resource_matches_config(const struct resource *r, const struct config_resource *config);
 
 void resource_start(struct resource *r, struct engine_epoch epoch, bool probe);
@@ -250,7 +258,8 @@ bool resource_should_be_primary(const struct resource *r);
 const char *resource_state_name(enum resource_state state);
 /* Returns the environment for the resource's programs: the configured variables, PATH, HAVEN_GROUP,
  * HAVEN_RESOURCE, HAVEN_NODE, HAVEN_CLUSTER and HAVEN_EPOCH. With `for_action`, adds LC_ALL=C, because haven
- * parses the output of actions. Returns NULL if memory runs out. Free the result with resource_strv_free(). */
+ * parses the output of actions. Returns NULL if memory runs out. Free the result with
+ * resource_strv_free(). */
 char **resource_build_environment(const struct resource *r, bool for_action);
 void resource_strv_free(char **strings);
 /* Returns a deep copy of a NULL-terminated array, or NULL if memory runs out. If `strings` is NULL, the copy

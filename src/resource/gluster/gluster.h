@@ -1,5 +1,6 @@
 /* Internal header of the haven-gluster program. The program performs one action and exits, so any failure is
- * fatal. It reports a failure as an OCF agent does, with an OCF exit status and a reason (resource/agent/agent.h).
+ * fatal. It reports a failure as an OCF agent does, with an OCF exit status and a reason
+ * (resource/agent/agent.h).
  *
  * A "copy" in these names is a brick, which is the directory in which one node stores its replica of the
  * volume. */
@@ -45,8 +46,8 @@ bool gluster_is_brick_lost(const struct gluster_params *w);
 /* Starts glusterd unless it is running, and waits until it responds. */
 void gluster_daemon_start(void);
 /* Takes the lock that serializes starting and stopping glusterd, which all volumes of a node share. To stop
- * glusterd temporarily, hold the lock throughout, and restart glusterd with gluster_daemon_start_locked(). Returns a
- * descriptor; close it to unlock. */
+ * glusterd temporarily, hold the lock throughout, and restart glusterd with gluster_daemon_start_locked().
+ * Returns a descriptor; close it to unlock. */
 int gluster_daemon_lock(void);
 void gluster_daemon_start_locked(void);
 bool gluster_daemon_is_responding(void);
@@ -77,8 +78,8 @@ bool gluster_has_pool_state(void);
  * other nodes have responded, and none has the volume. */
 bool gluster_rejoin_pool(const struct gluster_params *w);
 /* Makes gluster refill this node's empty brick from the other bricks, after a reinstallation. This happens
- * only once per volume: at the first start of the volume after gluster_rejoin_pool() has restored the node's pool
- * membership. gluster_rejoin_pool() may have done so while starting another volume. */
+ * only once per volume: at the first start of the volume after gluster_rejoin_pool() has restored the node's
+ * pool membership. gluster_rejoin_pool() may have done so while starting another volume. */
 void gluster_refill_brick(const struct gluster_params *w);
 
 /* --- heal.c: the location and health of the bricks --- */

@@ -152,9 +152,9 @@ static void start_resource(struct gluster_params *w)
         }
 }
 
-/* Delays a stop until all bricks are connected and up to date, but at most until `w->heal_deadline`. If this node
- * stopped while another brick is outdated or offline, the volume could lose its last complete replica or its
- * quorum. */
+/* Delays a stop until all bricks are connected and up to date, but at most until `w->heal_deadline`. If this
+ * node stopped while another brick is outdated or offline, the volume could lose its last complete replica or
+ * its quorum. */
 static void wait_for_heal(const struct gluster_params *w)
 {
         char text[512];

@@ -162,8 +162,8 @@ static bool stop_glusterd(void)
 }
 
 /* Writes this node's previous UUID and its peers into glusterd's state directory, and restarts glusterd. The
- * peers are written last, because gluster_has_pool_state() takes their presence as proof that the node is in a pool. If
- * this function is interrupted before that step, the next start therefore runs it again. */
+ * peers are written last, because gluster_has_pool_state() takes their presence as proof that the node is in
+ * a pool. If this function is interrupted before that step, the next start therefore runs it again. */
 static void restore_membership(const struct gluster_params *w, const struct peer_survey *p)
 {
         char path[128], text[192];

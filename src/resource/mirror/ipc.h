@@ -1,10 +1,10 @@
 /* The messages between haven-core and haven-mirror, as structs and as JSON. Each JSON text is one message on
  * a SOCK_SEQPACKET socket, which is descriptor 3 in haven-mirror.
  *
- * haven-core sends the settings first, and then the complete desired state (struct mirror_desired_state) whenever that
- * changes. haven-mirror sends its status (struct mirror_status) on each change and at least once a second.
- * Changing the settings requires a new haven-mirror process. When the socket is closed, haven-mirror removes
- * the tree's write protection and exits. */
+ * haven-core sends the settings first, and then the complete desired state (struct mirror_desired_state)
+ * whenever that changes. haven-mirror sends its status (struct mirror_status) on each change and at least
+ * once a second. Changing the settings requires a new haven-mirror process. When the socket is closed,
+ * haven-mirror removes the tree's write protection and exits. */
 #pragma once
 
 #include "base/net/ip.h"
@@ -36,8 +36,8 @@ struct mirror_settings {
         char address[IP_TEXT_SIZE];  /* the address to listen on; "" to accept no connections */
         uint16_t port;
         char secret[65]; /* the key in hexadecimal; the same on all nodes */
-        char receivers
-                [MIRROR_RECEIVER_LIST_SIZE]; /* names of the permitted receivers (net/keys.h), each followed by a space */
+        /* names of the permitted receivers (net/keys.h), each followed by a space */
+        char receivers[MIRROR_RECEIVER_LIST_SIZE];
         /* On a receiver, the addresses of the nodes, each followed by a space; one of them is the primary. On
          * a node, "". */
         char owners[MIRROR_NODES_MAX * IP_TEXT_SIZE];
@@ -51,9 +51,11 @@ struct mirror_desired_state {
         enum mirror_goal goal;
         char epoch[24];           /* the primary's epoch */
         char owner[IP_TEXT_SIZE]; /* for MIRROR_GOAL_REPLICA: the primary's address */
-        bool begin; /* for MIRROR_GOAL_PRIMARY: no node has a copy yet, so the local files are the initial content */
+        /* for MIRROR_GOAL_PRIMARY: no node has a copy yet, so the local files are the initial content */
+        bool begin;
         uint32_t settle_ms; /* when leaving MIRROR_GOAL_PRIMARY: how long the replicas may take to catch up */
-        /* when leaving MIRROR_GOAL_PRIMARY: the next primary or MIRROR_ANY_SUCCESSOR; "" if there is no switchover */
+        /* when leaving MIRROR_GOAL_PRIMARY: the next primary or MIRROR_ANY_SUCCESSOR; "" if there is no
+         * switchover */
         char heir[64];
         int64_t loss_ms; /* the setting `loss` */
         uint64_t rate;   /* maximum bytes per second to each replica; 0 means no limit */

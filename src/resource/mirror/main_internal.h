@@ -20,8 +20,8 @@ struct mirror_main_state {
         bool had_files;           /* the tree was not empty when it was opened */
         int64_t authoritative_at; /* when an operator declared this node's files authoritative, or 0 */
         char error_text[TREE_ERROR_SIZE]; /* why no role can run, or "" */
-        struct mirror_reboot_check
-                reboot; /* result of history_verify_after_reboot() for the timeline `rebooted` */
+        /* result of history_verify_after_reboot() for the timeline `rebooted` */
+        struct mirror_reboot_check reboot;
         uint64_t rebooted;
         bool write_protected;
         int64_t protect_check_at;

@@ -1,6 +1,6 @@
 /* The state that the threads of haven-mirror share, and its two roles. The primary publishes its tree
- * (primary/primary.c), and a replica applies the primary's changes (replica/replica.c). One role runs at a time, in its own
- * thread; reconcile.c starts and stops it as haven-core requests.
+ * (primary/primary.c), and a replica applies the primary's changes (replica/replica.c). One role runs at a
+ * time, in its own thread; reconcile.c starts and stops it as haven-core requests.
  *
  * docs/mirror-rules.md defines the terms, and the rules M1 to M31 that the comments cite. */
 #pragma once
@@ -24,19 +24,20 @@
 
 /* The status of a mirror, for haven-core and for operators. Times are from mirror_now_ms(). */
 struct mirror_role_status {
-        struct version_stamp
-                position; /* the replication position; {0} before the initial synchronization is complete */
+        /* the replication position; {0} before the initial synchronization is complete */
+        struct version_stamp position;
         uint64_t unfinished; /* published entries that this replica has not applied */
         /* the replica has every change made up to this time; 0 if it has not caught up since the process
          * started */
         int64_t caught_up_ms;
         int64_t received_ms; /* the replica has every change published up to this time */
-        int64_t last_message_ms; /* when the last message from the primary arrived; set by mirror_set_role_status() */
+        /* when the last message from the primary arrived; set by mirror_set_role_status() */
+        int64_t last_message_ms;
         uint64_t files;
         uint64_t quarantined_count;        /* files quarantined since the process started */
         char error_text[MIRROR_TEXT_SIZE]; /* the current error or obstacle, or "" */
-        char missing_text
-                [MIRROR_TEXT_SIZE]; /* one of the files that the replica cannot get, with the reason, or "" */
+        /* one of the files that the replica cannot get, with the reason, or "" */
+        char missing_text[MIRROR_TEXT_SIZE];
         char skipped_text[MIRROR_TEXT_SIZE]; /* a notice about a path that is not replicated, or "" */
 };
 
@@ -82,7 +83,8 @@ struct mirror {
         struct mirror_handover handover; /* written by the primary's thread; valid once that has ended */
 
         pthread_mutex_t lock; /* protects the following fields */
-        int replica_socket; /* duplicate of the replica's socket, for mirror_stop_role(); -1 if there is none */
+        /* duplicate of the replica's socket, for mirror_stop_role(); -1 if there is none */
+        int replica_socket;
         struct mirror_role_status status;
         int wakeup_fd; /* an eventfd that wakes the main thread when `status` has changed */
 };
@@ -126,10 +128,10 @@ int history_rebuild_manifest(struct mirror *m);
  * the node has since then neither published its entries as the primary nor compared them with a primary's
  * entries. */
 bool history_is_rebuilt(struct mirror *m);
-/* If the manifest was rebuilt, clears the tree's history and `*history` (M28). Rebuilt entries do not show which
- * files the disk has lost, so the primary cannot claim to have the changes of earlier timelines. The replicas
- * then quarantine every file that differs. Must be called in the transaction that ends a primary's first
- * scan. */
+/* If the manifest was rebuilt, clears the tree's history and `*history` (M28). Rebuilt entries do not show
+ * which files the disk has lost, so the primary cannot claim to have the changes of earlier timelines. The
+ * replicas then quarantine every file that differs. Must be called in the transaction that ends a primary's
+ * first scan. */
 void history_reset_if_rebuilt(struct mirror *m, struct timelines *history);
 /* Records that this replica has compared all entries with the primary's. */
 void history_clear_rebuilt_flag(struct mirror *m);
@@ -140,7 +142,7 @@ void history_clear_rebuilt_flag(struct mirror *m);
 int history_begin_timeline(struct mirror *m, uint64_t heard, uint64_t *ret_line,
                            struct timelines *ret_history, uint64_t *ret_before);
 
-/* The main functions of the two roles (primary/primary.h, replica/replica.h). Both return when `stop` is set. primary_role_run() also
- * returns after the orderly shutdown that `shutdown_requested` requests. */
+/* The main functions of the two roles (primary/primary.h, replica/replica.h). Both return when `stop` is set.
+ * primary_role_run() also returns after the orderly shutdown that `shutdown_requested` requests. */
 void primary_role_run(struct mirror *m);
 void replica_role_run(struct mirror *m);

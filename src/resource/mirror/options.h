@@ -1,6 +1,6 @@
-/* The settings of config/resource/mirror.h in a form without pointers, as haven-mirror receives them. They do not
- * change while the process runs: a reload that changes one restarts haven-mirror. A zeroed struct turns every
- * feature off. */
+/* The settings of config/resource/mirror.h in a form without pointers, as haven-mirror receives them. They do
+ * not change while the process runs: a reload that changes one restarts haven-mirror. A zeroed struct turns
+ * every feature off. */
 #pragma once
 
 #include "config/resource/mirror.h"

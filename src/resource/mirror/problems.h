@@ -1,7 +1,7 @@
 /* The problems that haven-mirror reports to `haven health`. Any thread may call these functions.
  *
- * Each code needs a problem type in the table in resource/types/mirror/problems.c. On a receiver, which has no
- * haven-core, the log and the status of the systemd unit show the cause. */
+ * Each code needs a problem type in the table in resource/types/mirror/problems.c. On a receiver, which has
+ * no haven-core, the log and the status of the systemd unit show the cause. */
 #pragma once
 
 #include "resource/mirror/ipc.h"

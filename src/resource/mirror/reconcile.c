@@ -227,7 +227,8 @@ static void start_role(enum mirror_goal goal)
         if (goal != mirror_main.last_role)
                 backlog_reset();
         mirror_main.running_role = mirror_main.last_role = goal;
-        /* Tree walks recurse with up to two path buffers per level, and a path can have ITEM_PATH_SIZE / 2 levels. */
+        /* Tree walks recurse with up to two path buffers per level, and a path can have ITEM_PATH_SIZE / 2
+         * levels. */
         pthread_attr_t attributes;
         pthread_attr_init(&attributes);
         pthread_attr_setstacksize(&attributes, (size_t)(ITEM_PATH_SIZE / 2) * 4 * ITEM_PATH_SIZE);

@@ -70,8 +70,8 @@ static void __attribute__((noreturn)) run_renewal_loop(const struct mount_params
         int lock = open_pid_file(w), n = snprintf(pid, sizeof(pid), "%d\n", getpid());
         for (int i = 0; lock != -1 && flock(lock, LOCK_EX | LOCK_NB) == -1; i++) {
                 if (i == LOCK_TRIES)
-                        /* Another keeper holds the lock. The retries above rule out is_unlocked(), which holds
-                         * the lock only for a moment. */
+                        /* Another keeper holds the lock. The retries above rule out is_unlocked(), which
+                         * holds the lock only for a moment. */
                         _exit(1);
                 usleep(RESERVATION_CHECK_US / LOCK_TRIES);
         }

@@ -12,9 +12,9 @@
 /* These functions acquire, renew and release the disk heartbeat on the partition `w->lease`. They behave like
  * reservation_acquire(), reservation_maintain() and reservation_release() in reservation.h.
  *
- * disk_heartbeat_renew() keeps the partition open between calls, and stores the descriptor in `*device` (0 if it is
- * closed). It avoids closing the partition, because udev runs its rules each time a writable descriptor of a
- * disk is closed. */
+ * disk_heartbeat_renew() keeps the partition open between calls, and stores the descriptor in `*device` (0 if
+ * it is closed). It avoids closing the partition, because udev runs its rules each time a writable descriptor
+ * of a disk is closed. */
 void disk_heartbeat_acquire(const struct mount_params *w);
 enum reservation_state disk_heartbeat_renew(const struct mount_params *w, int *device,
                                             char who[static RESERVATION_OWNER_SIZE]);

@@ -16,9 +16,9 @@ struct extfs_state {
         uint32_t sequence;
         uint64_t time;
         unsigned interval; /* Seconds between updates of the MMP block. */
-        char owner
-                [EXTFS_HOST_NAME_SIZE]; /* The host that has it mounted or had it mounted when it crashed, or empty. */
-        bool needs_fsck;                /* The file system has errors, or its periodic check is due. */
+        /* The host that has it mounted or had it mounted when it crashed, or empty. */
+        char owner[EXTFS_HOST_NAME_SIZE];
+        bool needs_fsck; /* The file system has errors, or its periodic check is due. */
 };
 
 /* Reads the state from `fd`, which should be opened with O_DIRECT. Returns false if the device has another

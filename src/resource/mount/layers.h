@@ -38,9 +38,9 @@ bool luks_is_configured(const struct mount_params *w);
 /* Opens the LUKS device as /dev/mapper/NAME with the configured key. */
 void luks_open(const struct mount_params *w, const char *name);
 #define LUKS_HEADER_SIZE 1024
-/* Tests the key file without unlocking the device. Returns false, with the reason in `message`, if the key would
- * not work. `header` is the beginning of the device. A conclusive result is reused until the key file or the
- * header changes. An inconclusive test is repeated after a minute. */
+/* Tests the key file without unlocking the device. Returns false, with the reason in `message`, if the key
+ * would not work. `header` is the beginning of the device. A conclusive result is reused until the key file
+ * or the header changes. An inconclusive test is repeated after a minute. */
 bool luks_test_key(const struct mount_params *w, const uint8_t header[static LUKS_HEADER_SIZE],
                    char message[static MOUNT_OUTPUT_SIZE]);
 bool luks_close(const char *name, char message[static MOUNT_OUTPUT_SIZE]);
@@ -55,14 +55,15 @@ const char *layers_dm_name(dev_t number, char text[static NAME_MAX]);
 dev_t layers_adjacent_device(dev_t of, const char *which, size_t i);
 /* Returns true if the device is an LVM volume. */
 bool layers_is_logical_volume(dev_t number);
-/* Checks whether haven has already opened a LUKS mapping on the disk or volume `w->device_number`. If so, sets
- * `w->source` and `w->device_number` to that mapping. Otherwise sets `w->source` to the configured device. */
+/* Checks whether haven has already opened a LUKS mapping on the disk or volume `w->device_number`. If so,
+ * sets `w->source` and `w->device_number` to that mapping. Otherwise sets `w->source` to the configured
+ * device. */
 void layers_resolve_source(struct mount_params *w);
 /* Activates the volume and opens the LUKS device, as far as they are configured. */
 void layers_open(struct mount_params *w, const struct logical_volume *v);
-/* Closes the LUKS mapping and deactivates the logical volume, and sets `w->device_number` to the underlying disk.
- * Fails if the LUKS mapping is still in use. A volume that is still in use stays active, which is reported
- * but is not a failure. */
+/* Closes the LUKS mapping and deactivates the logical volume, and sets `w->device_number` to the underlying
+ * disk. Fails if the LUKS mapping is still in use. A volume that is still in use stays active, which is
+ * reported but is not a failure. */
 void layers_close(struct mount_params *w);
 
 /* Describes in `text` the mapped device on top of `number`, and what the operator should do about it. Returns

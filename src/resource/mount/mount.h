@@ -1,5 +1,6 @@
 /* Internal header of the haven-mount program. The program performs one action and exits, so any failure is
- * fatal. It reports a failure as an OCF agent does, with an OCF exit status and a reason (resource/agent/agent.h). */
+ * fatal. It reports a failure as an OCF agent does, with an OCF exit status and a reason
+ * (resource/agent/agent.h). */
 #pragma once
 
 #include "base/system/mount_table.h"
@@ -36,8 +37,8 @@ struct mount_params {
 };
 
 #define MOUNT_OUTPUT_SIZE 512
-/* Runs a program and returns its exit status, or 128 plus the signal that killed it. `message` receives the end
- * of its output as one line, because the error message follows any warnings. */
+/* Runs a program and returns its exit status, or 128 plus the signal that killed it. `message` receives the
+ * end of its output as one line, because the error message follows any warnings. */
 int mount_run_program(char *const *argv, char message[static MOUNT_OUTPUT_SIZE]);
 /* Like mount_run_program(), with the descriptor `input` as standard input, or 0 for none. */
 int mount_run_with_input(char *const *argv, int input, char message[static MOUNT_OUTPUT_SIZE]);

@@ -43,8 +43,8 @@ enum mmp_activity { MMP_ACTIVE, MMP_UNCHANGED, MMP_UNMOUNTED };
 
 /* Finds out whether another host is still using the file system. Waits for longer than the update interval of
  * the multiple mount protection (MMP) block, and then compares the block with `before`. Returns MMP_ACTIVE if
- * the block has changed or cannot be read, MMP_UNCHANGED if it has not changed, and MMP_UNMOUNTED if the host has
- * unmounted the file system meanwhile. */
+ * the block has changed or cannot be read, MMP_UNCHANGED if it has not changed, and MMP_UNMOUNTED if the host
+ * has unmounted the file system meanwhile. */
 static enum mmp_activity observe_mmp_block(int device, const struct extfs_state *before)
 {
         struct extfs_state now;

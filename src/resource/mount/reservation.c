@@ -218,7 +218,8 @@ static bool register_new_paths(const struct mount_params *w, const struct scsi_p
                         return false;
                 if (error == -EBADE)
                         error = scsi_change_reservation(p->fd[i], SCSI_REGISTER_IGNORE_EXISTING, 0, w->claim);
-                /* A path that failed is not counted, so the next call of reservation_maintain() tries again. */
+                /* A path that failed is not counted, so the next call of reservation_maintain() tries
+                 * again. */
                 *ret_count += error == 0;
         }
         if (read_keys(p, &keys) != 0)

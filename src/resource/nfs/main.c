@@ -167,8 +167,8 @@ static void start_server(const struct nfs_server *s)
         }
         if (s->nfsv3)
                 nfs_locking_recover(s, child);
-        /* nfs_check_exports() exits if no export works. If only some fail, the start succeeds, and the monitor
-         * action reports them. */
+        /* nfs_check_exports() exits if no export works. If only some fail, the start succeeds, and the
+         * monitor action reports them. */
         (void)nfs_check_exports(s, why, sizeof(why));
 }
 

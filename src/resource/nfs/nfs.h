@@ -85,9 +85,9 @@ void nfs_bind_mount(int source, const char *target);
  * already running on the node normally count as a conflict. If `is_shared` is set they are accepted, because
  * they may belong to another haven group. */
 bool nfs_locking_can_start(const struct nfs_server *s, bool is_shared, char *why, size_t size);
-/* nfs_locking_start() starts rpc.statd, and must run before ganesha starts. nfs_locking_recover() starts the process that
- * asks the clients to reclaim their locks, and runs after ganesha has started. nfs_locking_check() verifies that
- * all NFSv3 services respond. Each of the three exits on failure. */
+/* nfs_locking_start() starts rpc.statd, and must run before ganesha starts. nfs_locking_recover() starts the
+ * process that asks the clients to reclaim their locks, and runs after ganesha has started.
+ * nfs_locking_check() verifies that all NFSv3 services respond. Each of the three exits on failure. */
 void nfs_locking_start(const struct nfs_server *s);
 void nfs_locking_recover(const struct nfs_server *s, pid_t ganesha);
 void nfs_locking_check(const struct nfs_server *s);

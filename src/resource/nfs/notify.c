@@ -204,10 +204,10 @@ static bool send_due_notifications(struct notifier *n, int64_t now, int retry_ms
         return waiting;
 }
 
-/* Notifies the clients until all have acknowledged or NOTIFY_TIMEOUT_MS has passed. Returns false if canceled. If
- * there are any clients, the function does not return true before the grace period has ended, because the
- * caller then deletes their records. A client that has not yet reclaimed its locks must still be on record if
- * the server moves again. */
+/* Notifies the clients until all have acknowledged or NOTIFY_TIMEOUT_MS has passed. Returns false if
+ * canceled. If there are any clients, the function does not return true before the grace period has ended,
+ * because the caller then deletes their records. A client that has not yet reclaimed its locks must still be
+ * on record if the server moves again. */
 static bool run_notifications(struct notifier *n, int grace_ms)
 {
         int64_t start = clock_now_ms(CLOCK_MONOTONIC);

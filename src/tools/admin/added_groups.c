@@ -1,4 +1,5 @@
-/* Starts the groups that `haven apply` has added, and polls the status of havend until they have started. Runs in haven-admin. */
+/* Starts the groups that `haven apply` has added, and polls the status of havend until they have started.
+ * Runs in haven-admin. */
 #include "tools/admin/added_groups.h"
 
 #include "base/json.h"

@@ -28,8 +28,8 @@ bool admin_fail(char why[static ADMIN_ERROR_SIZE], const char *format, ...)
  * "" if `value` is invalid. */
 json_t *admin_encode_base64(const char *text);
 char *admin_decode_base64(const json_t *value);
-/* Returns a JSON string for display. Each line is cleaned by text_sanitize(), and the line feeds between lines
- * are kept. */
+/* Returns a JSON string for display. Each line is cleaned by text_sanitize(), and the line feeds between
+ * lines are kept. */
 json_t *admin_sanitize_text(const char *text);
 
 /* Sends `request` to the local havend, and consumes the reference. Returns the response. Fails if havend
@@ -50,8 +50,8 @@ char *admin_run_haven_cli(const char *run_dir, const char *const *words, bool *r
 /* Entry points of the modes "serve" and "sync". Each returns the exit status. */
 int admin_serve_main(const struct daemon_options *o);
 int admin_sync_main(const struct daemon_options *o);
-/* Entry points of the commands. `a` is a JSON object with the command's arguments, which tools/cli/commands/admin.c
- * builds from the command line. */
+/* Entry points of the commands. `a` is a JSON object with the command's arguments, which
+ * tools/cli/commands/admin.c builds from the command line. */
 bool admin_apply_main(const char *run_dir, const json_t *a, char why[static ADMIN_ERROR_SIZE]);
 bool admin_confirm_main(const char *run_dir, const json_t *a, char why[static ADMIN_ERROR_SIZE]);
 bool admin_history_main(const char *run_dir, const json_t *a, char why[static ADMIN_ERROR_SIZE]);

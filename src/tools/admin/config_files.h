@@ -9,8 +9,8 @@
 
 /* Returns true if a file exists at `path` and its text differs from that of the snapshot entry `file`. */
 bool admin_file_differs(const char *path, const json_t *file);
-/* Writes the new files as hidden copies next to their destinations, so that admin_files_publish() needs no disk
- * space. */
+/* Writes the new files as hidden copies next to their destinations, so that admin_files_publish() needs no
+ * disk space. */
 bool admin_files_stage(const char *main, const json_t *snapshot, char why[static ADMIN_ERROR_SIZE]);
 /* Removes the copies that admin_files_stage() wrote. */
 void admin_files_discard(const char *main, const json_t *snapshot);

@@ -11,7 +11,8 @@
 json_t *install_check_version(const struct daemon_options *o, const json_t *version, bool force, bool confirm,
                               json_t *notes, char why[static ADMIN_ERROR_SIZE]);
 /* Writes the new files under temporary names, and backs up any local files whose content would otherwise be
- * lost. This is the only part of an installation that needs disk space. Call install_check_version() first. */
+ * lost. This is the only part of an installation that needs disk space. Call install_check_version()
+ * first. */
 bool install_stage_version(const struct daemon_options *o, const json_t *version, json_t *notes,
                            char why[static ADMIN_ERROR_SIZE]);
 /* Replaces the files, and reloads havend. Call install_stage_version() first. */

@@ -20,8 +20,8 @@ struct editor {
         const char *node;
 };
 
-/* Returns the position after the token. A token is a pointer into `without_comments`; at the end of the text, it points
- * to the terminating NUL. */
+/* Returns the position after the token. A token is a pointer into `without_comments`; at the end of the text,
+ * it points to the terminating NUL. */
 static const char *token_end(const char *token)
 {
         if (*token == '"' || *token == '\'') {

@@ -105,8 +105,8 @@ static bool distribute_keys(struct admin_session *s, const struct keyring *keys,
 }
 
 /* A node keeps sending with the old key until a heartbeat in each direction has shown that its peer has the
- * new one (net/heartbeat/key_choice.h). Removing the old key earlier would make the peer drop those heartbeats.
- * Each node must also have rewritten its record on a shared disk. */
+ * new one (net/heartbeat/key_choice.h). Removing the old key earlier would make the peer drop those
+ * heartbeats. Each node must also have rewritten its record on a shared disk. */
 static void wait_until_old_key_is_unused(const struct config *c)
 {
         bool disk = c->arbiter.type == ARBITER_DISK || config_pill_device(c);

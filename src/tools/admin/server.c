@@ -15,8 +15,8 @@
 
 struct server {
         const struct daemon_options *options;
-        /* The descriptor from version_store_lock(), or -1 until a request needs the lock. The lock is held until the
-         * session ends. */
+        /* The descriptor from version_store_lock(), or -1 until a request needs the lock. The lock is held
+         * until the session ends. */
         int lock_fd;
         json_t *prepared; /* the version that is staged, or NULL */
 };

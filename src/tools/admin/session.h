@@ -18,8 +18,8 @@ struct admin_session {
         json_t *status;
         int self;
         int count;
-        struct session_node
-                node[NODES_MAX]; /* numbered as in `config`, which is the same order on all nodes */
+        /* numbered as in `config`, which is the same order on all nodes */
+        struct session_node node[NODES_MAX];
 };
 
 /* Creates a session from the status and the configuration of this node. Does not connect yet. The caller
@@ -34,10 +34,10 @@ bool admin_session_connect(struct admin_session *s, bool to_self, char why[stati
  * reference, which is valid until the next request to that node. */
 json_t *admin_session_request(struct admin_session *s, int node, json_t *request,
                               char why[static ADMIN_ERROR_SIZE]);
-/* Like admin_session_request(), but for all connected nodes in parallel. Fails if the request fails on any node; `why`
- * then has one line for each such node. */
+/* Like admin_session_request(), but for all connected nodes in parallel. Fails if the request fails on any
+ * node; `why` then has one line for each such node. */
 bool admin_session_request_all(struct admin_session *s, json_t *request, char why[static ADMIN_ERROR_SIZE]);
 /* Locks the configuration of all connected nodes until the session ends. Afterwards, each node's `response`
- * describes its configuration files, its running configuration and its current version (handle_lock_request() in
- * server.c). */
+ * describes its configuration files, its running configuration and its current version (handle_lock_request()
+ * in server.c). */
 bool admin_session_lock(struct admin_session *s, char why[static ADMIN_ERROR_SIZE]);

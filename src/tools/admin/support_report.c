@@ -17,7 +17,8 @@
 
 static const struct report_source {
         const char *file;
-        bool is_haven_command; /* true: `words` are arguments of haven(8); false: they are a whole command line */
+        /* true: `words` are arguments of haven(8); false: they are a whole command line */
+        bool is_haven_command;
         const char *args[10];
 } report_sources[] = {
         {"version.txt", true, {"version"}},

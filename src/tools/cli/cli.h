@@ -176,8 +176,8 @@ enum cli_status command_confirm(const struct command *command, const struct argu
 enum cli_status command_apply(const struct command *command, const struct arguments *a);
 /* Runs `haven apply PATH` in a child process. Returns true if the command succeeded. */
 bool cli_apply_config_file(const char *socket, const char *path);
-/* cli_apply_is_unconfirmed() returns true if a `haven apply --confirm` is waiting for confirmation. In that case,
- * `haven confirm` calls cli_confirm_apply(). */
+/* cli_apply_is_unconfirmed() returns true if a `haven apply --confirm` is waiting for confirmation. In that
+ * case, `haven confirm` calls cli_confirm_apply(). */
 bool cli_apply_is_unconfirmed(const struct arguments *a);
 enum cli_status cli_confirm_apply(const struct arguments *a);
 enum cli_status command_rotate_key(const struct command *command, const struct arguments *a);

@@ -30,8 +30,8 @@ enum cli_status cli_request(const char *socket, json_t *request, int patience_s,
  * message, if there is no response. */
 json_t *cli_request_quietly(const char *socket, const char *command);
 
-/* cli_daemon_version_differs() returns true if the havend that sent `answer` is of another release than this program. It
- * then writes a message to `text` that names both releases and says what to do. */
+/* cli_daemon_version_differs() returns true if the havend that sent `answer` is of another release than this
+ * program. It then writes a message to `text` that names both releases and says what to do. */
 #define VERSION_MESSAGE_SIZE 200
 bool cli_daemon_version_differs(const json_t *answer, char text[static VERSION_MESSAGE_SIZE]);
 

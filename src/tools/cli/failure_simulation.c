@@ -1,5 +1,5 @@
-/* Simulates node failures by running the cluster's placement code (cluster/placement/placement.h) on a model of the
- * cluster. */
+/* Simulates node failures by running the cluster's placement code (cluster/placement/placement.h) on a model
+ * of the cluster. */
 #include "tools/cli/failure_simulation.h"
 
 #include "cluster/groups/maintenance.h"
@@ -85,8 +85,8 @@ static uint64_t compute_instance_nodes(const struct cluster_model *p, uint8_t g,
         return nodes;
 }
 
-/* Fills `c->running_on` with the nodes on which each group actually runs, taking dependencies into account. If a
- * group runs nowhere, the groups that name it in `after` cannot start, and those that name it in
+/* Fills `c->running_on` with the nodes on which each group actually runs, taking dependencies into account.
+ * If a group runs nowhere, the groups that name it in `after` cannot start, and those that name it in
  * `restart-with` also stop where they are already running. */
 static void compute_running_nodes(struct cluster_model *p, struct prove_case *c)
 {

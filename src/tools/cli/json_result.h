@@ -1,7 +1,7 @@
 /* The generic JSON object that --json prints for a `haven` command that has no JSON format of its own.
  *
- * Between cli_result_begin() and cli_result_end(), the output of the command is captured and the result is "open". At
- * any other time, the functions that add to the result do nothing. */
+ * Between cli_result_begin() and cli_result_end(), the output of the command is captured and the result is
+ * "open". At any other time, the functions that add to the result do nothing. */
 #pragma once
 
 #include "tools/cli/cli.h"

@@ -1,8 +1,8 @@
 /* A syntax tree for other products' configuration files. Each node (directive) is a line that begins with a
  * keyword, and can contain a block of further directives.
  *
- * Lookup functions such as directive_lookup() mark a directive as used. At the end, directive_report_unused() reports
- * the unused directives as not imported, so that nothing is dropped silently. */
+ * Lookup functions such as directive_lookup() mark a directive as used. At the end, directive_report_unused()
+ * reports the unused directives as not imported, so that nothing is dropped silently. */
 #pragma once
 
 #include "tools/import/import.h"

@@ -1,8 +1,8 @@
 /* The common part of `haven import`, which converts the configuration files of other products to a
  * haven.conf. It runs in the command-line tool.
  *
- * An importer (keepalived/keepalived.h and others) parses the original files and builds a draft of the new file as a
- * tree of items. It adds a remark for everything that is translated differently or not at all.
+ * An importer (keepalived/keepalived.h and others) parses the original files and builds a draft of the new
+ * file as a tree of items. It adds a remark for everything that is translated differently or not at all.
  * import_finish() writes the file, validates it with haven's configuration parser, and prints the remarks
  * with their locations. An import makes no network requests, and runs none of the programs that the files
  * name.
@@ -137,7 +137,8 @@ const char *import_insert_placeholders(struct import *im, const char *text, cons
 /* Quotes `text` as a single shell word. */
 const char *import_shell_quote(struct import *im, const char *text);
 #define SHELL_SPECIAL_CHARS "|&;<>()$`*?[]{}~#"
-/* Appends `word` to a command line, quoted so that both haven and a shell pass it to the program unchanged. */
+/* Appends `word` to a command line, quoted so that both haven and a shell pass it to the program
+ * unchanged. */
 void import_append_argument(struct import *im, struct arena_string *command, const char *word);
 /* Adds a remark if the text of a pool's or watch's check contains %h or %p. haven always replaces them there,
  * and has no way to escape them. */
@@ -145,8 +146,8 @@ void import_report_placeholders(struct import *im, const char *text, struct inpu
 /* Converts a command line to one that haven can run. The line is wrapped in a shell call if it uses shell
  * syntax or does not begin with an absolute path. */
 const char *import_convert_command(struct import *im, const char *text);
-/* Adds a node section. Its address is `known` if that is valid, or else comes from import_resolve_host(). If there
- * is none, adds a placeholder and a remark. */
+/* Adds a node section. Its address is `known` if that is valid, or else comes from import_resolve_host(). If
+ * there is none, adds a placeholder and a remark. */
 struct import_item *import_add_node(struct import *im, const char *name, const char *known,
                                     struct input_location at);
 

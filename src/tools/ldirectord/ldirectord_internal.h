@@ -47,7 +47,8 @@ void ldirectord_run_child_instances(const struct ldirectord_file *f, const char 
 /* --- log.c --- */
 
 /* Selects the log destination: standard error with `debug`, standard output when supervised, and otherwise
- * the file or syslog facility that `logfile` names. Must be called again after each ldirectord_load_config(). */
+ * the file or syslog facility that `logfile` names. Must be called again after each
+ * ldirectord_load_config(). */
 void ldirectord_log_open(const struct ldirectord_instance *s);
 void ldirectord_log(const char *format, ...) __attribute__((format(printf, 1, 2)));
 /* Flushes the lines that are buffered for the log file. Must be called before the process waits, forks or
@@ -69,8 +70,8 @@ const char *ldirectord_format_service(const struct lb_service_key *k,
 enum ldirectord_state { LDIRECTORD_STARTING, LDIRECTORD_RUNNING, LDIRECTORD_STOPPING, LDIRECTORD_RELOADING };
 
 /* Sends a mail to the recipients of service `v` about the change `c` of one of its servers. A mere change of
- * weight causes no mail. A server that goes down is also recorded for the reminders of ldirectord_mail_reminders(), until it
- * recovers or is removed from the file. */
+ * weight causes no mail. A server that goes down is also recorded for the reminders of
+ * ldirectord_mail_reminders(), until it recovers or is removed from the file. */
 void ldirectord_mail_server_change(uv_loop_t *loop, const struct ldirectord_file *f,
                                    const struct ldirectord_service *v, enum ldirectord_state state,
                                    const struct lb_change *c, bool fallback, const char *subject);

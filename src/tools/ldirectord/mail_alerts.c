@@ -113,7 +113,8 @@ static size_t find_down_server(const struct lb_service_key *key, const struct re
         return i;
 }
 
-/* Adds the server to `down_servers`, or removes it if `back` is set. Returns whether it was in `down_servers` before. */
+/* Adds the server to `down_servers`, or removes it if `back` is set. Returns whether it was in `down_servers`
+ * before. */
 static bool update_down_servers(const struct ldirectord_service *v, const struct real_server *server,
                                 bool back)
 {

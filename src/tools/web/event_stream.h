@@ -10,8 +10,8 @@
 
 struct event_stream_hub;
 
-/* Creates the state for all streams. `run_dir` must stay valid, and `fds` is the result of web_ipc_create_epoll().
- * Returns NULL if out of memory. */
+/* Creates the state for all streams. `run_dir` must stay valid, and `fds` is the result of
+ * web_ipc_create_epoll(). Returns NULL if out of memory. */
 struct event_stream_hub *web_stream_hub_new(const char *run_dir, int fds);
 /* Returns a streaming response, which the caller must queue exactly once. Returns NULL if there are too many
  * streams or no memory. If `id` is not NULL, the stream ends when that login does. */

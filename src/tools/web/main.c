@@ -6,8 +6,8 @@
  *
  * Descriptor 3 connects the process to haven-core; see lifecycle.h. Untrusted clients can connect, so the
  * process drops its privileges once it listens, and limits the resources that clients can make it hold.
- * Responses from havend are cached (query_cache.h), so many clients cause no more load on havend than one. There is a
- * single event loop, in which libmicrohttpd neither blocks nor needs a thread. */
+ * Responses from havend are cached (query_cache.h), so many clients cause no more load on havend than one.
+ * There is a single event loop, in which libmicrohttpd neither blocks nor needs a thread. */
 #include "base/child/sandbox.h"
 #include "base/log.h"
 #include "base/system/privilege.h"

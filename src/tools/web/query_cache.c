@@ -29,8 +29,8 @@ struct cached_query {
 struct query_cache {
         const char *run_dir;
         int epoll_fd;
-        unsigned long long
-                worker_serial; /* counter that gives each question of query_cache_fetch_from_fd() a unique name */
+        /* counter that gives each question of query_cache_fetch_from_fd() a unique name */
+        unsigned long long worker_serial;
         struct web_request *waiting;
         struct cached_query query[QUERIES_MAX];
 };

@@ -26,8 +26,8 @@ struct web_request {
         struct web_request *next; /* link in the list of suspended visits */
 };
 
-/* Creates the cache. `run_dir` must stay valid, and `fds` is the result of web_ipc_create_epoll(). Returns NULL if out
- * of memory. */
+/* Creates the cache. `run_dir` must stay valid, and `fds` is the result of web_ipc_create_epoll(). Returns
+ * NULL if out of memory. */
 struct query_cache *query_cache_new(const char *run_dir, int fds);
 
 /* Gets havend's answer to `request`, which is one line as described in haven-socket(7). A cached answer is
@@ -40,8 +40,8 @@ struct query_cache *query_cache_new(const char *run_dir, int fds);
  * slots of the cache are in use. */
 bool query_cache_fetch(struct query_cache *a, struct web_request *v, const char *request, span fresh,
                        span timeout, const json_t **ret_answer);
-/* Like query_cache_fetch(), but reads the answer as one line from `fd`, which belongs to a helper process. The first call
- * for a visit takes ownership of `fd`; later calls ignore it. */
+/* Like query_cache_fetch(), but reads the answer as one line from `fd`, which belongs to a helper process.
+ * The first call for a visit takes ownership of `fd`; later calls ignore it. */
 bool query_cache_fetch_from_fd(struct query_cache *a, struct web_request *v, int fd, span timeout,
                                const json_t **ret_answer);
 /* Detaches the visit from its question. Call when the visit ends. */

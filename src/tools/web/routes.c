@@ -194,8 +194,8 @@ static bool has_director(const json_t *view)
 }
 
 /* Answers /metrics, which takes up to three consecutive requests to havend. The connection may be suspended
- * for each of them, and this function is then called again. `v->partial_results` holds the responses received so far,
- * with JSON null for a request that got no answer. */
+ * for each of them, and this function is then called again. `v->partial_results` holds the responses received
+ * so far, with JSON null for a request that got no answer. */
 static enum MHD_Result handle_metrics(struct web_context *w, struct web_request *v)
 {
         const json_t *view, *answer = NULL;

@@ -53,7 +53,8 @@ static bool is_node_address(const struct config *c, const struct ip *ip)
         return false;
 }
 
-/* Returns a group in which another resource adds and removes the anycast address `r` of group `g`, or NULL. */
+/* Returns a group in which another resource adds and removes the anycast address `r` of group `g`, or
+ * NULL. */
 static const struct config_group *find_conflicting_group(const struct config *c, const struct config_group *g,
                                                          const struct config_resource *r)
 {

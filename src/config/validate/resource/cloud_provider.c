@@ -1,5 +1,5 @@
-/* Validates the provider settings of each virtual IP, and the combinations of addresses that a provider cannot
- * serve. */
+/* Validates the provider settings of each virtual IP, and the combinations of addresses that a provider
+ * cannot serve. */
 #include "config/resource/cloud_provider.h"
 
 #include "base/text.h"

@@ -4,7 +4,8 @@
 #include "config/parser/syntax_tree.h"
 
 /* Maximum number of real servers per virtual service with backend = nft, including the fallback server. This
- * is one less than the number of slots over which resource/director/nft/slots.h distributes the connections. */
+ * is one less than the number of slots over which resource/director/nft/slots.h distributes the
+ * connections. */
 #define NFT_SERVERS_MAX        1023
 #define NFT_HASHED_SERVERS_MAX 508 /* With the schedulers sh and mh. */
 

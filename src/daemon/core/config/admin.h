@@ -21,8 +21,8 @@ void core_admin_tick(struct core *core);
 void core_admin_command(struct core *core, const struct request *r, struct api_reply *reply);
 
 /* If a new configuration is waiting for `haven confirm`, appends the time that is left to this node's status
- * text in `v`. The wait is deliberately not listed as a problem (problems/problems.h). Otherwise a script could never
- * wait for a healthy cluster before it confirms. */
+ * text in `v`. The wait is deliberately not listed as a problem (problems/problems.h). Otherwise a script
+ * could never wait for a healthy cluster before it confirms. */
 void core_admin_view_self(const struct core *core, instant now, struct view_node *v);
 
 /* Returns whether the next heartbeat to `node` must ask that node to open its TCP port. The request is sent a
@@ -35,6 +35,6 @@ void core_admin_open_port(struct core *core);
  * resources that differ. The caller owns the reference. */
 json_t *core_admin_changed_resources(const struct config *old, const struct config *fresh);
 
-/* Tests whether a reload would accept the proposed configuration in the file PATH_CANDIDATE_CONFIG, and sends the
- * result to `reply`. Changes nothing. Defined in reload.c. */
+/* Tests whether a reload would accept the proposed configuration in the file PATH_CANDIDATE_CONFIG, and sends
+ * the result to `reply`. Changes nothing. Defined in reload.c. */
 void core_reload_check(struct core *core, span confirm, struct api_reply *reply);

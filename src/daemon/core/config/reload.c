@@ -562,8 +562,8 @@ static void on_config_loaded(void *user, struct loaded_config *fresh)
         struct reload_request *w = reload->first;
         reload->first = w->next;
         /* Note now whether another request is waiting. Sending the response can make the client's next
-         * request arrive at once. If the queue is empty, enqueue_reload() starts the read for that request, and it
-         * must not be started again below. */
+         * request arrive at once. If the queue is empty, enqueue_reload() starts the read for that request,
+         * and it must not be started again below. */
         bool more = reload->first != NULL;
         if (w->dry_run)
                 complete_dry_run(reload->core, w, fresh);

@@ -147,7 +147,8 @@ static bool is_running_locally(const struct shared_state *l, uint32_t group_id)
 /* Returns whether the file lacks a data group, or a resource of one, that the previous haven-core may have
  * left running. This haven-core would never stop that resource, but would report the group as released and
  * keep the watchdog from resetting the machine (rule 15). After a crash of havend, the shared memory is new,
- * so only the persistent state shows what may run. `path` does not exist after a reboot or a clean shutdown. */
+ * so only the persistent state shows what may run. `path` does not exist after a reboot or a clean
+ * shutdown. */
 static bool omits_leftover_data_group(const struct core *core, const char *path)
 {
         char text[STATE_ERROR_SIZE];

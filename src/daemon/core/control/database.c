@@ -240,9 +240,9 @@ bool core_database_write_request(int node, struct writer *w)
         for (size_t i = 0; i < CALLS_MAX; i++) {
                 const struct database_command *c = commands[next[node]++ % CALLS_MAX];
 
-                /* Stop repeating a call when less than CALL_START_TIMEOUT remains until its deadline. If the other node
-                 * received the call only then, it could run the call after the client has been told that it
-                 * failed. */
+                /* Stop repeating a call when less than CALL_START_TIMEOUT remains until its deadline. If the
+                 * other node received the call only then, it could run the call after the client has been
+                 * told that it failed. */
                 if (!c || c->node != node ||
                     instant_reached(instant_add(instant_now(), CALL_START_TIMEOUT), c->deadline))
                         continue;

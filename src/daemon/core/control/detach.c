@@ -1,5 +1,6 @@
 /* Handles `haven detach` in haven-core. The cluster state machine decides whether the cluster allows a node
- * to detach (cluster/groups/detach.h). This file decides whether the node's resources can run without havend. */
+ * to detach (cluster/groups/detach.h). This file decides whether the node's resources can run without
+ * havend. */
 #include "daemon/core/control/detach.h"
 
 #include "base/log.h"
@@ -137,7 +138,8 @@ void core_detach_exit(struct core *core)
         uv_stop(core->loop);
 }
 
-/* config_fence_only_isolates() was false when the node detached, but the fence devices may have changed since. */
+/* config_fence_only_isolates() was false when the node detached, but the fence devices may have changed
+ * since. */
 const char *core_detach_forbids_fencing(const struct core *core, int node)
 {
         if (!cluster_document(core->cluster)->member[node].detached ||

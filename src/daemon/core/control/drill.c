@@ -3,8 +3,8 @@
  * The node first reports that it is ineligible for the group, so that the leader looks for another node. Only
  * when the leader has found one does the node simulate an unrecoverable failure of the group. A group that no
  * other node can take over is therefore not interrupted. The node stays ineligible until the client has
- * measured the outage (haven(8), tools/cli/commands/drill.c), or for DRILL_DURATION_MAX. The result is stored in the replicated
- * alert state. */
+ * measured the outage (haven(8), tools/cli/commands/drill.c), or for DRILL_DURATION_MAX. The result is stored
+ * in the replicated alert state. */
 #include "daemon/core/monitoring/watch.h"
 
 #include "base/bytes.h"

@@ -150,8 +150,8 @@ static void on_poll_timer(uv_timer_t *timer)
                 uv_timer_stop(timer);
 }
 
-/* Schedules on_poll_timer(). It is not called directly because its events can lead back here, which would re-enter
- * it. */
+/* Schedules on_poll_timer(). It is not called directly because its events can lead back here, which would
+ * re-enter it. */
 static void start_poll_timer(struct lock_server *l)
 {
         uv_timer_start(&l->timer, on_poll_timer, 0, POLL_INTERVAL_MS);

@@ -28,8 +28,9 @@ struct local_lock {
         struct lock_client *client; /* the holder; NULL if it has gone or has not reconnected */
         bool unclaimed;             /* a holder from the previous haven-core may still be running */
         bool stopping;
-        bool revoked;     /* revoked: the status file does not list the lock */
-        instant deadline; /* deadline for the holder to release (if `stopping`) or reconnect (if `unclaimed`) */
+        bool revoked; /* revoked: the status file does not list the lock */
+        /* deadline for the holder to release (if `stopping`) or reconnect (if `unclaimed`) */
+        instant deadline;
         instant free_at; /* with `revoked`: when the program must have noticed the revocation */
         instant acquired_at;
         bool logged;

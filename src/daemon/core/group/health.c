@@ -138,8 +138,8 @@ static const struct problem *find_disqualifying_problem(const struct core *core,
                     (p->group[0] && strcmp(p->group, g->name) != 0))
                         continue;
                 if (strcmp(p->code, "node-check-down") == 0)
-                        /* Skip this problem, because evaluate_node_checks() already handles the node's own checks, and does
-                         * so without a delay. */
+                        /* Skip this problem, because evaluate_node_checks() already handles the node's own
+                         * checks, and does so without a delay. */
                         continue;
                 return g->everywhere || !memchr(g->node, core->self, g->node_count) ||
                                        runs_colocated_group(core, group)

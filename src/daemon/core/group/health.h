@@ -1,5 +1,5 @@
-/* Keeps groups away from this node while a problem in the list of problems (problems/problems.h) predicts that they
- * would fail to start here. Such a problem is said to disqualify the node. */
+/* Keeps groups away from this node while a problem in the list of problems (problems/problems.h) predicts
+ * that they would fail to start here. Such a problem is said to disqualify the node. */
 #pragma once
 
 #include "daemon/core/core.h"

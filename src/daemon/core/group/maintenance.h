@@ -14,9 +14,9 @@ void core_maintenance_update(struct core *core);
 void core_maintenance_view_group(const struct core *core, int group, struct view_group *v);
 void core_maintenance_view_node(const struct core *core, int node, struct view_node *v);
 void core_maintenance_problems(const struct core *core, const struct problem_sink *to);
-/* If maintenance keeps haven from managing the group (see cluster/groups/maintenance.h), writes the cause and the
- * command that ends it to `text`, and returns true. The same is done for a group on a detached node. Returns
- * false for any other group. */
+/* If maintenance keeps haven from managing the group (see cluster/groups/maintenance.h), writes the cause and
+ * the command that ends it to `text`, and returns true. The same is done for a group on a detached node.
+ * Returns false for any other group. */
 bool core_maintenance_explain(const struct core *core, int group, char *text, size_t size);
 
 /* Appends the operator's comment, the user and the remaining time to `text`, in parentheses. `type` is

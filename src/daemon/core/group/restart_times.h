@@ -1,8 +1,9 @@
-/* Keeps the measured restart times of the groups (cluster/timing/restart_cost.h) in the run directory. Without them, a
- * restart of haven-core would lower the tuned failure timeout until each group has been started again.
+/* Keeps the measured restart times of the groups (cluster/timing/restart_cost.h) in the run directory.
+ * Without them, a restart of haven-core would lower the tuned failure timeout until each group has been
+ * started again.
  *
- * The file has one line per group: the group ID in hexadecimal, and the durations of the latest start and stop
- * in microseconds. */
+ * The file has one line per group: the group ID in hexadecimal, and the durations of the latest start and
+ * stop in microseconds. */
 #pragma once
 
 #include "daemon/core/core.h"

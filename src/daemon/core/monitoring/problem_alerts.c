@@ -72,8 +72,8 @@ static void record_event(struct monitoring *w, const struct problem *p, enum rea
         file_saver_mark_dirty(w->saver);
 }
 
-/* Returns whether the message can omit where the problem is (the text from problem_format_subject()), because the
- * event's subject and the problem's cause already name the object and the node. */
+/* Returns whether the message can omit where the problem is (the text from problem_format_subject()), because
+ * the event's subject and the problem's cause already name the object and the node. */
 static bool cause_includes_location(const struct problem *p)
 {
         const char *subject = get_problem_subject(p), *name = strchr(p->object, ' ');

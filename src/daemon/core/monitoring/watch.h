@@ -1,6 +1,6 @@
 /* Internal header for the files of haven-core that deal with monitoring and alerts (watch*.c). They share the
- * state of the watched services, the alert queue (`alert_queue`), and the replicated alert state (`alert_state`). The
- * replicated alert state is what carries failures and pending alerts to all nodes. */
+ * state of the watched services, the alert queue (`alert_queue`), and the replicated alert state
+ * (`alert_state`). The replicated alert state is what carries failures and pending alerts to all nodes. */
 #pragma once
 
 #include "base/problem/list.h"

@@ -57,7 +57,8 @@ static void publish_watch_summary(struct monitoring *w, int watch)
 
         for (size_t i = 0; i < watches_target_count(w->watches); i++)
                 if (watches_get_target(w->watches, i)->watch == watch)
-                        /* The modulo maps WATCH_TARGET_UNCHECKABLE (cannot be checked) to WATCH_TARGET_UNKNOWN. */
+                        /* The modulo maps WATCH_TARGET_UNCHECKABLE (cannot be checked) to
+                         * WATCH_TARGET_UNKNOWN. */
                         count[watches_get_target(w->watches, i)->state % WATCH_TARGET_UNCHECKABLE]++;
         writer_init(&out, bytes, sizeof(bytes));
         writer_put_text(&out, w->core->config->node[w->core->self].name);

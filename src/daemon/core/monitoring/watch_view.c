@@ -103,7 +103,8 @@ static const char *suppression_reason(const struct monitoring *w, const struct w
         return t->blocked ? "behind a failure" : t->flapping ? "flapping" : "";
 }
 
-/* Counts, for each watch, the services whose check is known to be unable to run (WATCH_TARGET_UNCHECKABLE). */
+/* Counts, for each watch, the services whose check is known to be unable to run
+ * (WATCH_TARGET_UNCHECKABLE). */
 static void count_uncheckable_services(const struct monitoring *w, int count[static WATCHES_MAX])
 {
         memset(count, 0, WATCHES_MAX * sizeof(*count));
@@ -112,7 +113,8 @@ static void count_uncheckable_services(const struct monitoring *w, int count[sta
                         watches_get_target(w->watches, i)->state == WATCH_TARGET_UNCHECKABLE;
 }
 
-/* Returns the service's state as far as this node knows it. `blind` is the result of count_uncheckable_services().
+/* Returns the service's state as far as this node knows it. `blind` is the result of
+ * count_uncheckable_services().
  *
  * If another node runs the watch, this node knows only which services are failing or cannot be checked, and
  * the total number in each state. Any other service is either up or has no result yet. It is shown as up if

@@ -19,9 +19,9 @@
 #define MISSES_TO_CONFIRM  5
 #define REPLIES_TO_RECOVER 3
 
-/* This node counts as cut off when it has collected ISOLATION_SCORE_THRESHOLD points against one other node. Each probe
- * of the gateway that fails here, while that node seems to reach the gateway, adds one of the amounts below.
- * Probes are one second apart. ISOLATION_SCORE_LINK_UP is the normal amount. */
+/* This node counts as cut off when it has collected ISOLATION_SCORE_THRESHOLD points against one other node.
+ * Each probe of the gateway that fails here, while that node seems to reach the gateway, adds one of the
+ * amounts below. Probes are one second apart. ISOLATION_SCORE_LINK_UP is the normal amount. */
 #define ISOLATION_SCORE_THRESHOLD 16
 #define ISOLATION_SCORE_LINK_UP   1
 /* Points per probe if the other node's heartbeats do not arrive on the interface either. */

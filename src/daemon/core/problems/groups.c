@@ -249,9 +249,9 @@ static void examine_replicas(const struct core *core, int group, uint8_t primary
         const struct cluster_group *g = &core->settings->group[group];
         const struct replica_view *own = engine_get_replica_view(core->engine, group);
         uint64_t current = cluster_replication_instructions(core->cluster, (uint8_t)group).sync_set;
-        /* Some database servers support at most `sync_replicas_max` synchronous replicas. Once that many exist, it
-         * is no problem that the remaining replicas are not synchronous. `current` also includes the
-         * primary. */
+        /* Some database servers support at most `sync_replicas_max` synchronous replicas. Once that many
+         * exist, it is no problem that the remaining replicas are not synchronous. `current` also includes
+         * the primary. */
         bool complete = g->sync_replicas_max > 0 && __builtin_popcountll(current) > g->sync_replicas_max;
         struct problem_sink about = *to;
 

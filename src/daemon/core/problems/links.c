@@ -17,7 +17,8 @@
 
 #define SAMPLE_INTERVAL     span_ms(900)
 #define RECENT_SAMPLES_MASK ((1ULL << 40) - 1)
-/* A link is reported as unstable if it was interrupted this often in the last 40 samples (RECENT_SAMPLES_MASK). */
+/* A link is reported as unstable if it was interrupted this often in the last 40 samples
+ * (RECENT_SAMPLES_MASK). */
 #define INTERRUPTIONS_LIMIT 5
 
 static const struct problem_type link_down = {

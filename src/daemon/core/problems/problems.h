@@ -17,8 +17,8 @@ void core_problems_suspend(struct core *core);
 void core_problems_resume(struct core *core);
 /* Makes all readiness checks of this node run again immediately. */
 void core_problems_recheck(struct core *core);
-/* Returns the cluster's list as of the last collection, sorted by problem_list_sort_by_priority(). The list is valid
- * until the next collection. */
+/* Returns the cluster's list as of the last collection, sorted by problem_list_sort_by_priority(). The list
+ * is valid until the next collection. */
 const struct problem_list *core_problems_get_list(const struct core *core);
 /* Copies the cluster's list and the resulting health into the view. This node's problems are collected again
  * first, unless an event is being handled, a reload is in progress, or this process is exiting. */

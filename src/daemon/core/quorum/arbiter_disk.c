@@ -1,5 +1,5 @@
-/* Connects haven-core to the disk arbiter (src/quorum/disk). Passes the state machine's requests to the disk and the
- * replies back, and uses the disk's message slots as an additional heartbeat link. */
+/* Connects haven-core to the disk arbiter (src/quorum/disk). Passes the state machine's requests to the disk
+ * and the replies back, and uses the disk's message slots as an additional heartbeat link. */
 #include "daemon/core/quorum/arbiter_diagnosis.h"
 
 #include "base/log.h"
@@ -131,8 +131,8 @@ void core_arbiter_disk_request(struct core *core, const struct arbiter_request *
                                                                   .text = disk_arbiter_describe(
                                                                           core->disk, text, sizeof(text))});
         }
-        disk_arbiter_set_interval(core->disk,
-                                  core->config->heartbeat); /* A reload may have changed the interval. */
+        /* A reload may have changed the interval. */
+        disk_arbiter_set_interval(core->disk, core->config->heartbeat);
         disk_arbiter_submit_request(core->disk, q);
 }
 

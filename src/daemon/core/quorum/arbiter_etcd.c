@@ -1,5 +1,5 @@
-/* Connects haven-core to the etcd arbiter. src/cluster/arbiter/cas_arbiter.c decides each request from the value of the
- * etcd key, and the helper process haven-etcd communicates with etcd.
+/* Connects haven-core to the etcd arbiter. src/cluster/arbiter/cas_arbiter.c decides each request from the
+ * value of the etcd key, and the helper process haven-etcd communicates with etcd.
  *
  * Only one exchange with etcd runs at a time. A new request waits until the running exchange has ended, and
  * replaces any request that is already waiting. */
@@ -23,12 +23,13 @@
  * the key first. */
 #define CAS_ATTEMPTS_MAX 4
 /* Number of consecutive lease renewals that this node writes to etcd before it stops writing. It then moves
- * the value to a second etcd key, and renews the lease by only reading that key (cluster/arbiter/cas_arbiter.h).
- * Reaching this number normally takes a minute. The delay is for older releases, which know only the first
- * key: a node that restarts within that minute still finds the value there. */
+ * the value to a second etcd key, and renews the lease by only reading that key
+ * (cluster/arbiter/cas_arbiter.h). Reaching this number normally takes a minute. The delay is for older
+ * releases, which know only the first key: a node that restarts within that minute still finds the value
+ * there. */
 #define RENEWAL_WRITES_MAX 600
-/* Timeout in seconds of core_arbiter_etcd_can_vote(). haven-etcd makes two requests, and each gets half of this
- * time. */
+/* Timeout in seconds of core_arbiter_etcd_can_vote(). haven-etcd makes two requests, and each gets half of
+ * this time. */
 #define VOTE_TEST_TIMEOUT_S 3
 /* No votes are written in normal operation, so a periodic test transaction checks that etcd would accept a
  * write. */

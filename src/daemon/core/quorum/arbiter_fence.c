@@ -1,6 +1,6 @@
-/* Connects haven-core to the fence arbiter (cluster/arbiter/fence_arbiter.h), with which one of two nodes gets the
- * deciding vote by powering off its peer. Answers the state machine's requests, and starts the fencing when
- * the arbiter calls for it. */
+/* Connects haven-core to the fence arbiter (cluster/arbiter/fence_arbiter.h), with which one of two nodes
+ * gets the deciding vote by powering off its peer. Answers the state machine's requests, and starts the
+ * fencing when the arbiter calls for it. */
 #include "daemon/core/core.h"
 
 #include <stdio.h>
@@ -10,8 +10,8 @@ static int peer_node(const struct core *core)
         return core->self == 0 ? 1 : 0;
 }
 
-/* Delivers the arbiter's reply. A timer is used because core_dispatch_event() cannot queue an arbiter reply while it
- * is still handling the event that caused the request. */
+/* Delivers the arbiter's reply. A timer is used because core_dispatch_event() cannot queue an arbiter reply
+ * while it is still handling the event that caused the request. */
 static void on_timer(uv_timer_t *timer)
 {
         struct core *core = timer->data;

@@ -10,9 +10,9 @@
  * state rejects such a post, so its node is listed as not answering. The two types for events continue as
  * follows:
  *
- *   PIGGYBACK_EVENTS_REQUEST      request number u32, events wanted u16, pieces received without a gap u16,
- *                 total pieces u16 (0: not known yet)
- *   PIGGYBACK_EVENTS_REPLY   request number u32, index of this piece u16, total pieces u16, a part of the text
+ *   PIGGYBACK_EVENTS_REQUEST  request number u32, events wanted u16, pieces received without a gap u16,
+ *                             total pieces u16 (0: not known yet)
+ *   PIGGYBACK_EVENTS_REPLY    request number u32, index of this piece u16, total pieces u16, a part of the text
  *
  * The text has one event per line in JSON, oldest first, and is split into pieces that fit into a heartbeat.
  * The requester repeats its request until it has all pieces. For each request, the other node sends the

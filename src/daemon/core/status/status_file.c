@@ -1,6 +1,6 @@
-/* Writes the status file that libhaven reads (api/library/status_file.h). The file lists the groups and locks that this node
- * holds, and when its lease expires. Any program can map the file into memory, so any number of readers can
- * use it without contacting haven-core. */
+/* Writes the status file that libhaven reads (api/library/status_file.h). The file lists the groups and locks
+ * that this node holds, and when its lease expires. Any program can map the file into memory, so any number
+ * of readers can use it without contacting haven-core. */
 #include "daemon/core/core.h"
 
 #include "api/library/status_file.h"
@@ -138,8 +138,8 @@ void core_status_file_ensure(struct core *core)
         if (path_join(core->options.run_dir, STATUS_FILE_NAME, path) < 0 || access(path, F_OK) == 0 ||
             errno != ENOENT)
                 return;
-        core_status_file_close(core,
-                               false); /* Readers notice that their file is unlinked, and open the new one. */
+        /* Readers notice that their file is unlinked, and open the new one. */
+        core_status_file_close(core, false);
         core_status_file_open(core);
         core_status_file_write(core);
 }

@@ -40,8 +40,8 @@ enum probe_exit_status {
 };
 
 /* Prints the error in errno for `path`, and returns the exit status for it. A missing path means that the
- * check fails (PROBE_EXIT_MISSING). Any other error, such as a lack of permission, says nothing about the checked
- * object, so the check has no result (PROBE_EXIT_ERROR). */
+ * check fails (PROBE_EXIT_MISSING). Any other error, such as a lack of permission, says nothing about the
+ * checked object, so the check has no result (PROBE_EXIT_ERROR). */
 static enum probe_exit_status report_path_error(const char *path)
 {
         int error = errno;

@@ -12,9 +12,9 @@
  * status socket. The command's process group then gets SIGTERM, and SIGKILL one second later. Processes that
  * a command leaves behind are always killed.
  *
- * Commands with a `user` setting run under a separate haven-checker (CHECKER_AS_USERS_OPTION), whose command host
- * remains root so that it can switch users. That host runs any command that its checker requests. To limit
- * the risk, that checker opens no network connection, and reads only the output of its commands. */
+ * Commands with a `user` setting run under a separate haven-checker (CHECKER_AS_USERS_OPTION), whose command
+ * host remains root so that it can switch users. That host runs any command that its checker requests. To
+ * limit the risk, that checker opens no network connection, and reads only the output of its commands. */
 #pragma once
 
 #include <stdbool.h>
@@ -23,8 +23,8 @@
 
 #define COMMAND_REQUEST_MAX ((size_t)24 * 1024)
 
-/* The header of a request. It is followed by `user_count` + `argument_count` + `env_count` NUL-terminated strings, in
- * the same SOCK_SEQPACKET packet. */
+/* The header of a request. It is followed by `user_count` + `argument_count` + `env_count` NUL-terminated
+ * strings, in the same SOCK_SEQPACKET packet. */
 struct command_request {
         /* Identifies the check. A command is not started while an earlier one with the same key is still
          * running. */

@@ -73,9 +73,9 @@ static void batch_unchanged_report(struct scheduled_check *l)
 }
 
 /* Returns true if the probe must be reported although the state and the reason code are unchanged. There are
- * three such cases. The probe is one of the first `failures_to_report` consecutive failures, which haven-core counts. Or a
- * command's output, which is a load balancing weight, has changed. Or the text of a failure has changed, and
- * the last report is at least MESSAGE_REPORT_INTERVAL_MS old. */
+ * three such cases. The probe is one of the first `failures_to_report` consecutive failures, which haven-core
+ * counts. Or a command's output, which is a load balancing weight, has changed. Or the text of a failure has
+ * changed, and the last report is at least MESSAGE_REPORT_INTERVAL_MS old. */
 static bool needs_extra_report(const struct scheduled_check *l)
 {
         enum probe_status finding = reason_to_probe_status(l->outcome.reason);

@@ -10,9 +10,9 @@
 
 #define FIRST_PROBE_SPREAD_MS                                                                                \
         1000 /* First probes are spread over this time, or over the interval if shorter. */
-/* A probe may start late by 1/SLACK_DIVISOR of its interval, but by at most SLACK_MAX_MS. A result may be late
- * by a tenth of the interval in total. A late start may use half of that allowance, and a late read of the
- * response the other half. */
+/* A probe may start late by 1/SLACK_DIVISOR of its interval, but by at most SLACK_MAX_MS. A result may be
+ * late by a tenth of the interval in total. A late start may use half of that allowance, and a late read of
+ * the response the other half. */
 #define SLACK_DIVISOR 20
 #define SLACK_MAX_MS  100
 /* While a probe runs, the runner wakes up this many times per timeout. A late wakeup reveals that the process
@@ -231,8 +231,8 @@ static int start_backend_probe(struct scheduled_check *l)
 }
 
 /* Sets the timeout of the probe, or of its current address, to `end`. The timer is set to fire after at most
- * 1/WAKEUPS_PER_TIMEOUT of the check's timeout, so that a pause of this process is noticed. runner_handle_check_timer() then sets the
- * timer again until `end` is reached. */
+ * 1/WAKEUPS_PER_TIMEOUT of the check's timeout, so that a pause of this process is noticed.
+ * runner_handle_check_timer() then sets the timer again until `end` is reached. */
 static void set_probe_deadline(struct scheduled_check *l, uint64_t end)
 {
         uint64_t part = uv_now(l->runner->loop) + to_nonzero_ms(l->check.timeout) / WAKEUPS_PER_TIMEOUT + 1;

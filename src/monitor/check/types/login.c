@@ -34,10 +34,10 @@ struct probe {
         const struct config_check *check;
         CURL *easy;
         struct curl_slist *connect_to;
-        struct loop_timer
-                *poll_timer; /* Polls libcurl periodically. NULL unless needs_periodic_polling() is true. */
-        size_t bytes;        /* Size of the response so far. */
-        bool greeted;        /* The first line was "+OK" (POP3). */
+        /* Polls libcurl periodically. NULL unless needs_periodic_polling() is true. */
+        struct loop_timer *poll_timer;
+        size_t bytes; /* Size of the response so far. */
+        bool greeted; /* The first line was "+OK" (POP3). */
         /* The fallback mechanism that the server offers in addition to a challenge-response mechanism. */
         enum sasl_fallback offered;
         enum sasl_fallback used;
@@ -241,8 +241,8 @@ static void on_transfer_done(void *user, CURL *easy, CURLcode code)
         on_done(look, &result);
 }
 
-/* Stores the first FTP_FILE_SIZE_MAX bytes of an FTP file. Aborts the transfer as soon as the buffer is full, rather
- * than when it overflows, because a stalled server might never send another byte. */
+/* Stores the first FTP_FILE_SIZE_MAX bytes of an FTP file. Aborts the transfer as soon as the buffer is full,
+ * rather than when it overflows, because a stalled server might never send another byte. */
 static size_t on_file_data(char *bytes, size_t size, size_t n, void *user)
 {
         struct probe *p = user;

@@ -70,8 +70,8 @@ static bool parse_trap_line(struct trap *t, const char *line, size_t n, bool *re
                 return *ret_has_status;
         }
         if (n >= 4 && memcmp(line, "sum=", 4) == 0) {
-                unescape_value(line + 4, n - 4, t->summary,
-                               sizeof(t->summary)); /* A long summary is truncated. */
+                /* A long summary is truncated. */
+                unescape_value(line + 4, n - 4, t->summary, sizeof(t->summary));
                 t->summary[strcspn(t->summary, "\r\n")] = '\0';
         }
         return true;

@@ -14,8 +14,8 @@ struct trap {
         char group[TRAP_NAME_SIZE], service[TRAP_NAME_SIZE];
         char user[TRAP_NAME_SIZE], password[TRAP_NAME_SIZE]; /* Empty if absent. */
         int status; /* Like the exit status of a mon monitor: 0 means success. */
-        char summary
-                [PROBE_MESSAGE_SIZE]; /* The first line of the summary. May contain any byte except NUL. */
+        /* The first line of the summary. May contain any byte except NUL. */
+        char summary[PROBE_MESSAGE_SIZE];
 };
 
 /* Returns 0, or -EBADMSG if the group, the service or a valid status is missing, or a name is too long.

@@ -66,8 +66,8 @@ struct {
 
 enum direction { INGRESS, EGRESS };
 
-/* How a packet concerns the address: as its source or destination (CLASS_TRAFFIC), or as the subject of ARP or
- * neighbor discovery (CLASS_DISCOVERY). */
+/* How a packet concerns the address: as its source or destination (CLASS_TRAFFIC), or as the subject of ARP
+ * or neighbor discovery (CLASS_DISCOVERY). */
 enum packet_class { CLASS_TRAFFIC, CLASS_DISCOVERY };
 
 /* Reads `size` bytes at `offset` from the start of the network header. Returns false if the packet is too

@@ -6,8 +6,8 @@
  * memory, so renewing the lease needs no system call. It is an absolute time on the kernel's CLOCK_BOOTTIME,
  * so it takes effect even if all of haven's processes are frozen.
  *
- * Attached programs stay in the kernel after their process has exited. lease_gate_new() loads new programs and
- * maps, and attaching them atomically replaces those of an earlier process. The caller must therefore
+ * Attached programs stay in the kernel after their process has exited. lease_gate_new() loads new programs
+ * and maps, and attaching them atomically replaces those of an earlier process. The caller must therefore
  * register the addresses before it attaches the filter. This module makes no decisions. */
 #pragma once
 
@@ -40,18 +40,19 @@ void lease_gate_set_expiry(struct lease_gate *g, instant end);
 /* Registers an address. With `leased`, its traffic passes until the lease expires; otherwise it is blocked
  * immediately. Returns 0 or a negative errno. */
 int lease_gate_add_address(struct lease_gate *g, const struct ip *ip, uint8_t prefix, bool leased);
-/* lease_gate_mark_removed() records that the address has been removed from the kernel. For GATE_REMOVED_LINGER_S more seconds, the
- * filter drops packets that this host still sends from the address; all other traffic passes. `served` means
- * that the address stays configured for a real server (resource/director/loopback_vip.h). In that case only the host's ARP
- * and neighbor discovery packets that advertise the address are dropped. */
+/* lease_gate_mark_removed() records that the address has been removed from the kernel. For
+ * GATE_REMOVED_LINGER_S more seconds, the filter drops packets that this host still sends from the address;
+ * all other traffic passes. `served` means that the address stays configured for a real server
+ * (resource/director/loopback_vip.h). In that case only the host's ARP and neighbor discovery packets that
+ * advertise the address are dropped. */
 #define GATE_REMOVED_LINGER_S 5
 void lease_gate_mark_removed(struct lease_gate *g, const struct ip *ip, bool served);
-/* Records that an address that lease_gate_mark_removed() has marked as removed is now configured for a real server, as if
- * lease_gate_mark_removed() had been called with `served`. Does nothing for other addresses. */
+/* Records that an address that lease_gate_mark_removed() has marked as removed is now configured for a real
+ * server, as if lease_gate_mark_removed() had been called with `served`. Does nothing for other addresses. */
 void lease_gate_mark_real_server(struct lease_gate *g, const struct ip *ip);
 
-/* Registers a virtual MAC address on its macvlan interface, like lease_gate_add_address(). Returns 0 or a negative
- * errno. */
+/* Registers a virtual MAC address on its macvlan interface, like lease_gate_add_address(). Returns 0 or a
+ * negative errno. */
 int lease_gate_add_mac(struct lease_gate *g, unsigned ifindex, struct mac mac, bool leased);
 void lease_gate_remove_mac(struct lease_gate *g, unsigned ifindex, struct mac mac);
 
@@ -67,9 +68,9 @@ int lease_gate_attach(struct lease_gate *g, struct netlink *n, unsigned ifindex)
 #define GATE_ERROR_EXCLUDED (-ECANCELED)
 const char *lease_gate_attach_error_text(int error);
 
-/* lease_gate_for_each_leftover() calls `on_found` for each address in the filter that an earlier process has attached to
- * the interface: the registered ones, and those that have recently left. It returns 0, even if no filter is
- * attached, or a negative errno. -EPERM means that this process may not read the filter. */
+/* lease_gate_for_each_leftover() calls `on_found` for each address in the filter that an earlier process has
+ * attached to the interface: the registered ones, and those that have recently left. It returns 0, even if no
+ * filter is attached, or a negative errno. -EPERM means that this process may not read the filter. */
 typedef void lease_gate_address_fn(void *user, const struct ip *ip, uint8_t prefix);
 int lease_gate_for_each_leftover(uint32_t instance, struct netlink *n, unsigned ifindex,
                                  lease_gate_address_fn *on_found, void *user);

@@ -1,8 +1,8 @@
 /* Classifies an ARP or neighbor discovery packet with respect to one virtual IP. These functions have no side
  * effects.
  *
- *   NEIGHBOR_EVENT_CLAIM  another host says that it has the address
- *   NEIGHBOR_EVENT_PROBE  another host checks whether it may take the address
+ *   NEIGHBOR_EVENT_CLAIM         another host says that it has the address
+ *   NEIGHBOR_EVENT_PROBE         another host checks whether it may take the address
  *   NEIGHBOR_EVENT_CONFIRMATION  a neighbor has sent a packet for the address to this node */
 #pragma once
 

@@ -2,8 +2,8 @@
  * `struct neighbor_endpoint` holds the state for one such pair.
  *
  * All wires send through one shared packet socket, which receives nothing. A wire receives through the socket
- * of its interface (listener.h), whose kernel filter keeps ordinary traffic from waking the process. The sockets
- * are opened in advance, so that no time is spent on opening them during a failover. */
+ * of its interface (listener.h), whose kernel filter keeps ordinary traffic from waking the process. The
+ * sockets are opened in advance, so that no time is spent on opening them during a failover. */
 #pragma once
 
 #include "net/address/neighbor/classify.h"
@@ -31,8 +31,8 @@ int neighbor_open_send_socket(void);
 
 struct neighbor_listener;
 
-/* Creates a wire, initially with NEIGHBOR_LISTEN_NONE. `sender` and `all` must remain valid as long as the wire exists,
- * and `*all` must initially be NULL. Returns 0 or a negative errno. */
+/* Creates a wire, initially with NEIGHBOR_LISTEN_NONE. `sender` and `all` must remain valid as long as the
+ * wire exists, and `*all` must initially be NULL. Returns 0 or a negative errno. */
 int neighbor_endpoint_new(uv_loop_t *loop, int sender, struct neighbor_listener **all,
                           const struct neighbor_interface *place, const struct ip *ip,
                           neighbor_event_fn *on_heard, void *user, struct neighbor_endpoint **ret_wire);
@@ -48,8 +48,8 @@ void neighbor_refresh_router_flag(struct neighbor_endpoint *w);
 /* The sending functions send immediately, and return 0 or a negative errno (-ENETDOWN while the interface is
  * down). */
 int neighbor_send_announcement(struct neighbor_endpoint *w);
-int neighbor_send_probe(struct neighbor_endpoint *w,
-                        bool early); /* `early` means that address_acquire() has not been called yet. */
+/* `early` means that address_acquire() has not been called yet. */
+int neighbor_send_probe(struct neighbor_endpoint *w, bool early);
 /* Processes the packets that have already arrived, without waiting for the event loop. */
 void neighbor_receive_pending(struct neighbor_endpoint *w);
 int neighbor_send_verify_request(struct neighbor_endpoint *w, const struct ip *neighbour);

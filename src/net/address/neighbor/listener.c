@@ -13,8 +13,8 @@
 
 /* The packet limit for one loop iteration, so that a packet storm cannot starve other work. */
 #define PACKETS_PER_ITERATION 256
-/* The packet limit for neighbor_listener_drain(). It covers the socket buffer, which holds the replies for thousands of
- * addresses. */
+/* The packet limit for neighbor_listener_drain(). It covers the socket buffer, which holds the replies for
+ * thousands of addresses. */
 #define DRAIN_PACKETS_MAX 8192
 /* The number of sockets that hold multicast group memberships. Addresses that end in the same three bytes
  * share a solicited-node group, and a socket can join a group only once, so each such address needs a
@@ -33,20 +33,20 @@ struct neighbor_listener {
         int fd;
         unsigned ifindex;
         sa_family_t family;
-        int multicast_fd
-                [MULTICAST_SOCKETS_MAX]; /* These sockets only hold group memberships, and receive nothing. */
+        /* These sockets only hold group memberships, and receive nothing. */
+        int multicast_fd[MULTICAST_SOCKETS_MAX];
         size_t multicast_fd_count, joined;
-        struct neighbor_subscription *bucket
-                [BUCKET_COUNT]; /* Hashed by address, because a packet concerns at most two addresses. */
-        /* While a packet is being dispatched, the subscription whose turn is next. neighbor_listener_unsubscribe() advances this
-         * pointer if it removes that subscription. */
+        /* Hashed by address, because a packet concerns at most two addresses. */
+        struct neighbor_subscription *bucket[BUCKET_COUNT];
+        /* While a packet is being dispatched, the subscription whose turn is next.
+         * neighbor_listener_unsubscribe() advances this pointer if it removes that subscription. */
         struct neighbor_subscription *cursor;
         bool dispatching;
         size_t count;
-        size_t active_count,
-                listen_all_count; /* How many subscriptions are not NEIGHBOR_LISTEN_NONE, and how many are NEIGHBOR_LISTEN_ALL. */
-        uint32_t lowest,
-                highest; /* The range of socket_filter_address_key() over all addresses ever subscribed. */
+        /* How many subscriptions are not NEIGHBOR_LISTEN_NONE, and how many are NEIGHBOR_LISTEN_ALL. */
+        size_t active_count, listen_all_count;
+        /* The range of socket_filter_address_key() over all addresses ever subscribed. */
+        uint32_t lowest, highest;
 };
 
 /* Returns the hash bucket of an address. Fibonacci hashing (Knuth 6.4) spreads consecutive addresses well. */
@@ -127,8 +127,8 @@ void neighbor_listener_drain(struct neighbor_listener *listener)
 static void on_readable(uv_poll_t *poll, int status, int events)
 {
         receive_packets(poll->data, PACKETS_PER_ITERATION);
-        /* Keep polling after a socket error. The error means that the interface went down, which netlink/monitor.c
-         * reports. */
+        /* Keep polling after a socket error. The error means that the interface went down, which
+         * netlink/monitor.c reports. */
         poll_restart_after_error(poll, status, UV_READABLE, on_readable);
 }
 

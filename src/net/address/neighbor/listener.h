@@ -1,6 +1,6 @@
 /* Receives the ARP or neighbor discovery packets of an interface, and dispatches them to the virtual IPs. A
- * `struct neighbor_listener` is the socket for one interface and address family, and a `struct neighbor_subscription` is the subscription of
- * one address.
+ * `struct neighbor_listener` is the socket for one interface and address family, and a
+ * `struct neighbor_subscription` is the subscription of one address.
  *
  * The addresses share a socket for three reasons. The kernel runs every packet past every socket, closing a
  * packet socket takes some tens of milliseconds, and a process has only about a thousand descriptors. */
@@ -11,7 +11,8 @@
 
 struct neighbor_listener;
 
-/* Receives a packet. The callback may call neighbor_listener_unsubscribe() and free its `struct neighbor_subscription`. */
+/* Receives a packet. The callback may call neighbor_listener_unsubscribe() and free its
+ * `struct neighbor_subscription`. */
 typedef void neighbor_packet_fn(void *user, const struct neighbor_packet *packet);
 
 struct neighbor_subscription {
@@ -25,15 +26,15 @@ struct neighbor_subscription {
         int multicast_fd; /* The socket that has joined the solicited-node group for `ip`, or -1. */
 };
 
-/* Subscribes `e`, initially with NEIGHBOR_LISTEN_NONE. `all` is the process's list of sockets; a socket for this
- * interface and family is added if necessary. Returns 0 or a negative errno. */
+/* Subscribes `e`, initially with NEIGHBOR_LISTEN_NONE. `all` is the process's list of sockets; a socket for
+ * this interface and family is added if necessary. Returns 0 or a negative errno. */
 int neighbor_listener_subscribe(uv_loop_t *loop, struct neighbor_listener **all, unsigned ifindex,
                                 struct neighbor_subscription *e);
 void neighbor_listener_unsubscribe(struct neighbor_subscription *e);
 void neighbor_listener_set_mode(struct neighbor_subscription *e, enum neighbor_listen_mode attention);
 /* For IPv6, joins the solicited-node multicast group of the address, so that this node receives the probes of
- * another host that wants the same address (RFC 4862 5.4.2). The membership ends when neighbor_listener_set_mode() changes
- * the subscription's attention.
+ * another host that wants the same address (RFC 4862 5.4.2). The membership ends when
+ * neighbor_listener_set_mode() changes the subscription's attention.
  *
  * `early` means that the probe runs in advance of a start. Only a limited number of early probes join their
  * groups. That is sufficient, because if two nodes compete for a resource group, a conflict on one of its

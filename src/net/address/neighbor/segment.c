@@ -1,4 +1,5 @@
-/* Sends the requests of the periodic network checks (reachability.c, conflict.c), and records which hosts reply. */
+/* Sends the requests of the periodic network checks (reachability.c, conflict.c), and records which hosts
+ * reply. */
 #include "net/address/neighbor/segment.h"
 
 #include "net/address/address.h"
@@ -8,8 +9,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-/* The packet limit for one segment_receive_replies(). It is high because, while a thousand addresses are being
- * verified, the gateway's replies for them arrive here too. */
+/* The packet limit for one segment_receive_replies(). It is high because, while a thousand addresses are
+ * being verified, the gateway's replies for them arrive here too. */
 #define RECEIVE_MAX 2048
 
 struct network_segment *segment_find_or_add(struct network_segment **list, unsigned ifindex,

@@ -2,8 +2,9 @@
  * "segment" is the state for one interface and address family.
  *
  * The requests carry the node's own address, so they do not change what a neighbor has cached for a virtual
- * IP. The event loop does not poll the socket. The replies wait in the socket buffer until segment_receive_replies()
- * reads them, so they do not wake the process, and none is missed if the process is delayed. */
+ * IP. The event loop does not poll the socket. The replies wait in the socket buffer until
+ * segment_receive_replies() reads them, so they do not wake the process, and none is missed if the process is
+ * delayed. */
 #pragma once
 
 #include "base/instant.h"
@@ -42,8 +43,8 @@ struct network_segment *segment_find_or_add(struct network_segment **list, unsig
                                             sa_family_t family);
 /* Frees the segments that are not marked as used, and clears the mark of the others. */
 void segment_free_unused(struct network_segment **list);
-/* Adds a request for `ip` to the round that segment_send_queries() sends next. The caller begins a new round by
- * setting `count` to 0. Returns false if the round is full. */
+/* Adds a request for `ip` to the round that segment_send_queries() sends next. The caller begins a new round
+ * by setting `count` to 0. Returns false if the round is full. */
 bool segment_add_query(struct network_segment *s, const struct ip *ip, bool anonymous);
 void segment_send_queries(struct network_segment *s, struct vip_manager *t);
 void segment_receive_replies(struct network_segment *s, const struct vip_manager *t);

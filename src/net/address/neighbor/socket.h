@@ -6,8 +6,8 @@
 #include "net/address/neighbor/ndp.h"
 
 struct neighbor_packet {
-        /* `subject` is the address that the packet claims or is about: the ARP sender or the IPv6 target. `to` is
-         * the ARP target or the IPv6 destination. */
+        /* `subject` is the address that the packet claims or is about: the ARP sender or the IPv6 target.
+         * `to` is the ARP target or the IPv6 destination. */
         struct ip subject, to;
         /* For IPv4 only. */
         struct arp_packet arp;

@@ -1,8 +1,8 @@
 /* Repeats the kernel's pending ARP and neighbor discovery requests when an interface regains its carrier.
  *
  * Linux empties the neighbor cache of an interface that loses its carrier. The next heartbeat then causes a
- * request that is lost, and the kernel repeats that request only after a second. Until then, the node could not
- * reach its peers or its gateway, so a carrier loss of any length would cost the node its lease. */
+ * request that is lost, and the kernel repeats that request only after a second. Until then, the node could
+ * not reach its peers or its gateway, so a carrier loss of any length would cost the node its lease. */
 #pragma once
 
 #include "net/address/netlink/interfaces.h"

@@ -33,7 +33,8 @@ struct net_interface {
         /* Attaching the lease filter was attempted; cleared when any tc filter is removed. */
         bool hook_tried;
         int hook_error; /* The error of that attempt, or 0. */
-        bool hook_pending; /* The filter is not attached yet, and the thread of lease_gate/worker.h will attach it. */
+        /* The filter is not attached yet, and the thread of lease_gate/worker.h will attach it. */
+        bool hook_pending;
         bool hook_known;    /* The interface has been examined before. */
         bool hook_excluded; /* The interface is not to have the filter. */
         bool keeps_clsact;  /* An inherited clsact filter stays attached beside the TCX program. */
@@ -79,10 +80,10 @@ bool interfaces_has_mac(const struct interfaces *all, struct mac mac);
 bool interfaces_shares_network(const struct interfaces *all, unsigned ifindex, const struct ip *ip,
                                uint8_t prefix);
 
-/* interfaces_by_subnet() returns the interface that has an address whose network contains `ip`. It prefers the
- * longest prefix, then an interface with a carrier, and then the lowest index. Addresses for which `ignore`
- * returns true do not count, because a virtual IP does not prove that the interface is connected to its
- * network. */
+/* interfaces_by_subnet() returns the interface that has an address whose network contains `ip`. It prefers
+ * the longest prefix, then an interface with a carrier, and then the lowest index. Addresses for which
+ * `ignore` returns true do not count, because a virtual IP does not prove that the interface is connected to
+ * its network. */
 typedef bool interfaces_ignore_fn(void *user, const struct ip *ip);
 const struct net_interface *interfaces_by_subnet(const struct interfaces *all, const struct ip *ip,
                                                  interfaces_ignore_fn *ignore, void *user);

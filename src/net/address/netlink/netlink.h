@@ -40,9 +40,9 @@ struct netlink_address {
 int netlink_open(struct netlink *n);
 void netlink_close(struct netlink *n);
 
-/* For custom requests. netlink_begin_request() starts a request in `buffer`, which has NETLINK_REQUEST_SIZE bytes.
- * netlink_transact() sends it, and reads until the acknowledgment (NLM_F_ACK) or the end of the dump. It returns
- * -EINTR if the table changed during the dump, so that entries might be missing. */
+/* For custom requests. netlink_begin_request() starts a request in `buffer`, which has NETLINK_REQUEST_SIZE
+ * bytes. netlink_transact() sends it, and reads until the acknowledgment (NLM_F_ACK) or the end of the dump.
+ * It returns -EINTR if the table changed during the dump, so that entries might be missing. */
 #define NETLINK_REQUEST_SIZE 512
 struct nlmsghdr *netlink_begin_request(struct netlink *n, void *buffer, uint16_t type, uint16_t flags);
 int netlink_transact(struct netlink *n, const struct nlmsghdr *request, mnl_cb_t on_message, void *user);

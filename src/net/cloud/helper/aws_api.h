@@ -9,8 +9,8 @@ enum aws_mode {
         AWS_DRY_RUN, /* Succeeds if the write would be permitted. */
 };
 
-/* Calls the action. `parameters` is a query string that begins with '&'. Returns the response (xml.h), or NULL
- * after cloud_job_fail(). */
+/* Calls the action. `parameters` is a query string that begins with '&'. Returns the response (xml.h), or
+ * NULL after cloud_job_fail(). */
 json_t *aws_call(struct cloud_job *j, enum aws_mode mode, const char *action, const char *parameters);
 /* Reads a key of the metadata that describes the address's interface, such as "interface-id". */
 bool aws_interface_metadata(struct cloud_job *j, const char *key, char *text, size_t size);

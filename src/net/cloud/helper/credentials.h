@@ -14,7 +14,8 @@ struct credentials {
         char error[CLOUD_ERROR_SIZE]; /* Why a file cannot be used, or "". */
 };
 
-/* Reads the files, and registers the secrets in them with redact_add_secret(). A failure is recorded in `error`. */
+/* Reads the files, and registers the secrets in them with redact_add_secret(). A failure is recorded in
+ * `error`. */
 void credentials_load(struct credentials *c, const struct cloud_account_settings *account);
 /* Finds the line NAME=VALUE. Ignores the case of the name, a leading "export", spaces and quotes, so that the
  * files of the providers' own tools can be used. Returns false if there is no such line. */

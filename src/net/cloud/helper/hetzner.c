@@ -335,7 +335,8 @@ static bool alias_check(struct cloud_job *j)
                                     j->ip, j->vip->device);
 }
 
-/* Removes the alias IP from the server if it has it, and otherwise adds it. The API replaces the whole list. */
+/* Removes the alias IP from the server if it has it, and otherwise adds it. The API replaces the whole
+ * list. */
 static bool toggle_alias(struct cloud_job *j, const json_t *server)
 {
         char path[PATH_SIZE], id[PROVIDER_ID_SIZE];

@@ -1,5 +1,5 @@
-/* Makes the HTTP requests of haven-cloud with libcurl. Connections are reused. Redirects are not followed, and
- * no proxy is used, so credentials go only to the configured servers. */
+/* Makes the HTTP requests of haven-cloud with libcurl. Connections are reused. Redirects are not followed,
+ * and no proxy is used, so credentials go only to the configured servers. */
 #pragma once
 
 #include "net/cloud/helper/job.h"

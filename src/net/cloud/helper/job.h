@@ -32,7 +32,8 @@ struct cloud_job {
 struct cloud_provider_ops {
         /* Finds out where the address is, and records that with cloud_job_set_location(). */
         bool (*read)(struct cloud_job *j);
-        /* Called after read(). Tests as far as possible that assign() would work, without changing anything. */
+        /* Called after read(). Tests as far as possible that assign() would work, without changing
+         * anything. */
         bool (*check)(struct cloud_job *j);
         /* Asks the provider to move the address to this node, from any state. */
         bool (*assign)(struct cloud_job *j);

@@ -64,7 +64,8 @@ static void run_operation(struct cloud_job *j, enum cloud_operation operation)
         }
 }
 
-/* Reads the files, and gives up root. After a failure, `credentials` has an error, and no request is served. */
+/* Reads the files, and gives up root. After a failure, `credentials` has an error, and no request is
+ * served. */
 static void load_files_and_drop_root(struct credentials *credentials,
                                      const struct cloud_account_settings *account)
 {

@@ -117,9 +117,9 @@ static const char *last_output_line(struct data_job *job)
         return line ? line + 1 : job->output_tail[0] ? job->output_tail : "no error output";
 }
 
-/* Sets m->has_existing_data if a disk that DRBD has never synchronized has older data on it. The check is skipped if the
- * device is already up and DRBD may have written to the disk. Returns false if the disk is unreadable, so
- * that it is not reported as empty. */
+/* Sets m->has_existing_data if a disk that DRBD has never synchronized has older data on it. The check is
+ * skipped if the device is already up and DRBD may have written to the disk. Returns false if the disk is
+ * unreadable, so that it is not reported as empty. */
 static bool detect_existing_data(struct data_context *d, struct drbd_engine *m)
 {
         bool receives = drbd_is_peer_connected(m) && m->state.peer_disk > DRBD_DISK_INCONSISTENT;

@@ -3,9 +3,10 @@
  *
  * The "server" of this engine is the DRBD kernel module. DRBD acknowledges a write only when both nodes have
  * stored it. When DRBD loses its peer, it suspends all writes until it is told whether the peer's data is
- * outdated. To find out, DRBD runs the fence-peer handler haven-drbd (handler_main.c), which asks haven-data (handler_socket.c).
- * haven-data declares the peer outdated only after the cluster has committed the peer's removal from the
- * synchronous set (K2). DRBD runs the same handler before each promotion while the peer is disconnected.
+ * outdated. To find out, DRBD runs the fence-peer handler haven-drbd (handler_main.c), which asks haven-data
+ * (handler_socket.c). haven-data declares the peer outdated only after the cluster has committed the peer's
+ * removal from the synchronous set (K2). DRBD runs the same handler before each promotion while the peer is
+ * disconnected.
  *
  * plan.c chooses the next action, using only the observed state and the desired state. */
 #pragma once
@@ -41,7 +42,8 @@ struct drbd_state {
         enum drbd_disk_state disk, peer_disk;
         enum drbd_connection_state connection;
         uint64_t out_of_sync_bytes; /* Bytes that DRBD knows to be out of sync. */
-        bool never_synced; /* The local data has never been synchronized with a peer; see drbd_generations_parse(). */
+        /* The local data has never been synchronized with a peer; see drbd_generations_parse(). */
+        bool never_synced;
 };
 
 /* Parses the output of `drbdsetup events2 --now --statistics`. */
@@ -69,8 +71,8 @@ struct drbd_desired_state {
         /* I/O is suspended, but no fence-peer request has been pending for some time. No handler will resume
          * I/O, so haven-data has to. */
         bool no_fence_request;
-        /* The group is being stopped on this node, so writes that wait for the peer may fail (`may_fail_writes` in
-         * struct data_desired_state). */
+        /* The group is being stopped on this node, so writes that wait for the peer may fail
+         * (`may_fail_writes` in struct data_desired_state). */
         bool may_fail_writes;
         /* The next two fields apply to a replica. */
         /* There is a split brain, and the peer runs the group, so this node must give up its own writes. */
@@ -112,8 +114,8 @@ enum {
         DRBD_FENCE_PEER_OUTDATED = 4 /* The peer's data is outdated. */
 };
 /* Returns the reply to a fence-peer request, as one of the constants above. `entered` means that this node
- * has recorded the start of its promotion for the current epoch (data_begin_primary_epoch()), and that this epoch has
- * not ended since. */
+ * has recorded the start of its promotion for the current epoch (data_begin_primary_epoch()), and that this
+ * epoch has not ended since. */
 int drbd_choose_fence_reply(const struct drbd_state *s, const struct drbd_desired_state *w, bool entered);
 
 /* Input for generating DRBD's resource file (resource_file.c). */
@@ -145,7 +147,8 @@ struct drbd_setup {
         uint8_t peer;     /* Node index of the peer; DATA_NO_NODE if there is none. */
         char drbdadm[DATA_PATH_SIZE], drbdsetup[DATA_PATH_SIZE], config[DATA_PATH_SIZE + 16],
                 socket[DATA_PATH_SIZE + 8];
-        bool config_changed; /* The resource file has changed, so the kernel may still use the old configuration. */
+        /* The resource file has changed, so the kernel may still use the old configuration. */
+        bool config_changed;
 };
 /* Finds DRBD's programs and writes its configuration files. Returns 0, or -1 with the error in the status
  * text. Changes d->settings.data from the device to the directory that holds the marker file. */
@@ -153,10 +156,11 @@ int drbd_setup_init(struct data_context *d, struct drbd_setup *ret_setup);
 /* Size of the output buffer of drbd_run_program(). */
 #define DRBD_OUTPUT_SIZE 4096
 #define DRBD_PROC_PATH   "/proc/drbd"
-/* Runs a short-lived program and captures its output in `message`. Returns the exit status, or -1 if the program
- * could not be run, was killed or timed out. */
+/* Runs a short-lived program and captures its output in `message`. Returns the exit status, or -1 if the
+ * program could not be run, was killed or timed out. */
 int drbd_run_program(char *const argv[], char message[static DRBD_OUTPUT_SIZE]);
-/* Reads the state of the device (query_state.c). On failure, returns false and leaves `ret_state` unchanged. */
+/* Reads the state of the device (query_state.c). On failure, returns false and leaves `ret_state`
+ * unchanged. */
 bool drbd_query_state(const struct drbd_setup *at, const char *resource, struct drbd_state *ret_state);
 
 /* Maximum number of pending fence-peer requests (handler_socket.c). */
@@ -190,8 +194,8 @@ void drbd_refusal_update(struct data_context *d, struct drbd_refusal *r, unsigne
 #define DRBD_VOLUME_NAME_SIZE 128
 struct drbd_volume {
         char group[DRBD_VOLUME_NAME_SIZE], name[DRBD_VOLUME_NAME_SIZE];
-        uint64_t size,
-                group_free_bytes; /* Size of the volume and free space in its volume group, in bytes. */
+        /* Size of the volume and free space in its volume group, in bytes. */
+        uint64_t size, group_free_bytes;
         char pool[DRBD_VOLUME_NAME_SIZE]; /* Name of the thin pool; "" if the volume is not a thin volume. */
 };
 /* Returns true if `disk` is an LVM logical volume. Stores the result of stat() in `ret_at`. */
@@ -213,12 +217,12 @@ struct drbd_snapshot {
         char name[DRBD_VOLUME_NAME_SIZE];
         bool failure_logged; /* The failure to create the snapshot has been logged. */
 };
-/* Takes one step toward creating the snapshot. Returns DATA_STEP_DONE when the disk may be overwritten. A disk
- * that is not a logical volume cannot have a snapshot, so it is left unchanged until an operator has
+/* Takes one step toward creating the snapshot. Returns DATA_STEP_DONE when the disk may be overwritten. A
+ * disk that is not a logical volume cannot have a snapshot, so it is left unchanged until an operator has
  * invalidated it (`invalidated`). */
 enum data_step_result drbd_snapshot_create(struct data_context *d, struct drbd_snapshot *k, bool invalidated);
-/* Processes the result of a job that drbd_snapshot_create() started; the names of these jobs begin with "lv". `differs`
- * is the number of bytes that DRBD knows to be out of sync. */
+/* Processes the result of a job that drbd_snapshot_create() started; the names of these jobs begin with "lv".
+ * `differs` is the number of bytes that DRBD knows to be out of sync. */
 void drbd_snapshot_handle_result(struct data_context *d, struct drbd_snapshot *k, uint64_t differs);
 /* Returns true if a snapshot of this node's current data exists. */
 bool drbd_snapshot_exists(const struct data_persistent_state *m);

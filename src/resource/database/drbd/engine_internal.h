@@ -10,8 +10,8 @@ struct drbd_engine {
         struct drbd_state state;
         bool state_valid; /* The last attempt to read `state` succeeded. */
         struct data_observed_state last_observed;
-        bool waited_for_peer,
-                peer_unreachable; /* The last look had to wait for the peer; see also drbd_desired_state.peer_unreachable. */
+        /* The last look had to wait for the peer; see also drbd_desired_state.peer_unreachable. */
+        bool waited_for_peer, peer_unreachable;
         uint64_t suspended_since; /* Start of a needless I/O suspension without a handler request, or 0. */
         uint64_t detach_deadline; /* End of the wait for the detach that is in progress, or 0. */
 

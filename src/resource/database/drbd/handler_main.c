@@ -1,7 +1,7 @@
 /* haven-drbd, the handler program that the DRBD kernel module runs to ask whether the peer's data is outdated
- * (fence-peer), or to report a split brain. The program forwards the request to haven-data (handler_socket.c) and exits
- * with the reply as its status. The kernel acknowledges no writes until it has the reply, so the program
- * keeps retrying, even while haven is being upgraded. */
+ * (fence-peer), or to report a split brain. The program forwards the request to haven-data (handler_socket.c)
+ * and exits with the reply as its status. The kernel acknowledges no writes until it has the reply, so the
+ * program keeps retrying, even while haven is being upgraded. */
 #include "base/text.h"
 
 #include <stdio.h>

@@ -1,5 +1,6 @@
-/* The socket on which haven-data receives the requests of DRBD's handler program, haven-drbd (handler_main.c). Each
- * request uses its own connection. The request is the name of the handler, and the reply is one byte. */
+/* The socket on which haven-data receives the requests of DRBD's handler program, haven-drbd
+ * (handler_main.c). Each request uses its own connection. The request is the name of the handler, and the
+ * reply is one byte. */
 #include "resource/database/drbd/drbd.h"
 
 #include "base/text.h"
@@ -33,8 +34,8 @@ int drbd_handler_listen(struct drbd_handler_socket *a, const char *path)
 }
 
 /* Reads the request of a new connection. If no request arrives in time, the connection is closed and
- * haven-drbd tries again. A fence-peer request is queued for drbd_handler_reply_all(); any other request reports a
- * split brain. */
+ * haven-drbd tries again. A fence-peer request is queued for drbd_handler_reply_all(); any other request
+ * reports a split brain. */
 static void read_handler_request(struct drbd_handler_socket *a, int fd)
 {
         char word[32] = "";

@@ -1,4 +1,5 @@
-/* Fetches the state of a DRBD device for inspect.c: from drbdsetup for DRBD 9, and from /proc/drbd for DRBD 8.4. */
+/* Fetches the state of a DRBD device for inspect.c: from drbdsetup for DRBD 9, and from /proc/drbd for DRBD
+ * 8.4. */
 #include "resource/database/drbd/drbd.h"
 
 #include "base/file.h"

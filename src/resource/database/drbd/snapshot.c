@@ -134,8 +134,8 @@ static void report_snapshot_failure(struct data_context *d, struct drbd_snapshot
         k->failure_logged = true;
 }
 
-/* Processes the result of query_snapshot(): a line such as "files.haven-7.1-20261224-040000/files", possibly among
- * warnings. A snapshot without an origin is incomplete. */
+/* Processes the result of query_snapshot(): a line such as "files.haven-7.1-20261224-040000/files", possibly
+ * among warnings. A snapshot without an origin is incomplete. */
 static void handle_snapshot_query(struct data_context *d, struct drbd_snapshot *k)
 {
         if (!WIFEXITED(d->job.status) || WEXITSTATUS(d->job.status) != 0) {

@@ -278,9 +278,9 @@ bool maria_accounts_create(struct data_context *d)
                reconcile_accounts(d, false, &created);
 }
 
-/* A node of the current release holds its MARIA_RESTRICT_HOSTS_LOCK lock, and a node of an earlier release holds only its
- * MARIA_CLONE_LOCK_PREFIX lock. A node that holds neither has just disconnected, and must not be mistaken for a node of
- * an earlier release. */
+/* A node of the current release holds its MARIA_RESTRICT_HOSTS_LOCK lock, and a node of an earlier release
+ * holds only its MARIA_CLONE_LOCK_PREFIX lock. A node that holds neither has just disconnected, and must not
+ * be mistaken for a node of an earlier release. */
 bool maria_accounts_prepare_clone(struct data_context *d, uint8_t node)
 {
         struct maria_engine *m = maria_get_engine(d);

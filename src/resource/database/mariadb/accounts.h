@@ -6,9 +6,9 @@
 #define MARIA_HOST_SIZE 256
 
 /* Name of the user locks (GET_LOCK) on the primary with which the nodes agree on restricting haven's accounts
- * to the nodes' addresses. A replica holds the lock MARIA_RESTRICT_HOSTS_LOCK followed by its node name, to show that its
- * haven release supports restricted accounts. The primary holds the lock MARIA_RESTRICT_HOSTS_LOCK itself while its
- * accounts are restricted. */
+ * to the nodes' addresses. A replica holds the lock MARIA_RESTRICT_HOSTS_LOCK followed by its node name, to
+ * show that its haven release supports restricted accounts. The primary holds the lock
+ * MARIA_RESTRICT_HOSTS_LOCK itself while its accounts are restricted. */
 #define MARIA_RESTRICT_HOSTS_LOCK "haven:narrow:"
 
 struct maria_accounts {

@@ -154,8 +154,8 @@ char *maria_create_tmpdir(const struct data_settings *s, char text[static MARIA_
         return mkdir(text + strlen(name), 0700) == 0 || errno == EEXIST ? text : NULL;
 }
 
-/* Creates or empties MARIA_PRIVATE_DIR/new. The database is built there, so that an interrupted attempt is not
- * mistaken for a database. */
+/* Creates or empties MARIA_PRIVATE_DIR/new. The database is built there, so that an interrupted attempt is
+ * not mistaken for a database. */
 static int prepare_staging_directory(const struct data_settings *s, char path[static DATA_PATH_SIZE + 32])
 {
         text_format(path, DATA_PATH_SIZE + 32, "%s/" MARIA_PRIVATE_DIR, s->data);

@@ -9,7 +9,8 @@
 int maria_dir_clear(const char *directory);
 /* Returns the disk usage of `directory` in bytes, excluding its top-level entry `but`, which may be NULL. */
 uint64_t maria_dir_size(const char *directory, const char *but);
-/* Like maria_dir_size(), but also excludes the binary logs and relay logs, which mariadb-backup does not copy. */
+/* Like maria_dir_size(), but also excludes the binary logs and relay logs, which mariadb-backup does not
+ * copy. */
 uint64_t maria_dir_size_without_logs(const char *directory, const char *but);
 /* Calls fsync() on a directory. Returns 0 or a negative errno. */
 int maria_dir_sync(const char *path);

@@ -30,8 +30,8 @@
 #define MARIA_PATH_SIZE         (DATA_PATH_SIZE + 300)
 
 /* Buffer size for a recovery ID. A server gets a new recovery ID when it is promoted with crashed or restored
- * data, and a replica with a different ID must take a new copy (crash_detection.c). The ID is "" if the data has
- * none. */
+ * data, and a replica with a different ID must take a new copy (crash_detection.c). The ID is "" if the data
+ * has none. */
 #define MARIA_RECOVERY_ID_SIZE   32
 #define MARIA_RESTORED_ID_PREFIX "restored-" /* Prefix of the recovery ID of restored data. */
 #define MARIA_RECOVERY_ID_SQL                                                                                \
@@ -82,18 +82,19 @@ struct maria_server_state {
         /* gtid_binlog_pos, gtid_slave_pos, and the later of the two for each domain. */
         struct gtid_set binlog_pos, slave_pos, current_pos;
         /* Semi-synchronous replication on the primary. */
-        /* `semisync_enabled`: semi-synchronous replication is on. `semisync_enforced`: in addition, it has no timeout, so a commit
-         * waits until it is acknowledged or an administrator intervenes. */
+        /* `semisync_enabled`: semi-synchronous replication is on. `semisync_enforced`: in addition, it has no
+         * timeout, so a commit waits until it is acknowledged or an administrator intervenes. */
         bool semisync_enabled, semisync_enforced;
-        bool semisync_timed_out; /* Enabled, but the server fell back to asynchronous replication after a timeout. */
+        /* Enabled, but the server fell back to asynchronous replication after a timeout. */
+        bool semisync_timed_out;
         uint32_t semisync_clients;  /* Number of semi-synchronous replicas, including external ones. */
         bool has_external_semisync; /* One of the semi-synchronous replicas does not use a confirm account. */
         uint32_t waiting_commits;   /* Commits that are waiting for an acknowledgment. */
         /* Commits with and without an acknowledgment since semi-synchronous replication was enabled. */
         uint64_t acked_commits, unacked_commits;
         uint64_t unlocked_nodes; /* Nodes whose confirm account is unlocked. */
-        /* Nodes that are connected for replication: `semisync_nodes` with their confirm account, which acknowledges
-         * commits, and `async_nodes` with their follow account, which does not. */
+        /* Nodes that are connected for replication: `semisync_nodes` with their confirm account, which
+         * acknowledges commits, and `async_nodes` with their follow account, which does not. */
         uint64_t semisync_nodes, async_nodes;
         uint64_t clone_requests;    /* Nodes that request a copy of the data. */
         uint32_t disk_full_threads; /* Threads that are waiting for disk space. */
@@ -110,8 +111,8 @@ struct maria_peer {
         uint64_t last_response; /* Time of the last response; 0 if there was none on this connection. */
         /* The next four fields are valid if the peer is a replica. */
         struct gtid_set received;
-        uint64_t
-                local_position; /* gtid_set_sequence_sum() of the local binary log when the query was sent. */
+        /* gtid_set_sequence_sum() of the local binary log when the query was sent. */
+        uint64_t local_position;
         uint32_t behind_seconds;
         bool is_receiving;
         /* ID of the replica's replication connection to the local server, and the time at which it was first
@@ -135,12 +136,12 @@ struct maria_engine {
         struct maria_config config;
         char server_path[DATA_PATH_SIZE]; /* Path of the server executable. */
         char log_path[DATA_PATH_SIZE];    /* File that receives the output of a server that haven starts. */
-        char options_path
-                [DATA_PATH_SIZE]; /* Path of the option file that maria_config_write_filtered() writes. */
-        char account[64];         /* Account used to query the servers of other nodes. */
-        char password[33];        /* Password of all of haven's accounts. */
-        MYSQL *sql;               /* Connection to the local server. */
-        MYSQL *spare_conn;        /* Replaces `sql` when the primary refuses a new connection. */
+        /* Path of the option file that maria_config_write_filtered() writes. */
+        char options_path[DATA_PATH_SIZE];
+        char account[64];  /* Account used to query the servers of other nodes. */
+        char password[33]; /* Password of all of haven's accounts. */
+        MYSQL *sql;        /* Connection to the local server. */
+        MYSQL *spare_conn; /* Replaces `sql` when the primary refuses a new connection. */
         uint64_t spare_due;
         char sql_error[DATA_TEXT_SIZE]; /* Error message of the last failed statement. */
         unsigned sql_code;
@@ -157,17 +158,19 @@ struct maria_engine {
         /* The primary holds `lock_conn` to pause writes, because an external replica acknowledges commits
          * (`has_external_semisync`). */
         bool writes_paused;
-        bool killed_commits; /* replication/strict_mode.c has killed waiting commits since the previous look. */
-        uint64_t
-                unlock_started_at; /* Time of the first attempt to release `lock_conn`; 0 if there was none. */
-        pid_t watched_pid;         /* The process whose exit wakes the loop. */
-        pid_t prepared_pid;        /* The process for which maria_prepare_server() has completed. */
+        /* replication/strict_mode.c has killed waiting commits since the previous look. */
+        bool killed_commits;
+        /* Time of the first attempt to release `lock_conn`; 0 if there was none. */
+        uint64_t unlock_started_at;
+        pid_t watched_pid;    /* The process whose exit wakes the loop. */
+        pid_t prepared_pid;   /* The process for which maria_prepare_server() has completed. */
         bool account_missing; /* The server denies access, so the next start creates haven-data's account. */
-        bool keep_unacked; /* The next start keeps unacknowledged transactions instead of rolling them back. */
+        /* The next start keeps unacknowledged transactions instead of rolling them back. */
+        bool keep_unacked;
         bool disk_full_at_start; /* The disk has been full at some time during this start. */
         bool disk_was_full;      /* The disk was full, and threads may still be waiting for space. */
-        uint64_t
-                transition_start; /* Time at which the current start, shutdown or demotion began; 0 if there is none. */
+        /* Time at which the current start, shutdown or demotion began; 0 if there is none. */
+        uint64_t transition_start;
         off_t log_start_offset; /* Offset in `log_path` at which the output of this start begins. */
         unsigned failed_starts; /* Number of consecutive failed starts. */
         uint64_t failed_at;     /* Time of the last failed start. */
@@ -180,8 +183,8 @@ struct maria_engine {
         /* The server's position when it began to wait for the replica in `sync_nodes`. */
         struct gtid_set sync_start_position;
         uint64_t joining; /* want.may_join of the last look. */
-        /* `acked_commits`: count of acknowledged commits at the last look. `last_ack_at`: the last time at which
-         * that count had grown or no commit was waiting. */
+        /* `acked_commits`: count of acknowledged commits at the last look. `last_ack_at`: the last time at
+         * which that count had grown or no commit was waiting. */
         uint64_t acked_commits, last_ack_at;
         uint64_t unacked_commits;
 
@@ -190,11 +193,12 @@ struct maria_engine {
          * made. */
         uint8_t owner;
         bool use_semisync;
-        bool primary_was_promoted; /* The primary had been promoted before the last attempt to replicate from it. */
+        /* The primary had been promoted before the last attempt to replicate from it. */
+        bool primary_was_promoted;
         uint64_t change_master_at;  /* Time of the last CHANGE MASTER. */
         uint32_t replica_server_id; /* server_id since replication was started; 0 if unknown. */
-        struct gtid
-                last_direct_write; /* The last transaction that a client wrote directly to this replica. */
+        /* The last transaction that a client wrote directly to this replica. */
+        struct gtid last_direct_write;
         /* The primary's response to the last status query; valid while its entry in `peer` has `is_primary`
          * set. */
         struct {
@@ -202,8 +206,8 @@ struct maria_engine {
                 char recovery_id[MARIA_RECOVERY_ID_SIZE];
         } primary;
         char recovery_id[MARIA_RECOVERY_ID_SIZE]; /* Recovery ID of the local data. */
-        char cloned_recovery_id
-                [MARIA_RECOVERY_ID_SIZE];  /* The primary's recovery ID that last caused a full copy. */
+        /* The primary's recovery ID that last caused a full copy. */
+        char cloned_recovery_id[MARIA_RECOVERY_ID_SIZE];
         bool primary_recovered;            /* The primary's recovery ID differs from the local one. */
         char clone_reason[DATA_TEXT_SIZE]; /* Why the data must be replaced; "" if no reason is known. */
         bool tables_differ;                /* The tables differ in a way that the binary log does not show. */
@@ -211,7 +215,8 @@ struct maria_engine {
         bool relay_lost;                   /* The relay log is unusable. */
         bool idempotent;                   /* slave_exec_mode is temporarily IDEMPOTENT. */
         struct gtid_set idempotent_until;  /* Position at which slave_exec_mode is reset. */
-        bool divergence_saved; /* clone/preserve_data.c has saved the transactions that the primary lacks since the last crash. */
+        /* clone/preserve_data.c has saved the transactions that the primary lacks since the last crash. */
+        bool divergence_saved;
         bool redundant; /* The data that the current copy replaces also exists on the primary. */
         /* An operator allows the next copy to delete data that is not redundant, if the copy needs the
          * space. */
@@ -268,8 +273,8 @@ bool maria_connect(struct data_context *d);
  * failure. */
 MYSQL *maria_open_connection(struct data_context *d);
 void maria_disconnect(struct maria_engine *m);
-/* Keeps a second connection (`spare_conn`) open while the server is the primary, and closes it otherwise. Called
- * after each look. */
+/* Keeps a second connection (`spare_conn`) open while the server is the primary, and closes it otherwise.
+ * Called after each look. */
 void maria_maintain_spare_connection(struct data_context *d);
 /* Blocks all writers with a global read lock, waiting at most one second for running statements. The lock has
  * its own connection, so that closing the main connection after a timeout does not release it. */
@@ -280,12 +285,13 @@ bool maria_execute(struct maria_engine *m, const char *format, ...) __attribute_
 /* Runs a query and returns all rows, which the caller must free with mysql_free_result(). Returns NULL and
  * sets `sql_error` and `sql_code` on failure. */
 MYSQL_RES *maria_query(struct maria_engine *m, const char *format, ...) __attribute__((format(printf, 2, 3)));
-/* Like maria_query(), but fetches the rows one at a time. Use this for large results, and for results that may
- * end with an error after valid rows. No other statement may run until maria_finish_unbuffered() is called. */
+/* Like maria_query(), but fetches the rows one at a time. Use this for large results, and for results that
+ * may end with an error after valid rows. No other statement may run until maria_finish_unbuffered() is
+ * called. */
 MYSQL_RES *maria_query_unbuffered(struct maria_engine *m, const char *format, ...)
         __attribute__((format(printf, 2, 3)));
-/* Frees the result of maria_query_unbuffered(), which may be NULL. Returns false if the query failed or ended with an
- * error. */
+/* Frees the result of maria_query_unbuffered(), which may be NULL. Returns false if the query failed or ended
+ * with an error. */
 bool maria_finish_unbuffered(struct maria_engine *m, MYSQL_RES *result);
 /* Runs a query and copies the first column of the first row to `ret_text`; SQL NULL becomes "". Returns false
  * if there is no row. */
@@ -323,8 +329,8 @@ enum data_step_result maria_start_server(struct data_context *d, bool keep_tail)
 /* Returns true if the server has exited during its start, and this has not been reported yet. The next
  * maria_start_server() then reports the failure instead of starting the server. */
 bool maria_has_start_failed(const struct data_context *d);
-enum data_step_result maria_wait_for_server(
-        struct data_context *d); /* Waits for a running server that does not respond. */
+/* Waits for a running server that does not respond. */
+enum data_step_result maria_wait_for_server(struct data_context *d);
 enum data_step_result maria_stop_server(struct data_context *d); /* Takes one step toward a clean shutdown. */
 /* Kills the server with SIGKILL. Unlike a clean shutdown, this does not complete the commits that are waiting
  * for an acknowledgment; crash recovery decides later whether to keep them. */
@@ -332,8 +338,8 @@ void maria_kill_server(struct data_context *d);
 /* Prepares a newly started server: creates the accounts and applies the remaining relay log (post_start.c).
  * Returns DATA_STEP_DONE when the server can replicate or be promoted. */
 enum data_step_result maria_prepare_server(struct data_context *d);
-/* Takes one step toward making the primary read-only. Returns DATA_STEP_DONE when it is read-only and no commit is
- * waiting. The global read lock stays in place, to block clients that can bypass read_only, until
+/* Takes one step toward making the primary read-only. Returns DATA_STEP_DONE when it is read-only and no
+ * commit is waiting. The global read lock stays in place, to block clients that can bypass read_only, until
  * maria_unlock_writes() succeeds. */
 enum data_step_result maria_demote(struct data_context *d);
 /* Releases the global read lock. Returns false if clients are still waiting to write; call it again later. */
@@ -363,14 +369,14 @@ bool maria_relay_prepare_discard(struct data_context *d);
  * caught up. */
 bool maria_try_idempotent_mode(struct data_context *d);
 void maria_end_idempotent_mode(struct maria_engine *m);
-/* Applies the transactions that the replica has received and acknowledged. Returns DATA_STEP_DONE when none is
- * left. The I/O thread must be stopped. Afterwards the server still shows a replication source, but
+/* Applies the transactions that the replica has received and acknowledged. Returns DATA_STEP_DONE when none
+ * is left. The I/O thread must be stopped. Afterwards the server still shows a replication source, but
  * replication must be configured again. */
 enum data_step_result maria_apply_relay_log(struct data_context *d);
 
 /* Crash detection (crash_detection.c). */
-/* Reads the binary log and the crash markers of the stopped server. Stores its last position in `on_disk_position` and
- * `on_disk_known`, and sets `unclean` if the server crashed. */
+/* Reads the binary log and the crash markers of the stopped server. Stores its last position in
+ * `on_disk_position` and `on_disk_known`, and sets `unclean` if the server crashed. */
 void maria_read_on_disk_state(struct data_context *d);
 /* Scans the data directory for non-transactional tables and updates `tables`. A recent scan is repeated only
  * if `now` is set. */
@@ -388,8 +394,8 @@ int maria_mark_restored(const struct data_settings *s);
  * promotion. Returns false and sets `sql_error` on failure. */
 bool maria_update_recovery_id(struct data_context *d);
 
-/* Preservation of data that may exist on no other node (clone/preserve_data.c). Functions that can fail and return bool set
- * the status text on failure. */
+/* Preservation of data that may exist on no other node (clone/preserve_data.c). Functions that can fail and
+ * return bool set the status text on failure. */
 /* Saves the transactions that the primary does not have. Must be called before crash recovery truncates the
  * binary log. */
 bool maria_preserve_diverged_binlog(struct data_context *d);
@@ -398,8 +404,9 @@ bool maria_preserve_diverged_binlog(struct data_context *d);
 bool maria_data_is_redundant(struct data_context *d);
 /* Marks MARIA_PRIVATE_DIR/before as redundant, which allows the next copy to delete it. */
 void maria_mark_old_data_redundant(const struct data_settings *s);
-/* Protects the data that an earlier full copy has moved to MARIA_PRIVATE_DIR/before, by renaming that directory. A
- * directory that is marked as redundant is left to be deleted. Called before a copy is received. */
+/* Protects the data that an earlier full copy has moved to MARIA_PRIVATE_DIR/before, by renaming that
+ * directory. A directory that is marked as redundant is left to be deleted. Called before a copy is
+ * received. */
 bool maria_preserve_old_data(struct data_context *d);
 /* Moves binary logs that are outside the data directory out of the way, after the data has been moved to
  * `kept`. Returns 0 or a negative errno. */
@@ -418,15 +425,16 @@ void maria_events_enable(struct data_context *d);
 enum data_step_result maria_step_as_primary(struct data_context *d);
 /* Implements data_engine.step_as_replica() (replication/replica.c). */
 enum data_step_result maria_step_as_replica(struct data_context *d);
-/* Sets the status text while d->desired.owner has not been seen to accept writes. Returns DATA_STEP_PENDING. */
+/* Sets the status text while d->desired.owner has not been seen to accept writes. Returns
+ * DATA_STEP_PENDING. */
 enum data_step_result maria_wait_for_promotion(struct data_context *d);
 
 /* Contents of the data directory (data_directory.c):
- *   MARIA_DATADIR_EMPTY        nothing
- *   MARIA_DATADIR_NO_USER_DATA       a database without user data
- *   MARIA_DATADIR_HAS_DATA        a database with user data
- *   MARIA_DATADIR_NOT_DATABASE     files that are not a database
- *   MARIA_DATADIR_UNREADABLE  unknown because of an error */
+ *   MARIA_DATADIR_EMPTY         nothing
+ *   MARIA_DATADIR_NO_USER_DATA  a database without user data
+ *   MARIA_DATADIR_HAS_DATA      a database with user data
+ *   MARIA_DATADIR_NOT_DATABASE  files that are not a database
+ *   MARIA_DATADIR_UNREADABLE    unknown because of an error */
 enum maria_datadir_state {
         MARIA_DATADIR_EMPTY,
         MARIA_DATADIR_NO_USER_DATA,
@@ -445,8 +453,8 @@ int maria_write_group_marker(const struct data_settings *s);
 /* Writes the path of `name` in MARIA_PRIVATE_DIR to `path`, and returns `path`. */
 const char *maria_private_path(const struct data_settings *s, const char *name,
                                char path[static MARIA_PATH_SIZE]);
-/* Marks the local data as invalid with data_invalidate_replica(), so that this node is not promoted until it has
- * caught up. Returns false and sets the status text on failure. */
+/* Marks the local data as invalid with data_invalidate_replica(), so that this node is not promoted until it
+ * has caught up. Returns false and sets the status text on failure. */
 bool maria_invalidate_data(struct data_context *d);
 #define MARIA_TMPDIR_SIZE (DATA_PATH_SIZE + 48)
 /* Creates a private directory for the server's temporary files, and returns "TMPDIR=..." for its environment.
@@ -457,15 +465,15 @@ char *maria_create_tmpdir(const struct data_settings *s, char text[static MARIA_
 enum data_step_result maria_create_database(struct data_context *d);
 /* Full copies of the primary's data (clone/clone.c). */
 /* Takes one step toward replacing the data with a copy of the primary's. The previous data is kept in
- * MARIA_PRIVATE_DIR/before, or in MARIA_PRIVATE_DIR/found-TIME if it never belonged to this group. If the disk cannot hold
- * both, previous data that is `redundant` or covered by `may_discard` is deleted instead. `why` is the reason
- * to log, and may be NULL. */
+ * MARIA_PRIVATE_DIR/before, or in MARIA_PRIVATE_DIR/found-TIME if it never belonged to this group. If the
+ * disk cannot hold both, previous data that is `redundant` or covered by `may_discard` is deleted instead.
+ * `why` is the reason to log, and may be NULL. */
 enum data_step_result maria_clone_from_primary(struct data_context *d, const char *why);
 /* Completes a replacement of the data that was interrupted. Called at startup. Returns 0 or a negative
  * errno. */
 int maria_clone_resume(struct data_context *d);
-/* Makes MARIA_PRIVATE_DIR/new the data, and moves the previous data to MARIA_PRIVATE_DIR/`name`. Returns 0, or a negative
- * errno with the status text set. */
+/* Makes MARIA_PRIVATE_DIR/new the data, and moves the previous data to MARIA_PRIVATE_DIR/`name`. Returns 0,
+ * or a negative errno with the status text set. */
 int maria_install_new_data(struct data_context *d, const char *name);
 /* Returns true if the data is a new copy whose GTID position has not been set in the server yet. */
 bool maria_clone_needs_position(const struct data_settings *s);

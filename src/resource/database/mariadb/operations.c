@@ -99,8 +99,8 @@ static bool rebuild_begin(struct data_context *d, bool accept_loss)
 }
 
 /* Stops replication and waits until the cluster removes this node from the synchronous set. Only a working
- * primary can request that removal. Until then, a failover might need the local data, so maria_clone_from_primary() must
- * not invalidate it yet. */
+ * primary can request that removal. Until then, a failover might need the local data, so
+ * maria_clone_from_primary() must not invalidate it yet. */
 static enum data_step_result leave_sync_set(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
@@ -114,8 +114,8 @@ static enum data_step_result leave_sync_set(struct data_context *d)
         return DATA_STEP_PENDING;
 }
 
-/* Starts the rebuild, which clone/clone.c completes. The old data is deleted only if the disk has no space for both
- * copies. */
+/* Starts the rebuild, which clone/clone.c completes. The old data is deleted only if the disk has no space
+ * for both copies. */
 static enum data_step_result rebuild_prepare(struct data_context *d)
 {
         const struct maria_engine *m = maria_get_engine(d);
@@ -136,7 +136,8 @@ static bool rebuild_is_done(struct data_context *d)
 }
 
 /* Cancels the rebuild and returns true if the old data is still intact. haven-data-copy deletes the file that
- * names the group before it deletes any data, so maria_data_belongs_to_group() is false for partly deleted data. */
+ * names the group before it deletes any data, so maria_data_belongs_to_group() is false for partly deleted
+ * data. */
 static bool rebuild_cancel(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);

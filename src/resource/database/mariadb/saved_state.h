@@ -1,5 +1,6 @@
-/* Records the GTID position and role of the local MariaDB server in the state file (`note` in persistent_state.h). The
- * position distinguishes a restored backup from the current data even if both have the same marker (K7). */
+/* Records the GTID position and role of the local MariaDB server in the state file (`note` in
+ * persistent_state.h). The position distinguishes a restored backup from the current data even if both have
+ * the same marker (K7). */
 #pragma once
 
 #include "resource/database/mariadb/mariadb.h"

@@ -25,8 +25,8 @@
 #define UNLOCK_TIMEOUT_MS 5000
 #define LOG_SIZE_MAX      (10 << 20)
 
-/* Errors of a server that lacks haven-data's account. ERROR_MISSING_PRIVILEGE occurs if the server admits anonymous
- * users. */
+/* Errors of a server that lacks haven-data's account. ERROR_MISSING_PRIVILEGE occurs if the server admits
+ * anonymous users. */
 #define ERROR_ACCESS_DENIED      1045
 #define ERROR_DENIED_NO_PASSWORD 1698
 #define ERROR_MISSING_PRIVILEGE  1227
@@ -158,7 +158,8 @@ enum data_step_result maria_wait_for_server(struct data_context *d)
         struct maria_engine *m = maria_get_engine(d);
         /* Choose the clock for the timeout. For a server that has never accepted connections or is
          * unreachable, count the time in which the look got no response. Otherwise count the time for which
-         * the hang probe (hang_detection.h) has been blocked, so that a server that is merely slow is not killed. */
+         * the hang probe (hang_detection.h) has been blocked, so that a server that is merely slow is not
+         * killed. */
         bool unreachable = m->sql_code == CR_CONNECTION_ERROR ||
                            (d->observed.role == DATA_ROLE_STARTING && !has_finished_starting(m));
         uint64_t waited = unreachable ? d->unresponsive_ms : d->stalled_ms;
@@ -259,8 +260,8 @@ static unsigned kill_connections(struct maria_engine *m, MYSQL_RES *connections)
         return n;
 }
 
-/* Selects the client sessions. These include scheduled events (scheduled_events.c), whose threads have the user
- * event_scheduler until they begin to execute. */
+/* Selects the client sessions. These include scheduled events (scheduled_events.c), whose threads have the
+ * user event_scheduler until they begin to execute. */
 #define FROM_CLIENT_SESSIONS_SQL                                                                             \
         " from information_schema.processlist where id not in (connection_id(), %lu) and"                    \
         " user not like 'haven:%%' and user <> 'system user' and"                                            \

@@ -69,8 +69,9 @@ void pg_disconnect(struct data_context *d)
         pg->conn = pg->checkpoint_conn = pg->unlogged.reindex_conn = NULL;
 }
 
-/* Connects as the server's own user, whom haven_hba.conf admits without a password. The options replace the user's defaults
- * that would break haven's queries: a standby rejects serializable transactions, for example. */
+/* Connects as the server's own user, whom haven_hba.conf admits without a password. The options replace the
+ * user's defaults that would break haven's queries: a standby rejects serializable transactions, for
+ * example. */
 PGconn *pg_connect_local(const struct data_context *d, const char *database, char *why, size_t why_size)
 {
         const struct pg_engine *pg = pg_get_engine(d);
@@ -173,8 +174,8 @@ static bool query_server_state(struct data_context *d)
         return true;
 }
 
-/* Periodically records the WAL position in the state file, for classify_data_while_running(). Only a position that is
- * certain to survive a crash is recorded, so a partly flushed WAL record must not be included. */
+/* Periodically records the WAL position in the state file, for classify_data_while_running(). Only a position
+ * that is certain to survive a crash is recorded, so a partly flushed WAL record must not be included. */
 static void save_wal_position(struct data_context *d)
 {
         struct pg_engine *pg = pg_get_engine(d);

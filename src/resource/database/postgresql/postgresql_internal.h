@@ -1,6 +1,6 @@
 /* Internal declarations of the PostgreSQL engine of haven-data. engine.h describes the interface that an
- * engine implements, and config/settings.h the configuration files. In identifiers, "owner" means the primary that
- * this node replicates from.
+ * engine implements, and config/settings.h the configuration files. In identifiers, "owner" means the primary
+ * that this node replicates from.
  *
  * The server always starts as a standby: standby.signal is created before each start, and again as soon as a
  * promotion has removed it. As a result, neither a reboot, nor PostgreSQL's systemd unit, nor PostgreSQL's
@@ -47,8 +47,8 @@ struct pg_control_data {
         uint32_t next_oid;
         uint64_t checkpoint;
         uint32_t timeline; /* Timeline of `checkpoint`. */
-        uint64_t
-                min_recovery_lsn; /* Minimum recovery point; 0 if the data is consistent or needs only its own WAL. */
+        /* Minimum recovery point; 0 if the data is consistent or needs only its own WAL. */
+        uint64_t min_recovery_lsn;
         uint32_t min_recovery_timeline;
         bool in_production; /* The server has not been shut down cleanly. */
         uint32_t max_connections, max_workers, max_wal_senders, max_prepared_xacts, max_locks;
@@ -158,7 +158,8 @@ struct pg_limits_state {
 
 struct pg_readiness {
         uint64_t files_due, tls_due, compare_due;
-        char compared_reload_time[40]; /* pg_server_state.reload_time at the last comparison with the primary. */
+        /* pg_server_state.reload_time at the last comparison with the primary. */
+        char compared_reload_time[40];
         char tls_error[DATA_TEXT_SIZE];
 };
 
@@ -185,7 +186,8 @@ struct pg_engine {
         int starts_failed;
 
         /* Synchronous replication (replication/synchronous.c). */
-        bool sync_enforced; /* Commits are known to honor synchronous_standby_names; see the top of replication/synchronous.c. */
+        /* Commits are known to honor synchronous_standby_names; see the top of replication/synchronous.c. */
+        bool sync_enforced;
         uint64_t requested_sync_nodes;  /* The nodes of the last pg_set_sync_replicas(). */
         bool sync_requested;            /* `requested_sync_nodes` is valid. */
         uint64_t sync_nodes;            /* The nodes that commits are known to wait for. */
@@ -220,7 +222,8 @@ struct pg_engine {
         /* The rewound data had a valid marker, which is restored once the data is consistent. */
         bool was_marked;
         bool diverged; /* The data must be rewound before it can replicate. */
-        bool redundant; /* The data may be deleted: the primary has all of it, except the WAL after `divergence_lsn`. */
+        /* The data may be deleted: the primary has all of it, except the WAL after `divergence_lsn`. */
+        bool redundant;
         bool needs_clone; /* The data can neither replicate nor be rewound, and needs a new copy. */
         bool swapping;    /* The new copy is complete, and is being moved into place. */
         uint8_t copied_from;
@@ -237,10 +240,12 @@ struct pg_engine {
                 /* The position at which replay stands although more WAL has been received, and the time since
                  * which it has stood there. */
                 stuck_since;
-        uint8_t compared_primary; /* The primary to which `divergence_lsn`, `diverged` and `redundant` refer. */
+        /* The primary to which `divergence_lsn`, `diverged` and `redundant` refer. */
+        uint8_t compared_primary;
 
         char warning[PG_WARNING_COUNT][PG_WARNING_SIZE]; /* "" means no warning. */
-        bool durability_checked; /* config/durability.c has checked the settings since the server last read them. */
+        /* config/durability.c has checked the settings since the server last read them. */
+        bool durability_checked;
         struct pg_archive_state archive;
         struct pg_unlogged_state unlogged;
         char saved_dir[PG_PATH_SIZE]; /* The directory of the last pg_save_config_and_wal(). */
@@ -296,8 +301,8 @@ bool pg_has_data(const struct data_context *d);
 /* Returns 0 if the data directory is missing, is empty or contains a database. Otherwise returns a positive
  * errno, which is ENOTEMPTY for other contents. */
 int pg_check_data_dir(const struct data_context *d);
-/* Returns true and sets the status text if the server is stopped and pg_check_data_dir() reports an error. The
- * step must then fail. */
+/* Returns true and sets the status text if the server is stopped and pg_check_data_dir() reports an error.
+ * The step must then fail. */
 bool pg_report_unusable_data_dir(struct data_context *d);
 /* Returns true if the stopped database has never been used, meaning that no object was created after
  * initdb. */
@@ -320,10 +325,10 @@ bool pg_create_standby_signal(const struct data_context *d); /* Creates and sync
 bool pg_passfile_write(struct data_context *d);
 
 /* Starting and stopping (server.c). */
-enum data_step_result pg_start_standby(
-        struct data_context *d); /* Starts a standby; DATA_STEP_PENDING until it responds. */
-enum data_step_result pg_stop_server(
-        struct data_context *d); /* DATA_STEP_PENDING until the server has exited, then DATA_STEP_DONE. */
+/* Starts a standby; DATA_STEP_PENDING until it responds. */
+enum data_step_result pg_start_standby(struct data_context *d);
+/* DATA_STEP_PENDING until the server has exited, then DATA_STEP_DONE. */
+enum data_step_result pg_stop_server(struct data_context *d);
 /* Returns true if a server that is shutting down has written its shutdown checkpoint and sent all WAL to its
  * replicas. Its process may still exist. */
 bool pg_is_shutdown_complete(const struct data_context *d);
@@ -338,8 +343,8 @@ void pg_limits_before_inspect(struct data_context *d);
 void pg_limits_after_inspect(struct data_context *d);
 enum data_step_result pg_limits_restart(struct data_context *d);
 
-/* Checks the server's configuration (config/readiness.c). Without `thorough`, only applies changes in the user's
- * files. */
+/* Checks the server's configuration (config/readiness.c). Without `thorough`, only applies changes in the
+ * user's files. */
 void pg_readiness_check(struct data_context *d, bool thorough);
 /* Returns true if the server would start with the user's current files. Otherwise stores the reason in
  * `why`. */
@@ -355,20 +360,20 @@ void pg_check_config(struct data_context *d);
 void pg_sync_names_build(const struct data_context *d, uint64_t nodes, char *to, size_t size);
 /* Returns the nodes that a value of synchronous_standby_names names. */
 uint64_t pg_sync_names_parse(const struct data_context *d, const char *list);
-/* Queries the state of the replicas, and fills in `waits`, `complete`, `answers`, `reported_replicas` and `replica` of
- * d->observed. */
+/* Queries the state of the replicas, and fills in `waits`, `complete`, `answers`, `reported_replicas` and
+ * `replica` of d->observed. */
 void pg_inspect_replicas(struct data_context *d);
 /* Ends the connections of unresponsive and asynchronous replicas. Called before a shutdown. */
 void pg_disconnect_slow_replicas(struct data_context *d);
 /* Starts a checkpoint in the background. Set `proves` if synchronous_standby_names has just become nonempty.
- * The completion of the checkpoint then proves that commits honor the setting (see replication/synchronous.c), and sets
- * pg->sync_enforced. */
+ * The completion of the checkpoint then proves that commits honor the setting (see
+ * replication/synchronous.c), and sets pg->sync_enforced. */
 void pg_start_checkpoint(struct data_context *d, bool proves);
 /* Takes one step toward making commits wait for `nodes`. Returns true once that is in effect. */
 bool pg_set_sync_replicas(struct data_context *d, uint64_t nodes);
 
-/* Connect to the server of another node as the replication role (replication/divergence.c). Return NULL with a message in
- * `why` on failure. */
+/* Connect to the server of another node as the replication role (replication/divergence.c). Return NULL with
+ * a message in `why` on failure. */
 PGconn *pg_connect_to_node(struct data_context *d, uint8_t node, bool replication, char *why,
                            size_t why_size);
 PGconn *pg_connect_to_primary(struct data_context *d, bool replication, char *why, size_t why_size);
@@ -379,7 +384,8 @@ enum pg_compare_result {
         PG_COMPARE_NOT_READY,   /* The primary's promotion or the replay of the local WAL is not complete. */
         PG_COMPARE_CAN_STREAM,  /* The primary can send the WAL that the replica needs. */
         PG_COMPARE_DIVERGED,    /* The replica has WAL that the primary does not have. */
-        /* The primary uses the replica's timeline number for different WAL, which pg_run_rewind cannot detect. */
+        /* The primary uses the replica's timeline number for different WAL, which pg_run_rewind cannot
+         * detect. */
         PG_COMPARE_TIMELINE_CONFLICT,
         PG_COMPARE_WAL_REMOVED,       /* The primary no longer has the WAL that the replica needs. */
         PG_COMPARE_SYSTEM_ID_DIFFERS, /* The primary has a different system identifier. */
@@ -395,16 +401,16 @@ bool pg_repair_timeline_history(struct data_context *d);
 /* Takes one step toward a new copy, which is made next to the old data. The server is stopped only to move
  * the copy into place. Returns DATA_STEP_DONE when that is done. */
 enum data_step_result pg_clone_from_primary(struct data_context *d);
-/* Takes one step toward rewinding the data to where the histories diverge. Returns DATA_STEP_DONE when the server
- * can replicate. If the rewind fails, requests a new copy. */
+/* Takes one step toward rewinding the data to where the histories diverge. Returns DATA_STEP_DONE when the
+ * server can replicate. If the rewind fails, requests a new copy. */
 enum data_step_result pg_run_rewind(struct data_context *d);
 /* Cancels a copy that is no longer needed. Returns false while the caller must wait for a job to exit. */
 bool pg_clone_cancel(struct data_context *d);
 /* Removes the remains of an abandoned copy. Called periodically while the server runs. */
 void pg_clone_cleanup(struct data_context *d);
 
-/* Replication slots for the other nodes (replication/slots.c). A replica has these slots too, so that they already exist
- * when it is promoted; until then, they retain no WAL. */
+/* Replication slots for the other nodes (replication/slots.c). A replica has these slots too, so that they
+ * already exist when it is promoted; until then, they retain no WAL. */
 void pg_slot_name(const struct data_context *d, uint8_t node, char *to, size_t size);
 void pg_slots_maintain(struct data_context *d);
 bool pg_slot_create(PGconn *conn, const char *name, bool reserve_wal);
@@ -417,8 +423,8 @@ void pg_user_slots_maintain(struct data_context *d);
 /* Implements data_engine.step_as_primary() (replication/primary.c). */
 enum data_step_result pg_step_as_primary(struct data_context *d);
 
-/* Checks the settings that affect the durability of commits (config/durability.c). Without `thorough`, runs only the
- * urgent checks. */
+/* Checks the settings that affect the durability of commits (config/durability.c). Without `thorough`, runs
+ * only the urgent checks. */
 void pg_check_durability(struct data_context *d, bool thorough);
 
 /* Sets a warning, and logs an event if it is new (warnings.c). */
@@ -438,12 +444,12 @@ struct pg_name_list {
 void pg_name_list_add(struct pg_name_list *names, const char *name);
 const char *pg_name_list_format(const struct pg_name_list *names, char to[static PG_WARNING_SIZE]);
 
-/* File helpers (storage/files.c). Those that build a path return `to`; those that return int return 0 or a negative
- * errno. */
-char *pg_data_path(const struct data_context *d, const char *file,
-                   char to[static PG_PATH_SIZE]); /* DATA/file */
-char *pg_sibling_path(const struct data_context *d, const char *suffix,
-                      char to[static PG_PATH_SIZE]); /* DATA.suffix */
+/* File helpers (storage/files.c). Those that build a path return `to`; those that return int return 0 or a
+ * negative errno. */
+/* DATA/file */
+char *pg_data_path(const struct data_context *d, const char *file, char to[static PG_PATH_SIZE]);
+/* DATA.suffix */
+char *pg_sibling_path(const struct data_context *d, const char *suffix, char to[static PG_PATH_SIZE]);
 /* Like pg_sibling_path(), but uses the directory of the state file if nothing can be created next to the data
  * directory. */
 char *pg_path_outside_data_dir(const struct data_context *d, const char *suffix,
@@ -499,18 +505,18 @@ bool pg_may_have_unique_data(const struct data_context *d);
 /* Returns true if pg_wal still has all the WAL after `fork`, the position at which the local WAL diverges
  * from the primary's. pg_save_config_and_wal() can then save everything that only this node has. */
 bool pg_can_save_diverged_wal(const struct data_context *d, uint64_t fork);
-/* Saves the configuration files and the WAL after `fork` in pg->saved_dir. Returns false and sets the status text
- * on failure. */
+/* Saves the configuration files and the WAL after `fork` in pg->saved_dir. Returns false and sets the status
+ * text on failure. */
 bool pg_save_config_and_wal(struct data_context *d, uint64_t fork);
 
-/* Preservation of UNLOGGED tables (storage/unlogged_stash.c). The functions return false and set the status text on
- * failure. */
+/* Preservation of UNLOGGED tables (storage/unlogged_stash.c). The functions return false and set the status
+ * text on failure. */
 /* Saves the tables' files; call before a start. */
 bool pg_unlogged_stash(struct data_context *d, uint32_t state, uint64_t checkpoint);
-bool pg_unlogged_restore(
-        struct data_context *d); /* Puts the files back; call immediately before the promotion. */
-bool pg_unlogged_remove_stash(
-        struct data_context *d); /* Removes the saved files; call when recovery has ended. */
+/* Puts the files back; call immediately before the promotion. */
+bool pg_unlogged_restore(struct data_context *d);
+/* Removes the saved files; call when recovery has ended. */
+bool pg_unlogged_remove_stash(struct data_context *d);
 /* Discards the saved files once they are outdated; call on a running standby. */
 void pg_unlogged_expire_stash(struct data_context *d);
 /* pg_for_each_database() calls `visit` for the directory of each database in each tablespace. It stops at the
@@ -528,8 +534,8 @@ void pg_unlogged_reindex(struct data_context *d, bool search);
 
 /* WAL that a former primary has not archived (storage/wal_archive.c). */
 /* Sets the unarchived WAL files aside in a spool directory, before a start. `state` is the cluster state from
- * pg_control_data. If *ret_any is set, the spool has files, which can be hard links to segments, so the server
- * must not recycle segments. Returns false and sets the status text on failure. */
+ * pg_control_data. If *ret_any is set, the spool has files, which can be hard links to segments, so the
+ * server must not recycle segments. Returns false and sets the status text on failure. */
 bool pg_archive_spool_pending(struct data_context *d, uint32_t state, bool *ret_any);
 /* Returns the spooled files to the server's own archiver. Call this before the promotion. */
 void pg_archive_requeue_spooled(const struct data_context *d);

@@ -170,8 +170,8 @@ static bool prepare_data_directory(struct data_context *d, bool *ret_spooled)
                                 data_error_text(-r));
                 return false;
         }
-        /* In a base backup, PG_MARKER_PROMOTED was inherited from the primary. Remove it, because it would keep
-         * the server from fetching the WAL that it needs to start. */
+        /* In a base backup, PG_MARKER_PROMOTED was inherited from the primary. Remove it, because it would
+         * keep the server from fetching the WAL that it needs to start. */
         if (access(pg_data_path(d, "backup_label", path), F_OK) == 0)
                 pg_remove_marker(d, PG_MARKER_PROMOTED);
         r = pg_has_run_unmanaged(d) ? pg_create_marker(d, PG_MARKER_RAN_UNMANAGED) : 0;
@@ -293,7 +293,8 @@ static enum data_step_result launch_server(struct data_context *d, const struct 
                 return DATA_STEP_FAILED;
         }
         pg->started_at = data_now_ms();
-        /* synchronous_standby_names is nonempty from the start, so commits honor it (replication/synchronous.c). */
+        /* synchronous_standby_names is nonempty from the start, so commits honor it
+         * (replication/synchronous.c). */
         pg->sync_enforced = true;
         pg->sync_enforced_for[0] = '\0';
         /* Run the periodic checks at once, because the warnings describe the previous server process. */

@@ -94,8 +94,8 @@ static void report_table_restored(struct director *d)
 }
 
 /* Records a successful update of the kernel's table. The desired table becomes the cached table `d->actual`.
- * If this task has read the kernel's table, that copy is kept in `d->ipvs.last_read`, because it has the traffic
- * counters. */
+ * If this task has read the kernel's table, that copy is kept in `d->ipvs.last_read`, because it has the
+ * traffic counters. */
 static void update_cached_table(struct director *d)
 {
         d->error_text[0] = '\0';
@@ -432,8 +432,8 @@ static int copy_owned_services(struct director *d, const struct lb_table *from, 
         return error;
 }
 
-/* Implements director_read_table(). A large table takes too long to read here, so this function returns the cached
- * copy and has the event loop refresh it. A later call then gets recent counters. */
+/* Implements director_read_table(). A large table takes too long to read here, so this function returns the
+ * cached copy and has the event loop refresh it. A later call then gets recent counters. */
 static int read_table(struct director *d, struct lb_table *ret_table, size_t *ret_foreign, span *ret_age)
 {
         bool fresh = d->plan->service_count <= READ_BATCH_SIZE;

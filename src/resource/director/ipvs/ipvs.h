@@ -22,7 +22,8 @@ struct ipvs_client {
 int ipvs_open(struct ipvs_client *k);
 void ipvs_close(struct ipvs_client *k);
 
-/* Reads the virtual services, sorted, without their servers. The caller frees the table with lb_table_free(). */
+/* Reads the virtual services, sorted, without their servers. The caller frees the table with
+ * lb_table_free(). */
 int ipvs_read_services(struct ipvs_client *k, struct lb_table *ret_table);
 /* Replaces the servers of `s` with those in the kernel, sorted. */
 int ipvs_read_servers(struct ipvs_client *k, struct virtual_service *s);
@@ -35,8 +36,8 @@ typedef void ipvs_rejected_fn(void *user, const struct lb_change *c, int error);
  * `on_refused`, in order. Returns 0, or a negative errno if it is unknown which changes were applied. */
 int ipvs_apply_changes(struct ipvs_client *k, const struct lb_change *change, size_t count,
                        ipvs_rejected_fn *on_refused, void *user);
-/* Size of the message from ipvs_explain_error(), which explains why the kernel rejected a change and how to fix the
- * problem. */
+/* Size of the message from ipvs_explain_error(), which explains why the kernel rejected a change and how to
+ * fix the problem. */
 #define IPVS_ERROR_SIZE 200
 const char *ipvs_explain_error(const struct lb_change *c, int error, char text[static IPVS_ERROR_SIZE]);
 

@@ -1,5 +1,5 @@
-/* The table of ldirectord.cf keywords, and the parsers for their values. parser.c calls ldirectord_parse_value()
- * for each setting. */
+/* The table of ldirectord.cf keywords, and the parsers for their values. parser.c calls
+ * ldirectord_parse_value() for each setting. */
 #include "resource/director/ldirectord/parser_internal.h"
 
 #include "base/text.h"

@@ -312,7 +312,8 @@ static int finalize_services(struct ldirectord_parser *r)
                         f->service[i].common.given &= ~(1U << CHECKINTERVAL_INDEX);
                 }
                 apply_default_timeouts(&f->common, &f->service[i].common);
-                /* Mark both timeouts (keywords 0 and 1) as set, so that inherit_global_settings() does not overwrite them. */
+                /* Mark both timeouts (keywords 0 and 1) as set, so that inherit_global_settings() does not
+                 * overwrite them. */
                 f->service[i].common.given |= 3;
                 error = inherit_global_settings(f, &f->service[i]);
         }

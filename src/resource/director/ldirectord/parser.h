@@ -93,10 +93,10 @@ struct ldirectord_file {
         struct ldirectord_service *service;
 };
 
-/* Callbacks through which the parser accesses the system. `resolve_host` and `resolve_port` resolve a name, and return 0 or
- * -ENOENT. `check_writable` tests whether a log file is writable. `warn` receives warnings about lines that are valid
- * but might not do what their author intended. `check_writable` and `warn` may be NULL. A caller may also pass NULL
- * instead of the whole structure. */
+/* Callbacks through which the parser accesses the system. `resolve_host` and `resolve_port` resolve a name,
+ * and return 0 or -ENOENT. `check_writable` tests whether a log file is writable. `warn` receives warnings
+ * about lines that are valid but might not do what their author intended. `check_writable` and `warn` may be
+ * NULL. A caller may also pass NULL instead of the whole structure. */
 struct ldirectord_callbacks {
         int (*resolve_host)(void *user, const char *name, sa_family_t family, struct ip *ret_ip);
         int (*resolve_port)(void *user, const char *name, uint8_t protocol /* 0 for any */,

@@ -75,7 +75,7 @@ int ldirectord_validate_family(struct ldirectord_parser *r, const struct ldirect
 bool ldirectord_unquote(const char *value, const char **ret_text, size_t *ret_n);
 /* Replaces `*field` with a copy of the first `n` bytes of `text`. Returns 0 or -ENOMEM. */
 int ldirectord_set_string(char **field, const char *text, size_t n);
-/* Returns the context for parsing an address on the current line. `why` is a buffer of LDIRECTORD_ERROR_SIZE bytes for the
- * error message. */
+/* Returns the context for parsing an address on the current line. `why` is a buffer of LDIRECTORD_ERROR_SIZE
+ * bytes for the error message. */
 struct ldirectord_address_context ldirectord_get_address_context(const struct ldirectord_parser *r,
                                                                  char *why);

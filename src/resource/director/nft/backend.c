@@ -20,8 +20,8 @@
 #include <unistd.h>
 
 #define HELPER_PROGRAM "haven-nft"
-/* Counters are read only while someone is interested in them: every COUNTER_REFRESH_INTERVAL, for the time COUNTER_REFRESH_DURATION after
- * the most recent request. */
+/* Counters are read only while someone is interested in them: every COUNTER_REFRESH_INTERVAL, for the time
+ * COUNTER_REFRESH_DURATION after the most recent request. */
 #define COUNTER_REFRESH_INTERVAL span_s(1)
 #define COUNTER_REFRESH_DURATION span_s(5)
 /* The minimum interval between comparisons that notifications cause. It limits the load if another program
@@ -519,8 +519,8 @@ static void maintain_table(struct director *d)
         }
 }
 
-/* Returns a copy of the cached table, for director_read_table(). If the counters are more than a second old, this
- * call also starts refreshing them in the background for a few seconds. */
+/* Returns a copy of the cached table, for director_read_table(). If the counters are more than a second old,
+ * this call also starts refreshing them in the background for a few seconds. */
 static int read_table(struct director *d, struct lb_table *ret_table, size_t *ret_foreign, span *ret_age)
 {
         instant now = instant_now();

@@ -19,8 +19,8 @@ struct conntrack_tuple {
 };
 
 struct conntrack_scan {
-        struct mnl_socket *socket,
-                *delete_socket; /* `delete_socket` sends deletions while `socket` is reading the dump */
+        /* `delete_socket` sends deletions while `socket` is reading the dump */
+        struct mnl_socket *socket, *delete_socket;
         struct nft_server_connections *list;
         size_t count;
 };

@@ -33,7 +33,8 @@ struct digest_context {
         uint64_t set_name_hash; /* hash of the name of the set whose elements are being read */
 };
 
-/* Continues an FNV-1a hash. Results go through finalize_hash(), the Murmur3 finalizer, before they are summed. */
+/* Continues an FNV-1a hash. Results go through finalize_hash(), the Murmur3 finalizer, before they are
+ * summed. */
 static uint64_t hash_bytes(uint64_t digest, const void *bytes, size_t n)
 {
         for (size_t i = 0; i < n; i++)

@@ -11,6 +11,6 @@
 
 /* Writes the fields of the table that ruleset.h needs. */
 void nft_protocol_write_table(const struct lb_table *t, FILE *to);
-/* Reads one table, up to the line NFT_PROTOCOL_END_MARKER, and sorts it. Returns 0, -ENOMEM or -EBADMSG. On failure, the
- * table is empty. */
+/* Reads one table, up to the line NFT_PROTOCOL_END_MARKER, and sorts it. Returns 0, -ENOMEM or -EBADMSG. On
+ * failure, the table is empty. */
 int nft_protocol_read_table(FILE *from, struct lb_table *ret_table);

@@ -28,8 +28,8 @@ void resource_cgroup_remove(const char *path);
 bool resource_cgroup_contains(const char *path, pid_t pid);
 /* Sends SIGKILL to all processes in the cgroup and its descendants. Returns 0 or a negative errno. */
 int resource_cgroup_kill(const char *path);
-/* Freezes or thaws all processes in the cgroup. A process that is inside the kernel is frozen before it returns
- * to user space. Returns 0, -ENOTSUP if cgroups are unavailable, or another negative errno. */
+/* Freezes or thaws all processes in the cgroup. A process that is inside the kernel is frozen before it
+ * returns to user space. Returns 0, -ENOTSUP if cgroups are unavailable, or another negative errno. */
 int resource_cgroup_freeze(const char *path, bool frozen);
 /* Return why processes below haven's cgroup `root`, or systemd's units, cannot be frozen; or NULL. */
 const char *resource_cgroup_freeze_blocker(const char *root);

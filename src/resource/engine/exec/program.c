@@ -83,8 +83,8 @@ int program_spawn_action(struct program_resource *p, const struct action_request
 
 int program_run_action(struct program_resource *p, enum program_step step, enum program_action action)
 {
-        /* Start and stop actions get no timeout of their own, because the resource's timer (resource_set_timeout())
-         * already limits them. */
+        /* Start and stop actions get no timeout of their own, because the resource's timer
+         * (resource_set_timeout()) already limits them. */
         bool ends = step == PROGRAM_STARTING || step == PROGRAM_STOPPING;
         /* The final probe runs outside the cgroup, which has just been killed. A probe starts no daemons that
          * would need tracking. */
@@ -282,8 +282,8 @@ static void kill_and_probe(struct program_resource *p)
         p->tries = 0;
         cancel_drain_waiter(p);
         resource_cgroup_kill(p->cgroup);
-        resource_set_timeout(&p->r,
-                             SPAN_ZERO); /* Cancel the stop timeout; the probes have their own limit. */
+        /* Cancel the stop timeout; the probes have their own limit. */
+        resource_set_timeout(&p->r, SPAN_ZERO);
         run_stop_probe(p, PROGRAM_POST_KILL_PROBING);
 }
 

@@ -40,16 +40,16 @@ struct program_resource;
 /* The behavior that differs between the resource types. */
 struct program_ops {
         int stop_tries;
-        /* Fills in the arguments and the environment, and passes `want` to program_spawn_action(). Returns 0 or a
-         * negative errno. */
+        /* Fills in the arguments and the environment, and passes `want` to program_spawn_action(). Returns 0
+         * or a negative errno. */
         int (*run_action)(struct program_resource *p, enum program_action action,
                           struct action_request *want);
         span (*timeout)(const struct program_resource *p, enum program_action action);
         span (*interval)(const struct program_resource *p); /* The health check interval; 0 for no checks. */
         enum program_status (*evaluate_status)(const struct program_resource *p,
                                                const struct action_result *look);
-        bool (*is_permanent_failure)(const struct program_resource *p,
-                                     int status); /* True if a retry would not help. */
+        /* True if a retry would not help. */
+        bool (*is_permanent_failure)(const struct program_resource *p, int status);
         /* Describes the result for operators. Returns `text`. */
         const char *(*describe_result)(const struct program_resource *p, enum program_action action,
                                        const struct action_result *result,
@@ -120,9 +120,10 @@ void program_report_start_result(struct program_resource *p, const struct action
 /* Records that the resource is running, and begins its periodic health checks. */
 void program_start_monitoring(struct program_resource *p);
 
-/* These functions are the steps of a stop. program_run_stop() runs the stop action. program_probe_during_stop()
- * probes whether the resource is still running. program_wait_for_empty_cgroup() waits for leftover processes after a
- * successful stop action. program_report_stopped() and program_report_stop_failed() report the final result. */
+/* These functions are the steps of a stop. program_run_stop() runs the stop action.
+ * program_probe_during_stop() probes whether the resource is still running. program_wait_for_empty_cgroup()
+ * waits for leftover processes after a successful stop action. program_report_stopped() and
+ * program_report_stop_failed() report the final result. */
 void program_run_stop(struct program_resource *p);
 void program_probe_during_stop(struct program_resource *p);
 void program_wait_for_empty_cgroup(struct program_resource *p);

@@ -60,8 +60,8 @@ void resource_group_announce_vips(struct resource_group *g)
 }
 
 /* Calls the `ready` operation of each resource that has one. This function runs at every heartbeat, and a
- * group can have a thousand addresses. If no resource has the operation, `has_no_ready_op` records that fact so
- * that later calls skip the loop. */
+ * group can have a thousand addresses. If no resource has the operation, `has_no_ready_op` records that fact
+ * so that later calls skip the loop. */
 void resource_group_set_ready(struct resource_group *g, bool ready, bool held)
 {
         if (g->has_no_ready_op)

@@ -1,5 +1,6 @@
-/* Freezes a running group (engine_freeze_group()). Addresses and load balancers are stopped, processes are frozen,
- * and databases and mirrors keep running. An ordinary start resumes the group, and an ordinary stop ends it. */
+/* Freezes a running group (engine_freeze_group()). Addresses and load balancers are stopped, processes are
+ * frozen, and databases and mirrors keep running. An ordinary start resumes the group, and an ordinary stop
+ * ends it. */
 #include "resource/engine/group/group_internal.h"
 
 #include "base/text.h"

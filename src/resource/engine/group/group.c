@@ -79,8 +79,9 @@ bool group_resource_needs_stop(const struct resource *r, bool unknown)
 /* Each step function returns true if it has made progress, so that another step should follow immediately. */
 
 /* Returns true if the start or stop of `r` must wait for a later loop iteration, and schedules that step.
- * This happens if `r` is an address and src/net/address has used up its time slice for this iteration. Without
- * the limit, moving many groups at once could block the event loop for longer than the node's lease. */
+ * This happens if `r` is an address and src/net/address has used up its time slice for this iteration.
+ * Without the limit, moving many groups at once could block the event loop for longer than the node's
+ * lease. */
 static bool defer_if_time_slice_used(struct resource_group *g, const struct resource *r)
 {
         if (r->ops != &resource_ops_address || !vip_should_yield(g->context->setup.vip_manager))
@@ -269,8 +270,8 @@ static bool step_starting(struct resource_group *g)
                 return true;
         }
         if (g->start_scope == ENGINE_START_WARM && group_waits_for_other_node(g, NULL)) {
-                group_schedule_poll(
-                        g); /* The old owner keeps serving until this node reports that it is ready. */
+                /* The old owner keeps serving until this node reports that it is ready. */
+                group_schedule_poll(g);
                 return false;
         }
         if (g->start_scope == ENGINE_START_WARM && group_delays_switchover(g))

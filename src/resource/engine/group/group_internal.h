@@ -64,7 +64,8 @@ struct resource_group {
         bool reloading;
         bool manual_restart; /* `reloading` was set for `haven restart`, not for a reload. */
         /* The group must give up starting, because a reload cannot be completed. Either a group on which this
-         * one depends did not start again, or a dependent group cannot be stopped. `reason` has the message. */
+         * one depends did not start again, or a dependent group cannot be stopped. `reason` has the
+         * message. */
         bool start_abandoned;
         /* All resources were running when the current probe began. If the probe confirms this, no event is
          * reported. */
@@ -90,10 +91,11 @@ struct resource_group {
         bool released;                          /* The current stop has reported ENGINE_RELEASED. */
         bool release_early;                     /* See engine_release_early(). */
         bool start_after_stop;                  /* Start the group again once it has stopped. */
-        bool lost_primary; /* The last run ended with ENGINE_PRIMARY_LOST, so the next start keeps the restart count. */
+        /* The last run ended with ENGINE_PRIMARY_LOST, so the next start keeps the restart count. */
+        bool lost_primary;
         bool exclusive_data; /* The group has `exclusive = data`: no resource may run on two nodes. */
-        /* How many times in a row a stray resource had to be stopped. `stray_stopped_at` is the time of the last
-         * stop. */
+        /* How many times in a row a stray resource had to be stopped. `stray_stopped_at` is the time of the
+         * last stop. */
         unsigned stray_stop_count;
         instant stray_stopped_at;
         size_t recover_from; /* A recovery stops the resource at this index and those after it. */
@@ -155,8 +157,8 @@ void group_schedule_poll(struct resource_group *g);
  * and the caller must return `*ret_more`, which says whether another step should follow immediately. */
 bool group_step_stop_queue(struct resource_group *g, bool *ret_more);
 /* Returns true if a reload of this group has to wait until its dependent groups have stopped. If a dependent
- * group cannot be stopped, the function sets `reload_postponed`. If this group is then no longer fully running
- * (`intact` is false), the function also sets `start_abandoned`. */
+ * group cannot be stopped, the function sets `reload_postponed`. If this group is then no longer fully
+ * running (`intact` is false), the function also sets `start_abandoned`. */
 bool group_waits_for_dependents(struct resource_group *g);
 /* Returns true if a reload is restarting a group on which this one depends. */
 bool group_waits_for_prerequisite(const struct resource_group *g);
@@ -176,11 +178,12 @@ bool group_step_freezing(struct resource_group *g);
 bool group_stops_after_release(const struct resource_group *g, const struct resource *r);
 /* Reports that a group that is frozen or is being frozen must be stopped. */
 void group_report_freeze_failure(struct resource_group *g, const char *why);
-/* Like group_report_freeze_failure(), for a reload. The report must wait until haven-core has finished the reload, so
- * group_report_invalid_freeze() sends it in the next iteration of the event loop. */
+/* Like group_report_freeze_failure(), for a reload. The report must wait until haven-core has finished the
+ * reload, so group_report_invalid_freeze() sends it in the next iteration of the event loop. */
 void group_freeze_invalidate(struct resource_group *g);
 void group_report_invalid_freeze(struct resource_group *g);
-/* Thaws all resources before any is stopped, because a resource may need the earlier ones in order to stop. */
+/* Thaws all resources before any is stopped, because a resource may need the earlier ones in order to
+ * stop. */
 void group_thaw(struct resource_group *g);
 
 /* Defined in maintenance.c. */

@@ -203,9 +203,9 @@ static bool is_queued_for_stop(const struct resource_group *g, const struct reso
         return false;
 }
 
-/* Adds all running resources except addresses to `stop_queue`, so that they are stopped and started again. They
- * are inserted at the front of the queue. The queue is processed from its end, so the resources that were
- * already queued, which come later in the group, still stop first. */
+/* Adds all running resources except addresses to `stop_queue`, so that they are stopped and started again.
+ * They are inserted at the front of the queue. The queue is processed from its end, so the resources that
+ * were already queued, which come later in the group, still stop first. */
 static void queue_for_restart(struct resource_group *g)
 {
         for (size_t i = g->count; i-- > 0;) {

@@ -3,8 +3,8 @@
  *
  * When maintenance ends, every node probes the groups that it does not run, and stops the resources that it
  * finds. The owner of a group must not start a resource until the other nodes have done so. Each node
- * therefore publishes a note, a short string that is replicated to all nodes (struct engine_note_store), for as
- * long as the group might be running on it:
+ * therefore publishes a note, a short string that is replicated to all nodes (struct engine_note_store), for
+ * as long as the group might be running on it:
  *
  *     maintenance       maintenance is on, so a probe is due when it ends
  *     probe             the probe has not finished
@@ -69,8 +69,8 @@ static bool belongs_to_running_group(const struct resource_group *g, const struc
 
 /* Returns true if a node that does not own the group must probe whether `r` is running there. A warm resource
  * or a systemd unit is allowed to run on such a node, unless the group has `exclusive = data`. Some resource
- * types need no probe: either only haven can start them, or haven monitors them on every node all the time.
- */
+ * types need no probe: either only haven can start them, or haven monitors them on every node all the
+ * time. */
 static bool needs_standby_probe(const struct resource_group *g, const struct resource *r)
 {
         enum resource_type_id kind = r->config.kind;
@@ -305,8 +305,9 @@ void group_refresh_stray_note(struct resource_group *g)
         bool probe = note && !g->note_published && !mount;
 
         /* A note about a manually mounted file system is treated differently, because a probe would unmount
-         * the file system. Leave that note in place until resource/types/filesystem/mount_monitor.c has had time to detect the mount again.
-         * Setting `note_published` makes group_publish_stray_note() replace or delete the old note. */
+         * the file system. Leave that note in place until resource/types/filesystem/mount_monitor.c has had
+         * time to detect the mount again. Setting `note_published` makes group_publish_stray_note() replace
+         * or delete the old note. */
         if (note && (!mount || is_note_outdated_for(g, s->self, REDISCOVERY_TIME)))
                 g->note_published = true;
         if (probe && g->state == GROUP_IDLE)

@@ -197,8 +197,8 @@ static bool is_in_skipped_directory(struct applier *c, const char *dir)
 
         if (strcmp(dir, c->cached_dir) == 0)
                 return c->cached_dir_skipped;
-        /* If the cached directory is replicated, it stays in `c->cached_dir`, so that the loop need not check its
-         * ancestors again. */
+        /* If the cached directory is replicated, it stays in `c->cached_dir`, so that the loop need not check
+         * its ancestors again. */
         if (c->cached_dir_skipped)
                 c->cached_dir[0] = '\0';
         text_copy(path, sizeof(path), dir);

@@ -30,16 +30,17 @@ struct content_source {
         /* Builds the new file in `fd` by a delta transfer. Unchanged parts are copied from the older file
          * `from`, which has `size` bytes, and the rest is fetched from the primary. `fd` already has its
          * final size. If `cloned` is set, `fd` starts as a reflink of `from`; otherwise it has no data. No
-         * request may be outstanding. The callback may pass the beginning of the new file to apply_hash_received_data().
-         * Returns the same values as receive(), or -ENOENT if the whole file must be transferred. */
+         * request may be outstanding. The callback may pass the beginning of the new file to
+         * apply_hash_received_data(). Returns the same values as receive(), or -ENOENT if the whole file must
+         * be transferred. */
         int (*fetch_delta)(void *user, const struct queued_change *w, int from, uint64_t size, int fd,
                            bool cloned);
         /* Returns the content if it arrived inline with the entry, or NULL. The callback may be NULL. */
         const void *(*get_inline)(void *user, const struct queued_change *w);
         /* Returns the descriptor of an unnamed file with data that was fetched before the primary published
-         * the file (replica/prefetch.h), or -ENOENT. The data is probably the first `*ret_size` bytes of the content,
-         * and `hash` in struct applier has already hashed it. The caller closes the descriptor. The callback may
-         * be NULL. */
+         * the file (replica/prefetch.h), or -ENOENT. The data is probably the first `*ret_size` bytes of the
+         * content, and `hash` in struct applier has already hashed it. The caller closes the descriptor. The
+         * callback may be NULL. */
         int (*take_prefetched)(void *user, const struct queued_change *w, uint64_t *ret_size);
         void *user;
 };
@@ -48,8 +49,8 @@ struct content_source {
 #define SMALL_FILES_MAX 1024
 struct small_files {
         const struct applier *applier;
-        /* `count` is the number of files added. All files before the index `next` have been started. `open_count`
-         * counts the files that have been started but not yet returned by small_files_take(). */
+        /* `count` is the number of files added. All files before the index `next` have been started.
+         * `open_count` counts the files that have been started but not yet returned by small_files_take(). */
         size_t count, next, open_count;
         bool helper_running; /* the helper thread is running */
         bool has_waiter;     /* small_files_take() is waiting for a file that is being created */
@@ -88,15 +89,15 @@ struct applier {
         struct content_source source;
         struct deletion_tracker *deletions; /* may be NULL */
         struct id_map *id_map;              /* ID mapping of the connection to the primary; may be NULL */
-        const struct stat
-                *expected; /* if not NULL, the only file that may be replaced (integrity/exchange_guard.h) */
+        /* if not NULL, the only file that may be replaced (integrity/exchange_guard.h) */
+        const struct stat *expected;
 
         uint64_t timeline;     /* the primary's timeline */
         uint64_t base_version; /* version at the end of the primary's first scan */
-        struct timelines
-                primary_history; /* the earlier timelines whose changes the primary has, each up to a version */
-        struct timelines
-                local_history; /* the timelines whose changes this replica has, each up to a version */
+        /* the earlier timelines whose changes the primary has, each up to a version */
+        struct timelines primary_history;
+        /* the timelines whose changes this replica has, each up to a version */
+        struct timelines local_history;
 
         uint64_t next_work_number; /* name of the next file in the work area; never reused */
         char quarantine_dir[64]; /* quarantine directory within WORK_DIR_QUARANTINE; "" until it is created */
@@ -110,16 +111,16 @@ struct applier {
 
         /* The following fields belong to sync.c. */
         bool needs_sync; /* the tree has changes that may not be on disk yet */
-        struct batch_position
-                unsynced_position; /* the position to report once those changes are on disk (M17) */
-        /* Files that are held back up to this version may be passed to apply_release_held_files(). The value comes from the
-         * newest batch that is complete and on disk. */
+        /* the position to report once those changes are on disk (M17) */
+        struct batch_position unsynced_position;
+        /* Files that are held back up to this version may be passed to apply_release_held_files(). The value
+         * comes from the newest batch that is complete and on disk. */
         uint64_t resolved_version;
         instant unsynced_since;
         span sync_duration; /* duration of the last sync of the whole file system */
-        /* `sync_running` is true while a background thread syncs the file system. When that sync has succeeded, the
-         * position `bg_sync_position` may be reported. `bg_sync_error` and `bg_sync_duration` belong to the thread until it sets
-         * `bg_sync_done`. */
+        /* `sync_running` is true while a background thread syncs the file system. When that sync has
+         * succeeded, the position `bg_sync_position` may be reported. `bg_sync_error` and `bg_sync_duration`
+         * belong to the thread until it sets `bg_sync_done`. */
         bool sync_running;
         struct batch_position bg_sync_position;
         pthread_t sync_thread;
@@ -129,9 +130,9 @@ struct applier {
 
         struct rename_state renames;
         unsigned spool_count; /* appends that are buffered in memory (in_place.c) */
-        uint8_t appended_hashes[1024]
-                               [MIRROR_HASH_SIZE]; /* hashes of contents that were recently appended to */
-        bool hash_on_receive;                      /* received data is hashed as it arrives (stage.c) */
+        /* hashes of contents that were recently appended to */
+        uint8_t appended_hashes[1024][MIRROR_HASH_SIZE];
+        bool hash_on_receive;  /* received data is hashed as it arrives (stage.c) */
         uint64_t hashed_bytes; /* bytes of the current file that have been hashed in this way */
 
         struct small_files small_files; /* small files of the current batch */
@@ -146,20 +147,22 @@ void apply_recover_work_area(struct applier *c);
  * moved them (M14). Called when that primary is gone, and so can never report whether the files were moved or
  * deleted. */
 void apply_quarantine_held_files(struct applier *c);
-/* Starts replicating the timeline that `c->timeline`, `c->base_version` and `c->primary_history` describe, and recalculates the
- * position (M18). `again` means that this node already replicated this timeline before the process started.
- * `on` means that the timeline continues the previous one after a restart of the same primary. */
+/* Starts replicating the timeline that `c->timeline`, `c->base_version` and `c->primary_history` describe,
+ * and recalculates the position (M18). `again` means that this node already replicated this timeline before
+ * the process started. `on` means that the timeline continues the previous one after a restart of the same
+ * primary. */
 void apply_switch_timeline(struct applier *c, bool again, bool on);
-/* Starts collecting the small files of a reply from the primary. At most one apply_queued_changes() may run before
- * small_files_end(). */
+/* Starts collecting the small files of a reply from the primary. At most one apply_queued_changes() may run
+ * before small_files_end(). */
 void small_files_begin(struct small_files *s, const struct applier *c);
-/* Starts creating a file whose content arrived inline. The content must remain valid until small_files_end(). */
+/* Starts creating a file whose content arrived inline. The content must remain valid until
+ * small_files_end(). */
 void small_files_add(struct small_files *s, const struct queued_change *w);
 void small_files_end(struct small_files *s);
-/* Applies as many as possible of the entries that the primary has sent (struct queued_change in manifest/manifest.h). `told`
- * is the version up to which the primary has published all changes. `sight` is the version up to which the
- * primary knows of each vanished file whether it was moved or deleted (M6). Returns 0, or a negative errno if
- * the batch was aborted. */
+/* Applies as many as possible of the entries that the primary has sent (struct queued_change in
+ * manifest/manifest.h). `told` is the version up to which the primary has published all changes. `sight` is
+ * the version up to which the primary knows of each vanished file whether it was moved or deleted (M6).
+ * Returns 0, or a negative errno if the batch was aborted. */
 int apply_queued_changes(struct applier *c, uint64_t told, uint64_t sight);
 /* Returns true if applied changes may not be on disk yet, so that the replication position cannot advance
  * before a sync has finished. */
@@ -190,16 +193,16 @@ struct installed_file {
 
 /* Returns true if the work is to be aborted. */
 bool apply_is_stopped(const struct applier *c);
-/* Creates the wanted entry from local data. The result is part[WORK_DIR_STAGING]/`number`: the file in the work
- * area's directory WORK_DIR_STAGING whose name is `number`. Returns 0, -ENOENT if only the primary has the content,
- * or another negative errno. */
+/* Creates the wanted entry from local data. The result is part[WORK_DIR_STAGING]/`number`: the file in the
+ * work area's directory WORK_DIR_STAGING whose name is `number`. Returns 0, -ENOENT if only the primary has
+ * the content, or another negative errno. */
 int apply_stage_from_local(struct applier *c, const struct queued_change *w, uint64_t number);
 /* Works like apply_stage_from_local(), but creates a hard link to another name of the same file. */
 int apply_stage_hard_link(struct applier *c, const struct queued_change *w, uint64_t number);
 /* Creates part[WORK_DIR_STAGING]/`number` from the primary's next reply. */
 int apply_stage_from_reply(struct applier *c, const struct queued_change *w, uint64_t number);
-/* Creates part[WORK_DIR_STAGING]/`number` from prefetched data, and fetches the rest from the primary. No request may
- * be outstanding. Returns -ENOENT if nothing was prefetched or the result has the wrong hash. */
+/* Creates part[WORK_DIR_STAGING]/`number` from prefetched data, and fetches the rest from the primary. No
+ * request may be outstanding. Returns -ENOENT if nothing was prefetched or the result has the wrong hash. */
 int apply_stage_from_prefetch(struct applier *c, const struct queued_change *w, uint64_t number);
 /* Hashes received data on its way to the disk. To be called for the data of each reply. */
 void apply_hash_received_data(struct applier *c, const void *bytes, size_t n, uint64_t offset);
@@ -207,8 +210,8 @@ void apply_hash_received_data(struct applier *c, const void *bytes, size_t n, ui
 const void *apply_get_inline_content(const struct applier *c, const struct queued_change *w);
 /* Creates part[WORK_DIR_STAGING]/`number` from inline content. Returns -ENOENT if there is none. */
 int apply_stage_from_inline(struct applier *c, const struct queued_change *w, uint64_t number);
-/* Creates part[WORK_DIR_STAGING]/`number` by a delta transfer against the current file of that name. Returns -ENOENT
- * if there is no suitable file. */
+/* Creates part[WORK_DIR_STAGING]/`number` by a delta transfer against the current file of that name. Returns
+ * -ENOENT if there is no suitable file. */
 int apply_stage_from_delta(struct applier *c, const struct queued_change *w, uint64_t number);
 #define APPLY_LARGE_FILE_BYTES (1 << 20) /* minimum file size for a delta transfer */
 /* Creates the empty file part[WORK_DIR_STAGING]/`number`. Returns a descriptor or a negative errno. */
@@ -249,13 +252,13 @@ int apply_link_open_file(int fd, int at, const char *name);
 /* Sets the file's owner, extended attributes, mode and modification time. Returns 0 or a negative errno. */
 int apply_file_attributes(int fd, const struct item *is);
 int apply_file_mtime(int fd, int64_t mtime);
-/* apply_start_writeback() starts writeback of the bytes from `*out` to `size` once there are APPLY_WRITEBACK_BYTES of them, and
- * advances `*out`. This shortens the final sync of a large file. */
+/* apply_start_writeback() starts writeback of the bytes from `*out` to `size` once there are
+ * APPLY_WRITEBACK_BYTES of them, and advances `*out`. This shortens the final sync of a large file. */
 #define APPLY_WRITEBACK_BYTES (16 << 20)
 void apply_start_writeback(int fd, uint64_t size, uint64_t *out);
 /* Puts the new entry into the tree, and discards, holds back or quarantines the old one. `file` is the
- * descriptor of a new file that has no name yet, or -1. `told` is as for apply_queued_changes(). After success, the
- * caller must pass `*ret_placed` to apply_record_entry(). */
+ * descriptor of a new file that has no name yet, or -1. `told` is as for apply_queued_changes(). After
+ * success, the caller must pass `*ret_placed` to apply_record_entry(). */
 int apply_install_entry(struct applier *c, const struct queued_change *w, uint64_t number, int file,
                         uint64_t told, struct installed_file *ret_placed);
 /* Records a placed entry in the manifest. */
@@ -265,8 +268,8 @@ struct small_file *small_files_find(struct small_files *s, const struct queued_c
 /* Waits until the small file is safe against a power failure. Returns a descriptor that the caller must
  * close, or a negative errno. May be called only once for each file. */
 int small_files_take(struct small_files *s, struct small_file *f);
-/* Handles a path that the primary has stopped replicating (ITEM_SKIPPED). Returns true if the replica has a file
- * or symbolic link at that path, which stays in place. If the primary's history includes that file, its
+/* Handles a path that the primary has stopped replicating (ITEM_SKIPPED). Returns true if the replica has a
+ * file or symbolic link at that path, which stays in place. If the primary's history includes that file, its
  * version becomes VERSION_SKIPPED, so that this primary can later replace it without causing a quarantine. */
 bool apply_keep_skipped_file(struct applier *c, const struct queued_change *w, const char *path);
 /* Removes an entry from the tree. Returns 0 or a negative errno. */

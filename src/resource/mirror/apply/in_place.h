@@ -29,9 +29,9 @@ enum update_plan in_place_plan_update(struct applier *c, const struct queued_cha
                                       struct in_place_update *ret_update);
 
 #define UPDATE_IN_PLACE 1
-/* Reads the appended data from the primary's next reply. Returns UPDATE_IN_PLACE if in_place_apply_update() must
- * follow, or 0 if the file is complete as part[WORK_DIR_STAGING]/number. Returns -ENOENT if the file changed in other
- * ways than by appending. Other errors are as for apply_stage_from_reply(). */
+/* Reads the appended data from the primary's next reply. Returns UPDATE_IN_PLACE if in_place_apply_update()
+ * must follow, or 0 if the file is complete as part[WORK_DIR_STAGING]/number. Returns -ENOENT if the file
+ * changed in other ways than by appending. Other errors are as for apply_stage_from_reply(). */
 int in_place_receive_tail(struct applier *c, const struct queued_change *w, uint64_t number,
                           struct in_place_update *u);
 /* Changes the file in the tree. Whatever the result, in_place_finish_update() must follow. */

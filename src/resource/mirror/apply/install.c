@@ -209,8 +209,8 @@ static bool may_be_damage(const struct item *old, const struct item *new)
                (old->mode != new->mode || old->uid != new->uid || old->gid != new->gid);
 }
 
-/* Discards, holds back or quarantines the old entry part[WORK_DIR_SWAP]/`file`, whose path in the tree was `path`
- * (M13). `new` is the entry that replaced it, or NULL after a deletion. */
+/* Discards, holds back or quarantines the old entry part[WORK_DIR_SWAP]/`file`, whose path in the tree was
+ * `path` (M13). `new` is the entry that replaced it, or NULL after a deletion. */
 static void dispose_old_entry(struct applier *c, const char *file, uint64_t number, const char *path,
                               const struct manifest_row *old, const struct stat *before,
                               const struct item *new, uint64_t told)
@@ -337,8 +337,8 @@ static int link_staged_file(const struct applier *c, uint64_t number, int file, 
         return apply_link_open_file(file, at, name);
 }
 
-/* Works like dispose_old_entry() for an entry that is still `name` in the directory `fd` and cannot be renamed into
- * the work area (fs/cross_device.h). */
+/* Works like dispose_old_entry() for an entry that is still `name` in the directory `fd` and cannot be
+ * renamed into the work area (fs/cross_device.h). */
 static int dispose_cross_device(struct applier *c, int fd, const char *name, uint64_t number,
                                 const char *path, const struct manifest_row *old, const struct stat *before,
                                 const struct item *new, uint64_t told)
@@ -463,8 +463,8 @@ static int exchange_entry(struct applier *c, int fd, const struct queued_change 
                 return -errno;
         if (S_ISDIR(before.st_mode) && has_local_only_entries(c, path))
                 return -EBUSY;
-        /* Move the new entry to WORK_DIR_SWAP first. After a crash, a file there may be the old or the new one,
-         * so recovery quarantines it instead of discarding it. */
+        /* Move the new entry to WORK_DIR_SWAP first. After a crash, a file there may be the old or the new
+         * one, so recovery quarantines it instead of discarding it. */
         error = link_staged_file(c, number, new, at, file);
         if (error)
                 return error;
@@ -640,11 +640,11 @@ static bool remove_empty_directories(int at, const char *name)
         return unlinkat(at, name, AT_REMOVEDIR) == 0;
 }
 
-/* Handles the deletion of a path that the primary did not replicate (ITEM_SKIPPED). Returns -EBUSY and removes
- * nothing if the path is not a directory, or contains excluded entries or local data such as a mount or a
- * database. The same applies if this node's own scan has skipped the path, for example because it was a mount
- * point while this node was the primary. Otherwise the directory is removed. Any files in it were replicated
- * before the primary began to skip the path, and are quarantined. */
+/* Handles the deletion of a path that the primary did not replicate (ITEM_SKIPPED). Returns -EBUSY and
+ * removes nothing if the path is not a directory, or contains excluded entries or local data such as a mount
+ * or a database. The same applies if this node's own scan has skipped the path, for example because it was a
+ * mount point while this node was the primary. Otherwise the directory is removed. Any files in it were
+ * replicated before the primary began to skip the path, and are quarantined. */
 static int remove_skipped_path(struct applier *c, int fd, const struct queued_change *w, const char *path,
                                const struct manifest_row *old)
 {

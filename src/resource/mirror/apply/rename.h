@@ -6,13 +6,13 @@
 
 #include "resource/mirror/apply/apply.h"
 
-/* Creates part[WORK_DIR_STAGING]/`number` as a hard link to a local file with the wanted content. That file's old
- * name must be one that the primary has deleted, replaced or hard-linked. Returns false if there is no such
- * file. */
+/* Creates part[WORK_DIR_STAGING]/`number` as a hard link to a local file with the wanted content. That file's
+ * old name must be one that the primary has deleted, replaced or hard-linked. Returns false if there is no
+ * such file. */
 bool rename_reuse_file(struct applier *c, const struct queued_change *w, uint64_t number);
-/* Works like rename_reuse_file() for a file that may have been renamed and then appended to. Links the largest
- * reusable file that has at least `least` bytes and is shorter than the wanted file, and describes it in
- * `*ret_file`. The linked file is not modified. */
+/* Works like rename_reuse_file() for a file that may have been renamed and then appended to. Links the
+ * largest reusable file that has at least `least` bytes and is shorter than the wanted file, and describes it
+ * in `*ret_file`. The linked file is not modified. */
 bool rename_reuse_shorter_file(struct applier *c, const struct queued_change *w, uint64_t number,
                                uint64_t least, struct reusable_file *ret_file);
 /* Prevents the file at this name from being reused for another name, because it is updated in place. */

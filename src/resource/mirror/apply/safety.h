@@ -6,10 +6,11 @@
 
 /* Facts about a file that a replica has replaced or removed, gathered after the exchange (M13). */
 struct replaced_file {
-        bool matches_manifest;   /* the file matched its manifest row */
-        bool has_content;        /* the file is a regular file and not empty */
-        bool same_content;       /* the replacement has the same content */
-        bool missing_on_primary; /* the primary is missing this content, or a later content of this name (M9) */
+        bool matches_manifest; /* the file matched its manifest row */
+        bool has_content;      /* the file is a regular file and not empty */
+        bool same_content;     /* the replacement has the same content */
+        /* the primary is missing this content, or a later content of this name (M9) */
+        bool missing_on_primary;
         struct version_stamp stamp;
 };
 
@@ -24,8 +25,8 @@ enum disposal {
 enum disposal apply_choose_disposal(const struct timelines *history, uint64_t line,
                                     const struct replaced_file *r);
 
-/* The position of a replica after a batch (M17). It starts at `received_version`, and each entry or content that the
- * replica lacks lowers it. */
+/* The position of a replica after a batch (M17). It starts at `received_version`, and each entry or content
+ * that the replica lacks lowers it. */
 struct batch_position {
         uint64_t received_version; /* the primary has sent all entries up to this version */
         uint64_t applied_version;  /* the replica has every content up to this version, or a newer one */

@@ -329,8 +329,8 @@ const void *apply_get_inline_content(const struct applier *c, const struct queue
         hash_begin(c->hash);
         hash_add(c->hash, bytes, w->item.size);
         hash_end(c->hash, hash);
-        return memcmp(hash, w->item.hash, MIRROR_HASH_SIZE) == 0 ? bytes
-                                                                 : NULL; /* The hash must match (M12). */
+        /* The hash must match (M12). */
+        return memcmp(hash, w->item.hash, MIRROR_HASH_SIZE) == 0 ? bytes : NULL;
 }
 
 int apply_stage_from_inline(struct applier *c, const struct queued_change *w, uint64_t number)
@@ -353,8 +353,8 @@ int apply_stage_from_inline(struct applier *c, const struct queued_change *w, ui
 
 void apply_hash_received_data(struct applier *c, const void *bytes, size_t n, uint64_t offset)
 {
-        /* Only contiguous data can be hashed here. After a gap such as a hole, finish_partly_hashed_file() reads the rest
-         * back from the file and hashes it. */
+        /* Only contiguous data can be hashed here. After a gap such as a hole, finish_partly_hashed_file()
+         * reads the rest back from the file and hashes it. */
         if (!c->hash_on_receive || offset != c->hashed_bytes)
                 return;
         hash_add(c->hash, bytes, n);

@@ -1,14 +1,14 @@
 /* Ensures that a replica's data is on disk before a file becomes visible (M12) and before a position is
  * reported (M17).
  *
- * If the file system orders its writes (fs/write_order.h), it suffices to flush each new file's data. That avoids
- * waiting for the journal, which other writers share. Elsewhere the whole file system is normally synced
- * before a batch's new files become visible. That sync also makes the earlier batches durable, and so
+ * If the file system orders its writes (fs/write_order.h), it suffices to flush each new file's data. That
+ * avoids waiting for the journal, which other writers share. Elsewhere the whole file system is normally
+ * synced before a batch's new files become visible. That sync also makes the earlier batches durable, and so
  * advances the position.
  *
  * A separate sync advances the position when no more changes arrive, or when the position has waited for
- * SYNC_DELAY_MAX. That sync runs in a background thread, because it can take seconds on a busy file system and new
- * files must not wait for it. */
+ * SYNC_DELAY_MAX. That sync runs in a background thread, because it can take seconds on a busy file system
+ * and new files must not wait for it. */
 #include "resource/mirror/apply/apply.h"
 
 #include <assert.h>

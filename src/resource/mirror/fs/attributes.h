@@ -23,7 +23,8 @@ void attributes_keep_published(const struct item *published, struct item *is);
 /* Lists the entry `name` of the open directory `fd` in `haven mirror list` (backlog.h) if it has a security
  * attribute that is not replicated. Called on the primary. */
 void attributes_report_unreplicated(int fd, const char *dir, const char *name);
-/* Works like attributes_report_unreplicated() for an entry that is open as `file`. This avoids a path lookup in /proc. */
+/* Works like attributes_report_unreplicated() for an entry that is open as `file`. This avoids a path lookup
+ * in /proc. */
 void attributes_report_unreplicated_fd(int file, const char *dir, const char *name);
 /* Rereads the extended attributes of a file that has not changed since it was published as `known`. The
  * setting security-attributes may have changed since then, and with it the set of attributes to replicate.
@@ -36,5 +37,6 @@ bool attributes_has_unreplicated(void);
 /* Raises or clears the problem mirror-attributes-not-replicated. */
 void attributes_update_problem(bool is_primary);
 
-/* Removes the immutable and append-only flags from an entry and from its directory, so that a replica can change them. */
+/* Removes the immutable and append-only flags from an entry and from its directory, so that a replica can
+ * change them. */
 void attributes_clear_immutable(const struct mirror_tree *t, const char *dir, const char *name);

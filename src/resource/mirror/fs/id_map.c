@@ -123,8 +123,8 @@ static void send_name(struct id_map *o, struct channel *w, struct id_mapping *ow
         proto_send_owner_name(w, &now);
 }
 
-/* Returns true if the ID should be added to the table. Once the table has IDENTITY_CACHE_MAX IDs, an ID is added
- * only if it has a name and the replica translates IDs. */
+/* Returns true if the ID should be added to the table. Once the table has IDENTITY_CACHE_MAX IDs, an ID is
+ * added only if it has a name and the replica translates IDs. */
 static bool should_add_id(struct id_map *o, struct identity *i)
 {
         if (!o->first || o->first->number < IDENTITY_CACHE_MAX)

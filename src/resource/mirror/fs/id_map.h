@@ -19,8 +19,8 @@ struct id_map {
         bool changed;          /* on a replica: an ID has changed since the last id_map_refresh() */
         bool lookup_timed_out; /* the last lookup of id_map_reverse_lookup() has timed out */
         uint64_t generation;   /* the last seen value of identity_generation() */
-        uint64_t
-                current_checksum; /* on a replica: checksum of the current translation; 0 if it changes no ID */
+        /* on a replica: checksum of the current translation; 0 if it changes no ID */
+        uint64_t current_checksum;
         uint64_t requested_checksum; /* checksum of the translation when all entries were last received */
         uint64_t applied_checksum;   /* checksum of the translation that the local files have */
 };

@@ -29,8 +29,8 @@ struct process_search {
         int root;
         struct stat root_stat;
         dev_t device; /* the tree's device number according to the mount table */
-        /* whether the tree's normal mount has the nodiratime flag; write_protect.c inverts it on the read-only
-         * mount */
+        /* whether the tree's normal mount has the nodiratime flag; write_protect.c inverts it on the
+         * read-only mount */
         bool nodiratime;
         size_t count;
         ino_t examined[NAMESPACES_MAX];

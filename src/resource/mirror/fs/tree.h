@@ -50,7 +50,8 @@ int tree_restore_work_area(const struct mirror_tree *t);
  * no disk is missing. */
 bool tree_is_replaced(const struct mirror_tree *t);
 
-/* Opens a path below the root without following symbolic links or crossing mounts. Returns a descriptor or a negative errno. */
+/* Opens a path below the root without following symbolic links or crossing mounts. Returns a descriptor or a
+ * negative errno. */
 int tree_open_path(const struct mirror_tree *t, const char *path, int flags);
 /* Opens the directory `dir` ("a/b", or "" for the root). Returns a descriptor that the caller must close, or
  * a negative errno. */
@@ -73,8 +74,8 @@ bool tree_is_mount(const struct mirror_tree *t, const char *dir, const char *nam
 int tree_get_marker(const struct mirror_tree *t, char mark[static TREE_MARKER_SIZE]);
 int tree_set_marker(const struct mirror_tree *t, const char *mark);
 
-/* An operator's command from `haven files`. TREE_COMMAND_NEW_DISK declares that the directory is on a new disk, and
- * TREE_COMMAND_AUTHORITATIVE that its files are authoritative. */
+/* An operator's command from `haven files`. TREE_COMMAND_NEW_DISK declares that the directory is on a new
+ * disk, and TREE_COMMAND_AUTHORITATIVE that its files are authoritative. */
 enum tree_command { TREE_COMMAND_NONE, TREE_COMMAND_NEW_DISK, TREE_COMMAND_AUTHORITATIVE };
 /* Reads and removes the pending command. The argument is a path, because the tree may not be open. */
 enum tree_command tree_consume_command(const char *path);
@@ -90,8 +91,8 @@ struct tree_xattr {
         const char *name;
         size_t size; /* size of the value, which ends at the new offset */
 };
-/* Reads the attribute at `*offset` of a buffer from tree_get_xattrs(), and advances the offset. Returns false if
- * no complete attribute is left. */
+/* Reads the attribute at `*offset` of a buffer from tree_get_xattrs(), and advances the offset. Returns false
+ * if no complete attribute is left. */
 bool tree_next_xattr(const uint8_t *extra, size_t size, size_t *offset, struct tree_xattr *ret);
 
 /* Syncs the tree's whole file system. Returns 0 or a negative errno. */

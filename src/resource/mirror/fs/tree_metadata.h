@@ -7,7 +7,8 @@
 
 struct tree_metadata {
         char marker[TREE_MARKER_SIZE]; /* the mark of the open tree */
-        int64_t work_area_missing_ms; /* when the work area was first found incomplete; 0 while it is complete */
+        /* when the work area was first found incomplete; 0 while it is complete */
+        int64_t work_area_missing_ms;
 };
 
 /* Returns true if the open tree is the directory that was mirrored before. `found` is the mark on the tree,

@@ -32,8 +32,8 @@ enum checker_result {
         CHECKER_MISMATCH
 };
 
-/* Opens a checker. The caller must have set `mirror`, `progress`, `user` and `auto_repair`. On failure, returns
- * false with the reason in `why`, and checker_close() is not needed. */
+/* Opens a checker. The caller must have set `mirror`, `progress`, `user` and `auto_repair`. On failure,
+ * returns false with the reason in `why`, and checker_close() is not needed. */
 bool checker_open(struct checker *c, const char *directory, char why[static TREE_ERROR_SIZE]);
 void checker_close(struct checker *c);
 /* Reports progress to the callback. Returns false if the work has been stopped. */

@@ -51,8 +51,9 @@ static bool is_certain_damage(struct scan *l, int at, const char *name, bool lin
         if (fd == -1)
                 return false;
         bool corrupt = damage_classify(fd) == DAMAGE_CORRUPT;
-        /* Read the queued events, so that the record of writes is current. Their paths go into `event_paths`, not
-         * `rescan_paths`, because the changes listed in `rescan_paths` may be older than `changes_since_ms`. */
+        /* Read the queued events, so that the record of writes is current. Their paths go into `event_paths`,
+         * not `rescan_paths`, because the changes listed in `rescan_paths` may be older than
+         * `changes_since_ms`. */
         file_events_read(l->file_events, l->event_paths);
         corrupt = corrupt &&
                   write_tracker_unwritten_since(file_events_write_tracker(l->file_events), fd,

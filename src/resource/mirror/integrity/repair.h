@@ -24,8 +24,8 @@ bool repair_is_comparison_done(uint64_t ticket, uint64_t *ret_missing);
 
 /* --- repair.c: for the role's thread --- */
 
-/* Carries out the submitted work on the primary. This may end the timeline, in which case `l->serving` becomes
- * false. */
+/* Carries out the submitted work on the primary. This may end the timeline, in which case `l->serving`
+ * becomes false. */
 void repair_on_primary(struct mirror_primary *l);
 /* Carries out the submitted work on a replica. No reply from the primary may be outstanding. Returns 0 or
  * -ENOTCONN. */

@@ -67,10 +67,10 @@ static bool mark_content_missing(void *user, const struct content_record *c)
         return true;
 }
 
-/* Moves the contents of two lists to the list of contents that this node is missing (M9). CONTENT_VANISHED has
- * files that had vanished from their names, and had not been found again when the previous primary stopped;
- * they may exist nowhere. CONTENT_MISSING_ON_PRIMARY has what the previous primary was itself missing. Both lists are
- * emptied, because their version numbers refer to the previous primary's timeline. */
+/* Moves the contents of two lists to the list of contents that this node is missing (M9). CONTENT_VANISHED
+ * has files that had vanished from their names, and had not been found again when the previous primary
+ * stopped; they may exist nowhere. CONTENT_MISSING_ON_PRIMARY has what the previous primary was itself
+ * missing. Both lists are emptied, because their version numbers refer to the previous primary's timeline. */
 static void inherit_missing_contents(struct manifest *m)
 {
         manifest_content_for_each(m, CONTENT_VANISHED, mark_content_missing, m);
@@ -87,8 +87,8 @@ static bool mark_name_missing(void *user, const char *dir, const struct manifest
 
 /* Records the disk images of running virtual machines as missing (M9). This node does not have their
  * published content, because the virtual machine has written to them since, and a power failure may have lost
- * those writes. Does the same for every file that a former primary stopped replicating (VERSION_SKIPPED), because
- * another node may have a newer state of that file. */
+ * those writes. Does the same for every file that a former primary stopped replicating (VERSION_SKIPPED),
+ * because another node may have a newer state of that file. */
 static void mark_skipped_files_missing(struct mirror *m, const struct timelines *mine)
 {
         struct scan l = {.hash = m->hash, .manifest = m->manifest};

@@ -38,8 +38,8 @@ struct item {
         uint32_t mode, uid, gid; /* `mode` excludes the file type bits */
         uint64_t size;           /* size of a regular file */
         int64_t mtime;           /* ns since 1970 */
-        uint64_t
-                hard_link_id; /* names with the same value are hard links to one file (M5); 0 for a single name */
+        /* names with the same value are hard links to one file (M5); 0 for a single name */
+        uint64_t hard_link_id;
         uint8_t hash[MIRROR_HASH_SIZE];
         size_t extra_size;
         uint8_t *extra; /* extended attributes or link target; owned by the item */

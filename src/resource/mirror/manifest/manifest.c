@@ -50,8 +50,9 @@ static const char temp_schema_sql[] =
 #define QUEUE_COLUMNS    "dir, name, " ITEM_COLUMNS ", line, version, born, first, part, state, place, replaced"
 #define REUSABLE_COLUMNS "dir, name, hash, size, shared, deleted"
 
-/* Decides what happens when a hash is already in a content list. CONTENT_VANISHED (0) and CONTENT_UNLINKED_NAMES (3)
- * always take the new values. The other lists keep the values with the newer stamp. */
+/* Decides what happens when a hash is already in a content list. CONTENT_VANISHED (0) and
+ * CONTENT_UNLINKED_NAMES (3) always take the new values. The other lists keep the values with the newer
+ * stamp. */
 #define CONTENT_UPSERT_CLAUSE                                                                                \
         "ON CONFLICT(list, hash) DO UPDATE SET version = excluded.version, born = excluded.born "            \
         "WHERE list IN (0, 3) OR (excluded.born, excluded.version) > (born, version)"

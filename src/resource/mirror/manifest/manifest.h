@@ -20,9 +20,9 @@ struct manifest_row {
         uint64_t inode; /* the local inode number */
         int64_t ctime;  /* the ctime for which `item` is valid; 0 if the next scan must read the entry */
         struct version_stamp stamp;
-        /* `content_version` is the version in which this content appeared, and `name_version` the one in which this name
-         * appeared. Both refer to the timeline in `stamp`, and are 0 if that was before the timeline
-         * began. */
+        /* `content_version` is the version in which this content appeared, and `name_version` the one in
+         * which this name appeared. Both refer to the timeline in `stamp`, and are 0 if that was before the
+         * timeline began. */
         uint64_t content_version, name_version;
         bool missing; /* the last scan did not find the entry (M6) */
 };
@@ -32,7 +32,8 @@ struct manifest_rows {
         struct manifest_row *row;
 };
 
-/* Optional: tunes SQLite for the whole process. Call it before the first manifest_open() and before any thread starts. */
+/* Optional: tunes SQLite for the whole process. Call it before the first manifest_open() and before any
+ * thread starts. */
 void manifest_configure_sqlite(void);
 
 void manifest_row_destroy(struct manifest_row *r);
@@ -60,8 +61,8 @@ int manifest_sync(struct manifest *m);
 bool manifest_is_damaged(void);
 /* Checks the whole manifest for damage. Must be called outside of a transaction. */
 void manifest_check_integrity(struct manifest *m);
-/* Erases everything except the named values (manifest_get_bytes()), which are kept if all of them are readable.
- * Returns 0 with an open transaction that the caller must commit, or a negative errno. */
+/* Erases everything except the named values (manifest_get_bytes()), which are kept if all of them are
+ * readable. Returns 0 with an open transaction that the caller must commit, or a negative errno. */
 int manifest_begin_rebuild(struct manifest *m);
 
 /* Releases the memory that a large operation has used. Must be called outside of a transaction. */
@@ -91,8 +92,8 @@ void manifest_update_stamp(struct manifest *m, const char *dir, const struct man
 void manifest_update_inode(struct manifest *m, const char *dir, const char *name, uint64_t inode,
                            int64_t ctime);
 
-typedef bool manifest_row_fn(void *user, const char *dir,
-                             const struct manifest_row *r); /* returns false to stop */
+/* returns false to stop */
+typedef bool manifest_row_fn(void *user, const char *dir, const struct manifest_row *r);
 /* Calls `on_row` for each existing regular file with this content. */
 void manifest_find_by_hash(struct manifest *m, const uint8_t hash[static MIRROR_HASH_SIZE],
                            manifest_row_fn *on_row, void *user);
@@ -115,8 +116,8 @@ bool manifest_is_active_vm_image(struct manifest *m, uint64_t inode, const char 
 /* Calls `on_row` for each disk image of a virtual machine that runs on this node or on the primary
  * (ITEM_VM_IMAGE_MARKER). */
 void manifest_for_each_vm_image(struct manifest *m, manifest_row_fn *on_row, void *user);
-/* Calls `on_row` for each entry of the timeline `after.timeline` whose version is higher than `after.version`,
- * including deleted entries. */
+/* Calls `on_row` for each entry of the timeline `after.timeline` whose version is higher than
+ * `after.version`, including deleted entries. */
 void manifest_for_each_change(struct manifest *m, struct version_stamp after, manifest_row_fn *on_row,
                               void *user);
 void manifest_for_each_row(struct manifest *m, manifest_row_fn *on_row, void *user);
@@ -129,8 +130,8 @@ uint64_t manifest_count_files(struct manifest *m);
 
 /* Gives the stamp `s` to every entry whose stamp the history `l` does not contain. */
 void manifest_restamp(struct manifest *m, const struct timelines *l, struct version_stamp s);
-/* Moves the entries with the version VERSION_SKIPPED from the timeline `from` to the timeline `to`. Used when the
- * same primary has begun a new timeline after a restart. */
+/* Moves the entries with the version VERSION_SKIPPED from the timeline `from` to the timeline `to`. Used when
+ * the same primary has begun a new timeline after a restart. */
 void manifest_carry_over_skipped(struct manifest *m, uint64_t from, uint64_t to);
 /* Makes the next scan reread the entries of the timeline `after.timeline` whose version is higher than
  * `after.version`. */
@@ -143,18 +144,18 @@ uint64_t manifest_prune_tombstones(struct manifest *m, uint64_t line, unsigned k
 
 /* The manifest keeps these lists of hashes, whose entries are struct content_record:
  *
- * CONTENT_VANISHED has the contents that are "out of sight": they have vanished from their names, and the primary
- * does not know yet whether they were moved or deleted (M6). `version` says when the content vanished, and
- * `origin` is like `content_version` in struct manifest_row.
+ * CONTENT_VANISHED has the contents that are "out of sight": they have vanished from their names, and the
+ * primary does not know yet whether they were moved or deleted (M6). `version` says when the content
+ * vanished, and `origin` is like `content_version` in struct manifest_row.
  *
  * CONTENT_MISSING has the contents that this node should have but has lost, for example in a power failure
- * (M9). On a replica, CONTENT_MISSING_ON_PRIMARY is a copy of the primary's CONTENT_MISSING. Both lists also hold the
- * hashes of the affected paths (hash_path()). For a path, `origin` and `version` are the timeline and version
- * of the newest lost content. A node that has an older version of that path must keep it.
+ * (M9). On a replica, CONTENT_MISSING_ON_PRIMARY is a copy of the primary's CONTENT_MISSING. Both lists also
+ * hold the hashes of the affected paths (hash_path()). For a path, `origin` and `version` are the timeline
+ * and version of the newest lost content. A node that has an older version of that path must keep it.
  *
- * CONTENT_UNLINKED_NAMES has the path hashes of files that have lost their name and have not been found under another
- * one yet. It covers this node's current and previous run as primary. `origin` is the inode. `version` says
- * when the name was lost, or is 0 if that was before the end of this run's first scan.
+ * CONTENT_UNLINKED_NAMES has the path hashes of files that have lost their name and have not been found under
+ * another one yet. It covers this node's current and previous run as primary. `origin` is the inode.
+ * `version` says when the name was lost, or is 0 if that was before the end of this run's first scan.
  *
  * CONTENT_REPLACING has the contents that replaced a shorter file instead of being appended to it (M25). */
 enum content_list {
@@ -179,26 +180,27 @@ void manifest_content_for_each(struct manifest *m, enum content_list list, conte
 /* Looks up a hash in a list. Returns false if it is not there. */
 bool manifest_content_get(struct manifest *m, enum content_list list,
                           const uint8_t hash[static MIRROR_HASH_SIZE], struct content_record *ret_content);
-/* Ages CONTENT_UNLINKED_NAMES when a new run as primary begins. The names from the previous run stay for one more run,
- * and older names are removed. */
+/* Ages CONTENT_UNLINKED_NAMES when a new run as primary begins. The names from the previous run stay for one
+ * more run, and older names are removed. */
 void manifest_expire_unlinked_names(struct manifest *m);
 /* Adds the hashes of all former paths of a lost file to CONTENT_MISSING, with the stamp `s`. `name` is the
- * hash of the file's current path. The former paths come from CONTENT_UNLINKED_NAMES and from the recorded renames,
- * including those of former primaries. */
+ * hash of the file's current path. The former paths come from CONTENT_UNLINKED_NAMES and from the recorded
+ * renames, including those of former primaries. */
 void manifest_mark_old_names_missing(struct manifest *m, const uint8_t name[static MIRROR_HASH_SIZE],
                                      uint64_t inode, struct version_stamp s);
 /* Removes the contents that exist in the tree from CONTENT_MISSING. */
 void manifest_clear_recovered_content(struct manifest *m);
 
-/* A rename: the file at `new_path_hash` was previously at `old_path_hash` (both from hash_path()), and `stamp` says when it
- * moved. Every replica receives these records, because it may become the next primary (M9). */
+/* A rename: the file at `new_path_hash` was previously at `old_path_hash` (both from hash_path()), and
+ * `stamp` says when it moved. Every replica receives these records, because it may become the next primary
+ * (M9). */
 struct rename_record {
         uint8_t new_path_hash[MIRROR_HASH_SIZE], old_path_hash[MIRROR_HASH_SIZE];
         struct version_stamp stamp;
 };
 void manifest_add_rename(struct manifest *m, const struct rename_record *f);
-/* Records that the file `inode` has reappeared at `f->name`. Each name that CONTENT_UNLINKED_NAMES lists for this
- * inode becomes a rename to `f->name`, and is removed from that list. */
+/* Records that the file `inode` has reappeared at `f->name`. Each name that CONTENT_UNLINKED_NAMES lists for
+ * this inode becomes a rename to `f->name`, and is removed from that list. */
 void manifest_resolve_renames(struct manifest *m, const struct rename_record *f, uint64_t inode);
 typedef bool rename_record_fn(void *user, const struct rename_record *f);
 /* Calls `on_former` for each rename in the timeline `after.timeline` whose version is higher than
@@ -255,8 +257,8 @@ void change_queue_remove(struct manifest *m, const char *dir, const char *name);
  * primary has sent its full listing, which then has every entry that should exist. */
 void change_queue_delete_unlisted(struct manifest *m, struct version_stamp s);
 uint64_t change_queue_count(struct manifest *m);
-/* Returns true if the primary has published the deletion of this name. Deletions that change_queue_delete_unlisted() has
- * added do not count. */
+/* Returns true if the primary has published the deletion of this name. Deletions that
+ * change_queue_delete_unlisted() has added do not count. */
 bool change_queue_has_tombstone(struct manifest *m, const char *dir, const char *name);
 /* Returns true if the name is to be removed, including by change_queue_delete_unlisted(). */
 bool change_queue_has_deletion(struct manifest *m, const char *dir, const char *name);
@@ -278,8 +280,8 @@ struct reusable_file {
         char dir[ITEM_PATH_SIZE], name[ITEM_NAME_SIZE];
         uint8_t hash[MIRROR_HASH_SIZE];
         uint64_t size;
-        /* the new value of the item's `hard_link_id` if the file gains hard links; 0 if its name is deleted or
-         * replaced */
+        /* the new value of the item's `hard_link_id` if the file gains hard links; 0 if its name is deleted
+         * or replaced */
         uint64_t hard_link_id;
         bool deleted;
 };

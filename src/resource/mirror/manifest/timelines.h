@@ -26,8 +26,8 @@ struct version_stamp {
 
 #define TIMELINES_MAX 64
 
-/* A history, sorted by timeline number. Beyond TIMELINES_MAX, the oldest timeline is dropped, and its files then
- * count as changes that the primary does not know. */
+/* A history, sorted by timeline number. Beyond TIMELINES_MAX, the oldest timeline is dropped, and its files
+ * then count as changes that the primary does not know. */
 struct timelines {
         size_t count;
         struct version_stamp entries[TIMELINES_MAX];

@@ -315,7 +315,8 @@ static size_t try_compress(struct channel *w, uint8_t *to, size_t capacity, cons
         return 0;
 }
 
-/* Copies the frame to `w->compressed`, compressed if that helps. The first byte says whether it is compressed. */
+/* Copies the frame to `w->compressed`, compressed if that helps. The first byte says whether it is
+ * compressed. */
 static size_t compress_frame(struct channel *w, size_t n)
 {
         size_t packed = try_compress(w, w->compressed + 1, COMPRESSED_FRAME_MAX - 1, w->send_frame, n);

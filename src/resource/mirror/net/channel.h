@@ -54,11 +54,12 @@ void channel_interrupt(struct channel *w);
  * the connection. */
 void channel_set_rate_limit(struct channel *w, const _Atomic uint64_t *rate);
 
-/* Begins a message of at most `size` bytes, and returns the writer for its content. After channel_end_message(), the
- * message is buffered until channel_flush() or until the frame is full. */
+/* Begins a message of at most `size` bytes, and returns the writer for its content. After
+ * channel_end_message(), the message is buffered until channel_flush() or until the frame is full. */
 struct writer *channel_begin_message(struct channel *w, uint8_t tag, size_t size);
 void channel_end_message(struct channel *w);
-/* Returns the buffer of CHANNEL_LARGE_MESSAGE_MAX bytes for the content of a large message, or NULL if out of memory. */
+/* Returns the buffer of CHANNEL_LARGE_MESSAGE_MAX bytes for the content of a large message, or NULL if out of
+ * memory. */
 uint8_t *channel_large_buffer(struct channel *w);
 /* Sends the buffered messages, and then the first `n` bytes of that buffer, which is overwritten. The peer
  * must have announced that it accepts large messages. The return value is as for channel_flush(). */

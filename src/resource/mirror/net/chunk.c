@@ -11,9 +11,9 @@
 #define CHUNK_SIZE_MIN     (16U << 10)
 #define CHUNK_SIZE_AVERAGE (64U << 10)
 #define BUFFER_SIZE        (4 * CHUNK_SIZE_MAX)
-/* A boundary is where these bits of the fingerprint are zero. The stricter mask applies before the CHUNK_SIZE_AVERAGE
- * size, and the looser mask after it. The masks use the upper bits, because those depend on the most input
- * bytes. */
+/* A boundary is where these bits of the fingerprint are zero. The stricter mask applies before the
+ * CHUNK_SIZE_AVERAGE size, and the looser mask after it. The masks use the upper bits, because those depend
+ * on the most input bytes. */
 #define MASK_STRICT (((1ULL << 18) - 1) << 46)
 #define MASK_LOOSE  (((1ULL << 14) - 1) << 50)
 

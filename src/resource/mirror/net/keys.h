@@ -10,7 +10,7 @@
 
 /* Derives the nodes' key. `data` is the result of key_derive_replication_password() (net/heartbeat/key.h). */
 void mirror_derive_node_key(const char *data, uint8_t ret_secret[static MIRROR_KEY_SIZE]);
-/* Derives a receiver's key. `of` is the result of mirror_derive_node_key(), and `mirror` is the name in struct
- * mirror_settings (ipc.h). */
+/* Derives a receiver's key. `of` is the result of mirror_derive_node_key(), and `mirror` is the name in
+ * struct mirror_settings (ipc.h). */
 void mirror_derive_receiver_key(const uint8_t of[static MIRROR_KEY_SIZE], const char *mirror,
                                 const char *receiver, uint8_t ret_secret[static MIRROR_KEY_SIZE]);

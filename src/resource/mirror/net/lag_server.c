@@ -13,8 +13,8 @@ _Static_assert(LAG_REQUEST_SIZE == CHANNEL_HELLO_SIZE, "the door reads as many b
 static struct {
         pthread_mutex_t lock;
         struct lag_response lag;
-        int64_t at_ms,
-                began_ms; /* times of the latest and the first call of lag_server_update(); 0 before the first */
+        /* times of the latest and the first call of lag_server_update(); 0 before the first */
+        int64_t at_ms, began_ms;
         bool owned;
 } lag_state = {.lock = PTHREAD_MUTEX_INITIALIZER, .lag = {.role = LAG_NO_REPLICA}};
 

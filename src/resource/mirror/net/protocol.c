@@ -188,8 +188,8 @@ void proto_decode_changes_request(struct reader *r, struct proto_changes_request
         ret->long_poll_ms = reader_get_u32(r);
         ret->unfinished = reader_get_u64(r);
         ret->position = reader_get_u64(r);
-        ret->inline_budget =
-                reader_remaining(r) ? reader_get_u32(r) : 0; /* Release 0.1.0 does not send this field. */
+        /* Release 0.1.0 does not send this field. */
+        ret->inline_budget = reader_remaining(r) ? reader_get_u32(r) : 0;
         r->failed |= ret->after_version > INT64_MAX;
 }
 

@@ -1,6 +1,6 @@
-/* The replication protocol between a replica and the primary, carried by channel.h. The replica sends requests,
- * and the primary replies in order. The say_*() functions encode messages, and the hear_*() functions decode
- * them.
+/* The replication protocol between a replica and the primary, carried by channel.h. The replica sends
+ * requests, and the primary replies in order. The say_*() functions encode messages, and the hear_*()
+ * functions decode them.
  *
  * For compatibility between releases, a new field goes at the end of a message, or into a message with a new
  * tag. */
@@ -65,8 +65,8 @@ struct proto_welcome {
         struct timelines history;
         bool supports_chunks;        /* the primary supports PROTO_GET_CHUNK_LIST */
         uint64_t continued_timeline; /* the same primary's timeline that this one continues, or 0 */
-        char exclude
-                [MIRROR_EXCLUDE_BYTES]; /* the primary's patterns; earlier releases neither send nor read them */
+        /* the primary's patterns; earlier releases neither send nor read them */
+        char exclude[MIRROR_EXCLUDE_BYTES];
 };
 struct proto_changes_request {
         /* send the changes after this version */
@@ -78,8 +78,8 @@ struct proto_changes_request {
         uint32_t inline_budget; /* maximum total bytes of inline content in the reply */
 };
 struct proto_changes_end {
-        /* All changes up to `version` have been sent. For each file that vanished up to the version `resolved_version`,
-         * the primary knows whether it was moved or deleted (M6). */
+        /* All changes up to `version` have been sent. For each file that vanished up to the version
+         * `resolved_version`, the primary knows whether it was moved or deleted (M6). */
         uint64_t version, resolved_version;
         /* the reply was a full listing */
         bool full_listing;
@@ -106,8 +106,8 @@ void proto_send_rename(struct channel *w, const struct rename_record *f);
 void proto_send_owner_name(struct channel *w, const struct identity *i);
 void proto_send_ready(struct channel *w);
 void proto_send_changes_request(struct channel *w, const struct proto_changes_request *a);
-/* `replaced` tells the replica that it must not append to its old file (struct queued_change). Earlier releases
- * neither send nor read this flag. */
+/* `replaced` tells the replica that it must not append to its old file (struct queued_change). Earlier
+ * releases neither send nor read this flag. */
 void proto_send_entry(struct channel *w, const char *dir, const struct manifest_row *r, bool replaced);
 void proto_send_changes_end(struct channel *w, const struct proto_changes_end *t);
 /* `tag` is PROTO_GET_FILE, PROTO_GET_RANGE, PROTO_GET_BLOCK_HASHES or PROTO_GET_CHUNK_LIST. */
@@ -134,7 +134,7 @@ void proto_decode_changes_request(struct reader *r, struct proto_changes_request
  * because a later release may send an item that this one cannot decode. */
 void proto_decode_entry(struct reader *r, struct queued_change *ret);
 void proto_decode_changes_end(struct reader *r, struct proto_changes_end *ret);
-void proto_decode_root_attributes(struct reader *r,
-                                  struct item *ret); /* On success, the caller must release the item. */
+/* On success, the caller must release the item. */
+void proto_decode_root_attributes(struct reader *r, struct item *ret);
 void proto_decode_file_request(struct reader *r, struct proto_file_request *ret);
 void proto_decode_upload(struct reader *r, struct proto_upload *ret);

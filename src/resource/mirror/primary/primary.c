@@ -148,8 +148,8 @@ static void scan_for_old_names(struct mirror_primary *l)
         k->defer_renames = k->found_rename = false;
 }
 
-/* Scans all marked paths once, without the postponed ones if `l->skip_deferred` is set. Returns false if nothing was
- * marked. */
+/* Scans all marked paths once, without the postponed ones if `l->skip_deferred` is set. Returns false if
+ * nothing was marked. */
 static bool scan_once(struct mirror_primary *l)
 {
         struct mirror *m = l->mirror;
@@ -191,8 +191,8 @@ static bool scan_once(struct mirror_primary *l)
              * be sent to the replicas repeatedly. */
             l->in_full_scan)
                 manifest_set_number(m->manifest, "version", k->version);
-        /* If the commit fails, the scan's results are lost. Schedule a full scan, and undo advance_resolved_version(),
-         * because the moved files that this scan found are not recorded. */
+        /* If the commit fails, the scan's results are lost. Schedule a full scan, and undo
+         * advance_resolved_version(), because the moved files that this scan found are not recorded. */
         if (manifest_commit(m->manifest) < 0) {
                 l->next_full_scan_ms = 0;
                 l->resolved_version = sight;
@@ -327,8 +327,8 @@ bool primary_scan_full(struct mirror_primary *l)
                 l->unscanned_ms = m->file_events && whole ? NOTHING_UNPUBLISHED : began;
         int64_t now = mirror_now_ms(), each = (int64_t)l->scan.files / SCANNED_FILES_PER_MS;
         l->full_scan_duration_ms = now - began;
-        /* The pause before the next full scan depends on `full_scan_duration_ms`. The first scan also reads all contents,
-         * which later scans do not, so estimate their duration from the number of files. */
+        /* The pause before the next full scan depends on `full_scan_duration_ms`. The first scan also reads
+         * all contents, which later scans do not, so estimate their duration from the number of files. */
         if (!l->serving && l->full_scan_duration_ms > each)
                 l->full_scan_duration_ms = each;
         int64_t pause = full_scan_pause_ms(l), least = !whole           ? BUSY_SCAN_INTERVAL_MS
@@ -505,8 +505,8 @@ void primary_role_end(struct mirror_primary *l)
 
         mirror_server_stop(m->server, "has stopped sending files; this replica reconnects automatically");
         snapshot_discard_all(&l->scan);
-        path_set_move(&l->scan.rescan_paths,
-                      &m->dirty_paths); /* Leave the marks for the next role's scans. */
+        /* Leave the marks for the next role's scans. */
+        path_set_move(&l->scan.rescan_paths, &m->dirty_paths);
         path_set_move(&l->scan.busy_paths, &m->dirty_paths);
         pending_clear(&l->scan.pending);
         growing_files_unwatch_all();
@@ -514,8 +514,8 @@ void primary_role_end(struct mirror_primary *l)
         m->fully_scanned = l->serving && m->file_events && l->next_full_scan_ms != 0;
 }
 
-/* Runs one scan of the marked paths. Scans are at least BURST_SCAN_INTERVAL_MS ms apart, or RESCAN_DELAY_MS ms during sustained
- * writing.
+/* Runs one scan of the marked paths. Scans are at least BURST_SCAN_INTERVAL_MS ms apart, or RESCAN_DELAY_MS
+ * ms during sustained writing.
  *
  * Returns false without scanning if another directory has replaced the tree, so that the removal of the old
  * directory is not published as deletions. One check per scan suffices, because a deletion is published only
@@ -597,8 +597,8 @@ static bool run_iteration(struct mirror_primary *l)
                 return true;
         if (atomic_load(&m->shutdown_requested)) {
                 primary_shut_down(l);
-                update_status(
-                        l); /* Report the final position. A later start on this node is checked against it. */
+                /* Report the final position. A later start on this node is checked against it. */
+                update_status(l);
                 return false;
         }
         /* A replica knows a newer timeline: a split brain has healed, and this node remains the primary. */

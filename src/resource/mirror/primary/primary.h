@@ -1,5 +1,5 @@
-/* The individual steps of the primary role. primary_role_run() (mirror.h) repeats them in the primary's thread until
- * the role ends. */
+/* The individual steps of the primary role. primary_role_run() (mirror.h) repeats them in the primary's
+ * thread until the role ends. */
 #pragma once
 
 #include "base/instant.h"
@@ -9,10 +9,10 @@
 struct mirror_primary {
         struct mirror *mirror;
         struct scan scan;
-        struct timelines
-                history; /* the earlier timelines whose changes this primary has, each up to a version */
-        uint64_t
-                continued_timeline; /* this node's previous timeline if only haven-mirror has restarted since, or 0 */
+        /* the earlier timelines whose changes this primary has, each up to a version */
+        struct timelines history;
+        /* this node's previous timeline if only haven-mirror has restarted since, or 0 */
+        uint64_t continued_timeline;
         int64_t full_scan_duration_ms; /* duration of the last full scan, in ms */
         /* for each file that vanished up to this version, the primary knows whether it was moved or deleted
          * (M6) */
@@ -23,23 +23,23 @@ struct mirror_primary {
         int64_t retry_ms; /* minimum pause after a full scan with read errors; 0 if the last one had none */
         /* The age of unpublished changes (M20). Times are from mirror_now_ms(). */
         int64_t events_read_ms; /* file events up to this time have been processed */
-        /* changes after this time may stay unnoticed until the next full scan; NOTHING_UNPUBLISHED if there are
-         * none */
+        /* changes after this time may stay unnoticed until the next full scan; NOTHING_UNPUBLISHED if there
+         * are none */
         int64_t unscanned_ms;
         /* The following fields belong to sync.c. */
-        uint64_t synced_version,
-                checkpoint_version; /* the newest version on disk, for the tree and for the manifest */
+        /* the newest version on disk, for the tree and for the manifest */
+        uint64_t synced_version, checkpoint_version;
         int64_t synced_ms, checkpoint_ms;
         bool unpublished; /* the value of "unpublished" in the manifest */
         uint64_t quarantined_count;
         char read_error[TREE_ERROR_SIZE]; /* the latest read error since the last full scan, or "" */
-        int64_t next_full_scan_ms, next_sync_ms,
-                next_busy_scan_ms; /* when the next full scan, sync and scan of busy files are due */
-        int64_t next_sweep_ms,
-                busy_problem_until_ms; /* when snapshot_sweep() is due; expiry for busy_problem_update() */
-        int64_t next_rescan_ms;        /* when the scan of look.again is due */
-        instant last_scan_end,
-                burst_start; /* end of the last scan that had work, and start of the current burst of such scans */
+        /* when the next full scan, sync and scan of busy files are due */
+        int64_t next_full_scan_ms, next_sync_ms, next_busy_scan_ms;
+        /* when snapshot_sweep() is due; expiry for busy_problem_update() */
+        int64_t next_sweep_ms, busy_problem_until_ms;
+        int64_t next_rescan_ms; /* when the scan of look.again is due */
+        /* end of the last scan that had work, and start of the current burst of such scans */
+        instant last_scan_end, burst_start;
         bool skip_deferred;       /* the next scan leaves out the postponed paths in `scan.again` */
         bool in_full_scan;        /* a full scan is in progress */
         bool has_missing_content; /* the manifest may list missing contents (M9) */
@@ -54,14 +54,15 @@ void primary_role_init(struct mirror_primary *l, struct mirror *m);
  * stopped, or another negative errno. */
 int primary_begin_timeline(struct mirror_primary *l);
 /* Stops serving the current timeline if a scan has found a change to a damaged file, which may be published
- * only in a new timeline (integrity/damage_filter.h). Returns true in that case; the caller must then call primary_begin_timeline(). */
+ * only in a new timeline (integrity/damage_filter.h). Returns true in that case; the caller must then call
+ * primary_begin_timeline(). */
 bool primary_end_timeline_if_needed(struct mirror_primary *l);
 /* Scans all marked paths once and publishes the changes. Returns false if nothing was marked. */
 bool primary_scan_and_publish(struct mirror_primary *l);
 /* Scans the whole tree. Returns false if the scan must be repeated. */
 bool primary_scan_full(struct mirror_primary *l);
-/* Returns the time (mirror_now_ms()) up to which all changes are published, or NOTHING_UNPUBLISHED if no change is
- * waiting. File events that have not been read yet are not considered. */
+/* Returns the time (mirror_now_ms()) up to which all changes are published, or NOTHING_UNPUBLISHED if no
+ * change is waiting. File events that have not been read yet are not considered. */
 int64_t primary_unpublished_since(const struct mirror_primary *l);
 /* Makes all published changes durable on this node. */
 void primary_sync_tree(struct mirror_primary *l);

@@ -13,8 +13,8 @@ struct publish_request {
         struct publish_request *next;
         int64_t requested_ms;
         bool scanned; /* a complete scan has begun after `requested_ms` */
-        struct version_stamp
-                result; /* the position that contains those changes; `timeline` is 0 until it is known */
+        /* the position that contains those changes; `timeline` is 0 until it is known */
+        struct version_stamp result;
         char pending_reason[TREE_ERROR_SIZE]; /* the reason why there is no result yet */
 };
 /* Queues the request. `r` must remain valid until primary_request_end(), which must follow each call. */

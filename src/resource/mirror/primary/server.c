@@ -471,8 +471,8 @@ static void record_replica_progress(struct connection *c, const struct proto_cha
                 r->active_ms = clock_now_ms(CLOCK_BOOTTIME);
         r->attempted_version = a->after_version;
         r->position = a->position;
-        r->resolved_version =
-                c->resolved_version; /* A new request shows that the replica has processed the last reply. */
+        /* A new request shows that the replica has processed the last reply. */
+        r->resolved_version = c->resolved_version;
         r->has_final_reply = c->sent_final_reply;
         r->unfinished = a->unfinished;
         r->last_request_ms = clock_now_ms(CLOCK_BOOTTIME);

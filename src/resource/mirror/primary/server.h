@@ -1,5 +1,6 @@
 /* The primary's side of the replication connections. Each connection has its own thread, which reads the
- * results of the scans from the manifest. Replicas are served only between mirror_server_start() and mirror_server_stop().
+ * results of the scans from the manifest. Replicas are served only between mirror_server_start() and
+ * mirror_server_stop().
  *
  * In these identifiers, a "receiver" is any connected replica, and a "guest" is a replica outside the
  * cluster. */
@@ -25,8 +26,8 @@ struct mirror_server_config {
         const char *manifest_path; /* path of the manifest */
         size_t receiver_count;
         struct external_receiver receivers[SERVER_RECEIVERS_MAX];
-        struct channel_secret
-                secret[1 + SERVER_RECEIVERS_MAX]; /* the nodes' key, followed by the key of each guest */
+        /* the nodes' key, followed by the key of each guest */
+        struct channel_secret secret[1 + SERVER_RECEIVERS_MAX];
 };
 
 /* The state of a replica, as it last reported. */
@@ -62,8 +63,8 @@ struct catch_up_status {
          * scan */
         bool connected_caught_up;
         bool all_caught_up; /* all nodes of the group have the version */
-        /* `has_successor` is true if a next primary has been named. `successor_caught_up` is true if that node has the version,
-         * or, if no particular node is named, if any node has it. */
+        /* `has_successor` is true if a next primary has been named. `successor_caught_up` is true if that
+         * node has the version, or, if no particular node is named, if any node has it. */
         bool has_successor, successor_caught_up;
         bool any_successor; /* the next primary is MIRROR_ANY_SUCCESSOR */
         /* When the next primary last made progress in fetching the version, or 0. Retries of failed files do
@@ -84,8 +85,9 @@ void mirror_server_set_rate_limit(struct mirror_server *s, uint64_t rate);
 /* Sets the names of the nodes that replicate the tree, each followed by a space. "" means that they are
  * unknown. */
 void mirror_server_set_nodes(struct mirror_server *s, const char *nodes);
-/* Returns true if all nodes from mirror_server_set_nodes() and all guests have been up to date at some time in this
- * timeline. Each of them has then quarantined its copies of the files that this primary has lost (M9). */
+/* Returns true if all nodes from mirror_server_set_nodes() and all guests have been up to date at some time
+ * in this timeline. Each of them has then quarantined its copies of the files that this primary has lost
+ * (M9). */
 bool mirror_server_all_caught_up_once(struct mirror_server *s);
 /* Announces the hash seed before the first scan ends, so that a new replica can scan its own files at the
  * same time. */
@@ -98,19 +100,20 @@ void mirror_server_start(struct mirror_server *s, const struct mirror_tree *t, c
 /* Publishes the changes up to `version`, which must be committed to the manifest. For each file that vanished
  * up to the version `sight`, the primary must know whether it was moved or deleted (M6). */
 void mirror_server_publish(struct mirror_server *s, uint64_t version, uint64_t sight);
-/* Closes all connections and waits for their threads. Until the next mirror_server_start(), replicas are refused with
- * the message `why`. */
+/* Closes all connections and waits for their threads. Until the next mirror_server_start(), replicas are
+ * refused with the message `why`. */
 void mirror_server_stop(struct mirror_server *s, const char *why);
-/* Records that changes made after `since_ms` may be unpublished (M20). To be called after mirror_server_publish(). */
+/* Records that changes made after `since_ms` may be unpublished (M20). To be called after
+ * mirror_server_publish(). */
 void mirror_server_set_unpublished(struct mirror_server *s, int64_t since_ms, const char *why);
 struct best_replica_progress mirror_server_best_progress(struct mirror_server *s);
-/* Sets the node that is to be the next primary. MIRROR_ANY_SUCCESSOR means any node, and "" means that there is no
- * switchover. */
+/* Sets the node that is to be the next primary. MIRROR_ANY_SUCCESSOR means any node, and "" means that there
+ * is no switchover. */
 void mirror_server_set_successor(struct mirror_server *s, const char *node);
 bool mirror_server_has_successor(struct mirror_server *s);
 /* Waits at most `ms` for the replicas to catch up while the primary is stopping, and returns which of them
- * have. `version` and `sight` are as for mirror_server_publish(). From the first call until mirror_server_stop(), the replicas'
- * requests are answered without waiting for further changes. */
+ * have. `version` and `sight` are as for mirror_server_publish(). From the first call until
+ * mirror_server_stop(), the replicas' requests are answered without waiting for further changes. */
 struct catch_up_status mirror_server_wait_for_replicas(struct mirror_server *s, uint64_t version,
                                                        uint64_t sight, int ms);
 /* Returns the newest timeline that any node has reported in its handshake, or 0. */

@@ -1,5 +1,6 @@
 /* Tracks a large new file that is still being written on the primary. The file is not published yet, but the
- * replicas may fetch its beginning in advance (replica/prefetch.h). The process tracks one such file at a time. */
+ * replicas may fetch its beginning in advance (replica/prefetch.h). The process tracks one such file at a
+ * time. */
 #pragma once
 
 #include "resource/mirror/fs/tree.h"

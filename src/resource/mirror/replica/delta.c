@@ -68,8 +68,8 @@ struct range_list {
         size_t count, capacity;
         struct delta_range {
                 uint64_t offset, end;
-                uint64_t
-                        source; /* offset in the older file, or ASK to fetch the range, or SOURCE_ZEROS for zeros */
+                /* offset in the older file, or ASK to fetch the range, or SOURCE_ZEROS for zeros */
+                uint64_t source;
         } * ranges;
 };
 #define SOURCE_FETCH UINT64_MAX
@@ -350,7 +350,8 @@ static int chunk_old_file(struct chunk_comparison *k, int from, uint64_t size)
         return known ? 0 : -ENOENT; /* If the older file cannot be read, the whole file is transferred. */
 }
 
-/* Finds the differing ranges by comparing fixed blocks (PROTO_GET_BLOCK_HASHES) or content-defined chunks (PROTO_GET_CHUNK_LIST). */
+/* Finds the differing ranges by comparing fixed blocks (PROTO_GET_BLOCK_HASHES) or content-defined chunks
+ * (PROTO_GET_CHUNK_LIST). */
 static int find_changed_ranges(const struct delta_transfer *c, enum proto_tag request,
                                struct range_list *ret_parts)
 {
@@ -399,8 +400,8 @@ int replica_fetch_delta(void *user, const struct queued_change *w, int from, uin
         int error = c.in_place ? find_changed_ranges(&c, PROTO_GET_BLOCK_HASHES, &parts) : 0;
         if (!error && (!c.in_place || missing_bytes(&parts) > size / SHIFT_THRESHOLD_DIVISOR))
                 error = find_changed_ranges(&c, PROTO_GET_CHUNK_LIST, &parts);
-        /* `copy->hash` covers the first `hashed_bytes` bytes of the new file. If some of those bytes are about to
-         * be rewritten, start the hash over (M12). */
+        /* `copy->hash` covers the first `hashed_bytes` bytes of the new file. If some of those bytes are
+         * about to be rewritten, start the hash over (M12). */
         if (parts.count > 0 && parts.ranges[0].offset < copy->hashed_bytes) {
                 hash_begin(copy->hash);
                 copy->hashed_bytes = 0;

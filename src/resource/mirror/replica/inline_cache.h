@@ -1,6 +1,6 @@
-/* A replica's cache of the small file contents that the primary sends inline with their entries (PROTO_INLINE_CONTENT).
- * Inline content saves a network round trip for each file. The cache is keyed by content hash; content that
- * does not fit must be requested separately. */
+/* A replica's cache of the small file contents that the primary sends inline with their entries
+ * (PROTO_INLINE_CONTENT). Inline content saves a network round trip for each file. The cache is keyed by
+ * content hash; content that does not fit must be requested separately. */
 #pragma once
 
 #include "resource/mirror/manifest/item.h"

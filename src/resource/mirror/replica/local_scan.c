@@ -63,8 +63,8 @@ static void scan_changed_paths(struct mirror_replica *f)
 
 struct periodic_scan {
         struct mirror_replica *replica;
-        int64_t next_pull_ms,
-                pull_time_ms; /* time of the next request, and total time spent replicating, in ms */
+        /* time of the next request, and total time spent replicating, in ms */
+        int64_t next_pull_ms, pull_time_ms;
         bool disconnected;
 };
 
@@ -98,8 +98,8 @@ static bool run_periodic_scan(struct mirror_replica *f)
         struct mirror *m = f->mirror;
         struct periodic_scan s = {.replica = f};
         int64_t began = mirror_now_ms();
-        /* Do not replicate while the manifest is empty: scan_full_tree() then fills it in a mode that allows no
-         * other writer. */
+        /* Do not replicate while the manifest is empty: scan_full_tree() then fills it in a mode that allows
+         * no other writer. */
         bool whole =
                 scan_full_tree(&f->scan, manifest_is_empty(m->manifest) ? NULL : replicate_during_scan, &s);
 

@@ -28,7 +28,7 @@ bool prefetch_is_due(const struct prefetch *p);
 /* Fetches the next slice after a batch. A slice is short enough not to delay the next batch noticeably.
  * Returns 0 or -ENOTCONN. */
 int prefetch_continue(struct mirror_replica *f);
-/* Hands over the prefetched data for `w`, as content_source.take_prefetched describes. Returns a descriptor that the
- * caller must close, or -ENOENT. */
+/* Hands over the prefetched data for `w`, as content_source.take_prefetched describes. Returns a descriptor
+ * that the caller must close, or -ENOENT. */
 int prefetch_take(void *user, const struct queued_change *w, uint64_t *ret_size);
 void prefetch_discard(struct prefetch *p);

@@ -136,8 +136,8 @@ static int switch_timeline(struct mirror_replica *f, const struct proto_welcome 
 
 /* Refuses a primary whose timeline is older than this replica's (M10). A receiver, which is not a cluster
  * node, makes an exception: its previous primary may never return, and no node begins a new timeline for a
- * receiver's sake. After STALE_PRIMARY_WAIT_MS ms, the receiver therefore starts over and treats all its files as local
- * changes. */
+ * receiver's sake. After STALE_PRIMARY_WAIT_MS ms, the receiver therefore starts over and treats all its
+ * files as local changes. */
 static int check_stale_primary(struct mirror_replica *f, bool older)
 {
         struct mirror *m = f->mirror;
@@ -496,9 +496,9 @@ int replica_pull_changes(struct mirror_replica *f)
                 return error;
         if (f->applier.unfinished == 0)
                 f->all_applied_ms = now;
-        /* Keep the held-back files while entries are unfinished, unless the disk is full or HOLD_FILES_MAX_MS has elapsed.
-         * A file that was moved and changed may be gone from its old name but incomplete under its new
-         * name. */
+        /* Keep the held-back files while entries are unfinished, unless the disk is full or HOLD_FILES_MAX_MS
+         * has elapsed. A file that was moved and changed may be gone from its old name but incomplete under
+         * its new name. */
         if (f->applier.unfinished == 0)
                 apply_release_held_files(&f->applier, f->applier.resolved_version);
         else if (f->applier.disk_full || now - f->all_applied_ms > HOLD_FILES_MAX_MS)

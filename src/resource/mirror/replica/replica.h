@@ -1,5 +1,5 @@
-/* The individual steps of the replica role. replica_role_run() (mirror.h) repeats them in the replica's thread
- * until the role ends. */
+/* The individual steps of the replica role. replica_role_run() (mirror.h) repeats them in the replica's
+ * thread until the role ends. */
 #pragma once
 
 #include "resource/mirror/apply/apply.h"
@@ -14,7 +14,8 @@
 #define REPLICA_SCAN_INTERVAL_MS 60000 /* minimum interval between full scans, in ms */
 
 /* A target for measuring the replication lag. Once the replica reaches `version`, it has every change that
- * was made up to the time `covers_until_ms` (mirror_now_ms()). A zeroed struct means that there is no target. */
+ * was made up to the time `covers_until_ms` (mirror_now_ms()). A zeroed struct means that there is no
+ * target. */
 struct lag_target {
         uint64_t version;
         int64_t covers_until_ms;
@@ -28,7 +29,8 @@ struct mirror_replica {
         struct channel *channel;   /* NULL while not connected to a primary */
         uint64_t received_version; /* the primary has sent all entries up to this version */
         bool needs_full_listing;   /* request the full listing instead of only the changes */
-        bool applying_full_listing; /* a full listing has arrived, and not all of its entries have been applied yet */
+        /* a full listing has arrived, and not all of its entries have been applied yet */
+        bool applying_full_listing;
         uint64_t comparison_ticket; /* ticket of the requested comparison (integrity/repair.h) */
         int64_t comparison_ms;      /* when the listing for that comparison was processed; 0 if not yet */
         unsigned rename_count;      /* number of renames received; old renames are pruned periodically */
@@ -37,8 +39,8 @@ struct mirror_replica {
         int64_t received_ms;        /* the replica has every change published up to this time */
         char read_error[TREE_ERROR_SIZE];      /* the read error of the last periodic scan, or "" */
         struct version_stamp durable_position; /* the position that is stored in the manifest on disk */
-        char unpublished_reason
-                [PROTO_REASON_SIZE]; /* why the primary has not published its latest changes; may be "" */
+        /* why the primary has not published its latest changes; may be "" */
+        char unpublished_reason[PROTO_REASON_SIZE];
         /* the oldest and the newest lag target (struct lag_target) that the replica has not reached yet */
         struct lag_target oldest_target, newest_target;
         struct inline_cache *inline_cache;
@@ -46,11 +48,12 @@ struct mirror_replica {
         struct id_map id_map;
         struct item root; /* wanted attributes of the root directory; ITEM_DELETED until received */
         bool root_is_new;
-        int64_t all_applied_ms;         /* when the replica last had no unfinished entry */
-        uint32_t long_poll_ms;          /* ms for which the primary may delay its reply to wait for changes */
-        size_t node_index;              /* index in m->nodes of the node to connect to */
-        int64_t stale_primary_since_ms; /* since when only primaries with older timelines have answered, or 0 */
-        int64_t next_full_scan_ms;      /* time of the next full scan (mirror_now_ms()) */
+        int64_t all_applied_ms; /* when the replica last had no unfinished entry */
+        uint32_t long_poll_ms;  /* ms for which the primary may delay its reply to wait for changes */
+        size_t node_index;      /* index in m->nodes of the node to connect to */
+        /* since when only primaries with older timelines have answered, or 0 */
+        int64_t stale_primary_since_ms;
+        int64_t next_full_scan_ms; /* time of the next full scan (mirror_now_ms()) */
         int64_t next_busy_scan_ms; /* time of the next scan of the resting busy files (scan/busy_files.h) */
 };
 
@@ -85,8 +88,8 @@ int replica_check_id_map(const struct mirror_replica *f);
  * detected when the reply is read. */
 int replica_request_file(struct mirror_replica *f, enum proto_tag tag, const struct queued_change *w,
                          uint64_t offset, uint64_t size);
-/* Reads the primary's next message like channel_next_message(), and records that the primary is alive, even during a
- * long transfer. */
+/* Reads the primary's next message like channel_next_message(), and records that the primary is alive, even
+ * during a long transfer. */
 int replica_receive_message(struct mirror_replica *f, uint8_t *ret_tag, struct reader *ret_message);
 /* Writes the data of one reply to `fd`. If `error` is set, the data is discarded instead. Returns the same
  * values as content_source.receive. */

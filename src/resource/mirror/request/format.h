@@ -26,8 +26,8 @@ bool request_peer_is_trusted(int fd);
 /* Stores a file name, which need not be valid text. Sets `key` to a printable form of `value`. If that form
  * differs from `value`, also sets KEY_hex to the exact bytes. Returns `object`. */
 json_t *request_set_file_name(json_t *object, const char *key, const char *value);
-/* Reads the exact bytes of a name that request_set_file_name() has stored. Returns false if the member is missing,
- * invalid or too long. */
+/* Reads the exact bytes of a name that request_set_file_name() has stored. Returns false if the member is
+ * missing, invalid or too long. */
 bool request_get_file_name(const json_t *object, const char *key, char *ret_value, size_t size);
 /* Returns true if `path` equals `top` or is below it. Both are relative to the mirrored directory, which is
  * "". */

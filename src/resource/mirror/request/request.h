@@ -50,8 +50,8 @@ bool request_is_cancelled(struct mirror_request *r);
  * request_fail(). */
 bool request_open_tree(struct mirror_request *r, struct mirror_tree *ret_tree);
 
-/* Sends `arguments` to the haven-mirror at `address`. The caller ends the call with channel_close(). On failure,
- * returns NULL with the reason in `why`. */
+/* Sends `arguments` to the haven-mirror at `address`. The caller ends the call with channel_close(). On
+ * failure, returns NULL with the reason in `why`. */
 struct channel *request_open_remote(const struct mirror *m, const char *address, const json_t *arguments,
                                     char why[static MIRROR_REQUEST_ERROR_SIZE]);
 /* Returns the next row, which the caller must release. Returns NULL at the end of the reply; `why` is then ""

@@ -13,8 +13,9 @@
 #define OFFLINE_TIMEOUT_MS 10000 /* how long to wait for a replica that is disconnected */
 
 struct wait_progress {
-        int64_t connected_ms;     /* when the replica was last seen connected */
-        int64_t first_request_ms; /* time of its first request for changes after the publication; 0 if none yet */
+        int64_t connected_ms; /* when the replica was last seen connected */
+        /* time of its first request for changes after the publication; 0 if none yet */
+        int64_t first_request_ms;
         bool applied; /* the replica had no unfinished entry after it was sent the target version */
         bool current;
 };
@@ -58,9 +59,9 @@ static size_t poll_replicas(struct wait_context *w, int64_t now)
                         p->connected_ms = now;
                         update_progress(w, &w->replica[i].state, p);
                 }
-                /* Give up on a disconnected replica after OFFLINE_TIMEOUT_MS. That time must also have passed since
-                 * the changes were published, because a replica cannot connect before the primary's first
-                 * scan has ended. */
+                /* Give up on a disconnected replica after OFFLINE_TIMEOUT_MS. That time must also have passed
+                 * since the changes were published, because a replica cannot connect before the primary's
+                 * first scan has ended. */
                 awaited += !p->current && (now - p->connected_ms < OFFLINE_TIMEOUT_MS ||
                                            now - w->published_ms < OFFLINE_TIMEOUT_MS);
         }

@@ -110,8 +110,8 @@ bool append_watch_is_append_only(int watch, int file)
 
         w.unknown = fstat(file, &st) == -1;
         read_writers(watch, &w);
-        /* is_append_only_writer() cannot see a descriptor that a process closes in the meantime. Closing it causes an
-         * event, so read the events again after each round of checks. */
+        /* is_append_only_writer() cannot see a descriptor that a process closes in the meantime. Closing it
+         * causes an event, so read the events again after each round of checks. */
         while (!w.unknown && examined < w.count) {
                 for (; !w.unknown && examined < w.count; examined++)
                         w.unknown = !is_append_only_writer(w.pid[examined], st.st_ino);

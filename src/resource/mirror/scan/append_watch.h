@@ -9,6 +9,6 @@
 
 /* Starts watching the open file. Returns a descriptor that the caller must close, or -1. */
 int append_watch_start(int file);
-/* Returns true if all writes since the previous call, or since append_watch_start(), were appends. Returns false
- * if that is unknown. */
+/* Returns true if all writes since the previous call, or since append_watch_start(), were appends. Returns
+ * false if that is unknown. */
 bool append_watch_is_append_only(int watch, int file);

@@ -28,8 +28,8 @@
         (1 << 20) /* minimum size of a new file that is not read until its writer has finished */
 #define READAHEAD_BYTES (1 << 17) /* bytes of readahead to request; the kernel continues from there */
 #define HOLE_STEP_BYTES (1 << 30) /* maximum bytes of a hole to hash between checks of the stop flag */
-/* Number of pairs of test writes in content_detect_fine_timestamps(). A clock tick may fall between the two writes of one pair
- * by chance, but not between those of every pair. */
+/* Number of pairs of test writes in content_detect_fine_timestamps(). A clock tick may fall between the two
+ * writes of one pair by chance, but not between those of every pair. */
 #define TIMESTAMP_TEST_COUNT 100
 
 /* --- Timestamp granularity of the file system --- */

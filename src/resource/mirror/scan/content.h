@@ -36,9 +36,9 @@ bool content_starts_with(struct scan *l, int fd, const char *name, const struct 
 
 /* Hashes the first `size` bytes of an open file. Returns 0 or a negative errno. */
 int content_hash(struct scan *l, int fd, uint64_t size, uint8_t hash[static MIRROR_HASH_SIZE]);
-/* Works like content_read_file() for a file that is already open as `file`. Unlike content_read_file(), it never reads a
- * snapshot, and does not read the extended attributes. `size` is the file's recent size, or -1 if unknown.
- * For a small size, the function skips the checks for a growing or partly written file. */
+/* Works like content_read_file() for a file that is already open as `file`. Unlike content_read_file(), it
+ * never reads a snapshot, and does not read the extended attributes. `size` is the file's recent size, or -1
+ * if unknown. For a small size, the function skips the checks for a growing or partly written file. */
 enum content_result content_read_direct(struct scan *l, int file, const char *dir, const char *name,
                                         uint64_t seen, int64_t size, struct item *ret_item,
                                         int64_t *ret_ctime);

@@ -72,8 +72,8 @@ static void delete_excluded_rows(const struct exclude_patterns *e, struct manife
                         delete_excluded_rows(e, m, dir);
                         dir[length] = '\0';
                 }
-                /* The row of a mount point or database (ITEM_SKIPPED) does not say whether it is a directory, so
-                 * match it both as a file and as a directory. */
+                /* The row of a mount point or database (ITEM_SKIPPED) does not say whether it is a directory,
+                 * so match it both as a file and as a directory. */
                 if (exclude_matches(e, dir, r->name, r->item.type == ITEM_DIRECTORY) ||
                     (r->item.type == ITEM_SKIPPED && !item_is_file(&r->item) &&
                      exclude_matches(e, dir, r->name, true)))

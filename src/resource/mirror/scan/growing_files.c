@@ -85,9 +85,9 @@ static bool hash_appended_part(struct scan *l, int file, const struct watched_fi
         bool continues = memcmp(g->hash, old->hash, MIRROR_HASH_SIZE) == 0 &&
                          read_tail(file, old->size, ending) && memcmp(ending, g->tail, TAIL_SIZE) == 0;
 
-        /* Call append_watch_is_append_only() after reading, so that its answer covers the data just read. Call it even if
-         * the whole file must be read anyway, because that consumes the events from before the complete
-         * read. */
+        /* Call append_watch_is_append_only() after reading, so that its answer covers the data just read.
+         * Call it even if the whole file must be read anyway, because that consumes the events from before
+         * the complete read. */
         *ret_untouched = append_watch_is_append_only(g->watch_fd, file) && continues;
         return *ret_untouched && hashed;
 }

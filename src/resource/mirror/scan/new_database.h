@@ -4,6 +4,6 @@
 
 #include "resource/mirror/scan/scan.h"
 
-/* Returns true if the manifest has files below `dir`, and all of them were created within the last `l->new_database_age_ns`
- * ns. */
+/* Returns true if the manifest has files below `dir`, and all of them were created within the last
+ * `l->new_database_age_ns` ns. */
 bool scan_has_only_new_files(struct scan *l, const char *dir);

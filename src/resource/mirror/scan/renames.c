@@ -46,8 +46,8 @@ void scan_detect_rename(struct scan *l, struct manifest_row *r)
                 return;
         bool same = item_same_content(&f.row.item, &r->item);
         l->found_rename |= same || f.row.item.size >= APPLY_LARGE_FILE_BYTES / 2;
-        /* Keep the content's earlier `content_version`, so that it does not count as new and is not sent inline
-         * again. */
+        /* Keep the content's earlier `content_version`, so that it does not count as new and is not sent
+         * inline again. */
         if (same)
                 r->content_version =
                         f.row.stamp.timeline == l->timeline && f.row.content_version < r->content_version

@@ -160,8 +160,8 @@ static void record_deletion(struct scan *l, const char *dir, struct manifest_row
 }
 
 /* Handles a name that has disappeared. Only the next scan publishes the deletion, because the file may have
- * been moved (M6). If the file was moved and its change is withheld (integrity/damage_filter.h), the deletion also waits for
- * the next timeline. */
+ * been moved (M6). If the file was moved and its change is withheld (integrity/damage_filter.h), the deletion
+ * also waits for the next timeline. */
 static void handle_vanished_name(struct scan *l, const char *dir, struct manifest_row *r)
 {
         if (r->missing)
@@ -424,8 +424,8 @@ static bool scan_entry(struct scan *l, int fd, const char *dir, const char *name
                         return false;
                 }
         }
-        /* Skip a busy file during its rest period (busy_files.h), but only if it has the same inode. Another file
-         * that was moved here must be read, because its content may exist nowhere else (M6). */
+        /* Skip a busy file during its rest period (busy_files.h), but only if it has the same inode. Another
+         * file that was moved here must be read, because its content may exist nowhere else (M6). */
         bool runs = old && old->item.type == ITEM_SKIPPED && old->item.size == ITEM_VM_IMAGE_MARKER;
         if (old && (old->item.type == ITEM_FILE || runs) && old->inode == st.st_ino &&
             busy_files_in_cooldown(l->busy_files, dir, name, clock_now_ns(CLOCK_MONOTONIC))) {
@@ -488,8 +488,8 @@ static bool scan_name(struct scan *l, int fd, const char *dir, const char *name)
 static void handle_directory_error(struct scan *l, const char *dir, int error)
 {
         if (error == -ENOENT || error == -ENOTDIR || error == -ELOOP) {
-                scan_mark_directory_dirty(
-                        l, dir); /* The directory is gone; the scan of its parent records that. */
+                /* The directory is gone; the scan of its parent records that. */
+                scan_mark_directory_dirty(l, dir);
                 return;
         }
         text_format(l->error_text, sizeof(l->error_text), "%s cannot be read: %s",
@@ -498,7 +498,8 @@ static void handle_directory_error(struct scan *l, const char *dir, int error)
         l->errors++;
 }
 
-/* Starts readahead for the READAHEAD_FILES files that follow file `i`. Used in a directory whose files are all new. */
+/* Starts readahead for the READAHEAD_FILES files that follow file `i`. Used in a directory whose files are
+ * all new. */
 static void start_readahead(int fd, const struct dir_listing *n, size_t i)
 {
         if (i == 0)

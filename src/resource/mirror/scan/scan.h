@@ -19,8 +19,8 @@ struct scan {
         struct manifest *manifest;
         struct hasher *hash;
         struct file_events *file_events; /* the primary's source of file events; may be NULL */
-        struct path_set
-                *event_paths;    /* with `file_events`: receives the events that are read during a scan */
+        /* with `file_events`: receives the events that are read during a scan */
+        struct path_set *event_paths;
         const atomic_bool *stop; /* aborts the scan when set; may be NULL */
         uint64_t timeline;       /* the timeline in which versions are assigned; 0 on a replica */
         uint64_t version;        /* the newest version assigned */
@@ -29,7 +29,8 @@ struct scan {
         bool after_promotion;
         bool has_waiters; /* the replicas or a request are waiting for this scan to end (M8) */
         bool is_initial;  /* the first scan of a timeline is running */
-        bool needs_timeline; /* a change is withheld until the next timeline begins (integrity/damage_filter.h) */
+        /* a change is withheld until the next timeline begins (integrity/damage_filter.h) */
+        bool needs_timeline;
         bool found_rename;  /* a file was found under a new name (M26) */
         bool defer_renames; /* this scan postpones large renamed files (scan_should_defer_rename()) */
         struct path_set rescan_paths;    /* the paths that the next scan must examine */
@@ -41,8 +42,8 @@ struct scan {
         bool attributes_reviewed;
         struct busy_files *busy_files;
         struct snapshot_table *snapshots; /* NULL on a replica */
-        struct pending_files
-                pending; /* on the primary: the files in `rescan_paths` and `busy_paths` that have unpublished changes */
+        /* on the primary: the files in `rescan_paths` and `busy_paths` that have unpublished changes */
+        struct pending_files pending;
         int64_t changes_since_ms; /* the changes that this scan finds were made after this time */
         /* if all files in a database directory are at most this many ns old, it counts as just created
          * (new_database.h) */

@@ -10,7 +10,8 @@ struct snapshot_target {
         uint64_t expected_inode; /* the expected inode, as in content_read_file() */
 };
 
-/* Reads the file itself if that gives a state that is consistent and can be sent, and otherwise a snapshot of it. */
+/* Reads the file itself if that gives a state that is consistent and can be sent, and otherwise a snapshot of
+ * it. */
 enum content_result snapshot_read(struct scan *l, const struct snapshot_target *t, struct item *ret_item,
                                   int64_t *ret_ctime);
 /* Called when a scan has read the name as the item `is`. Drops the file's snapshot if it has a different
@@ -30,6 +31,6 @@ bool snapshot_is_database_intact(struct scan *l, int dir_fd, const struct manife
 /* Frees the snapshots of files that have stopped changing or have disappeared. Must not be called during a
  * scan. */
 void snapshot_sweep(struct scan *l);
-/* Frees all snapshots, and adds their files to `l->rescan_paths`, because only a scan can then compare these files
- * with the manifest. */
+/* Frees all snapshots, and adds their files to `l->rescan_paths`, because only a scan can then compare these
+ * files with the manifest. */
 void snapshot_discard_all(struct scan *l);

@@ -97,8 +97,8 @@ struct snapshot_reader {
         struct snapshot_pin *pin[SNAPSHOT_BUCKETS];
         /* IDs of the paths that the replica has requested in this batch */
         uint32_t requested[SNAPSHOT_REQUEST_SLOTS];
-        uint32_t failed
-                [SNAPSHOT_REQUEST_SLOTS]; /* IDs of the paths requested in earlier, incomplete batches */
+        /* IDs of the paths requested in earlier, incomplete batches */
+        uint32_t failed[SNAPSHOT_REQUEST_SLOTS];
 };
 
 /* Releases the pinned snapshots after the replica has ended a batch. `complete` means that it has received

@@ -465,8 +465,8 @@ static bool remove_sidecar(int dir, const char *database, size_t sidecar)
                errno == ENOENT;
 }
 
-/* Applies and removes the log, if there is one. The log is removed only after the file is on disk, so a crash leaves a database that
- * can be recovered again. */
+/* Applies and removes the log, if there is one. The log is removed only after the file is on disk, so a crash
+ * leaves a database that can be recovered again. */
 static bool merge_log(int dir, const char *name, int fd)
 {
         struct sqlitedb db;

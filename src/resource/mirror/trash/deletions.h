@@ -2,8 +2,8 @@
  *
  * A name that disappears is a deletion unless the same file has just arrived under another name. Deleted
  * files go to the trash, and a mass deletion is reported as a problem. Only the replica's thread may call
- * these functions, except for deletions_expire_problem(). If `c->deletions` is NULL, the functions just remove the
- * file. */
+ * these functions, except for deletions_expire_problem(). If `c->deletions` is NULL, the functions just
+ * remove the file. */
 #pragma once
 
 #include "resource/mirror/apply/apply.h"

@@ -5,8 +5,8 @@
 #include "resource/mirror/request/request.h"
 
 /* The message types in the reply to `fetch-deleted`. Each entry is sent as one ITEM, any number of DATA and
- * one DONE, or as only a DONE if it cannot be opened. With the setting owners = name, PROTO_OWNER_NAME messages for
- * the entry's IDs precede each ITEM (owners.h). */
+ * one DONE, or as only a DONE if it cannot be opened. With the setting owners = name, PROTO_OWNER_NAME
+ * messages for the entry's IDs precede each ITEM (owners.h). */
 enum trash_message_tag {
         TRASH_MSG_ITEM = 2, /* an item as encoded by item_encode() */
         TRASH_MSG_DATA,     /* the offset as u64, then the content */

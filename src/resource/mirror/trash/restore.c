@@ -25,8 +25,8 @@ struct restore_candidate {
         bool directory;
         bool optional; /* a directory that was not deleted; it is needed only for entries below it */
         int64_t deleted_ns, mtime, inode;
-        const struct restore_candidate
-                *link; /* an earlier candidate that is a hard link to the same file, or NULL */
+        /* an earlier candidate that is a hard link to the same file, or NULL */
+        const struct restore_candidate *link;
         bool restored, failed;
         struct restored_file file;
 };

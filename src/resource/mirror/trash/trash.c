@@ -277,7 +277,8 @@ static void record_owners(const struct trash *t, const struct entry_origin *o, c
         close(fd);
 }
 
-/* Gives the kept directory `id` the attributes `is`, and marks it with TRASH_DELETED_XATTR or TRASH_PARENT_XATTR. */
+/* Gives the kept directory `id` the attributes `is`, and marks it with TRASH_DELETED_XATTR or
+ * TRASH_PARENT_XATTR. */
 static void store_directory_attributes(struct trash *t, const struct entry_origin *o, int fd, const char *id,
                                        const struct item *is, const char *attribute)
 {
@@ -318,7 +319,8 @@ static void init_parent_directory(struct trash *t, const struct entry_origin *o,
         close(original);
 }
 
-/* Returns a descriptor of the directory `id`, which is created with its parents if necessary, or a negative errno. */
+/* Returns a descriptor of the directory `id`, which is created with its parents if necessary, or a negative
+ * errno. */
 static int make_directories(struct trash *t, const struct entry_origin *o, const char *id)
 {
         int fd = trash_open_directory(t->dir, id);

@@ -5,8 +5,8 @@
  * and attributes. There is no index. A generation is a directory that is named after the minute of the
  * deletion in UTC, followed by a digit that distinguishes repeated deletions of one path. A file's ctime is
  * the time of its deletion. A directory that was itself deleted has that time in the extended attribute
- * TRASH_DELETED_XATTR. A directory that only holds deleted entries has the attributes that it had in the tree, and
- * is marked with TRASH_PARENT_XATTR.
+ * TRASH_DELETED_XATTR. A directory that only holds deleted entries has the attributes that it had in the
+ * tree, and is marked with TRASH_PARENT_XATTR.
  *
  * A background thread removes files when they expire, exceed the size limit, or occupy space that the file
  * system needs (usage.h). Any thread may call these functions. */

@@ -1,5 +1,5 @@
-/* The resource type `address`, a virtual IP. This file connects the resource interface (resource/engine/resource_ops.h) to
- * src/net/address, which does the actual work in haven-core. */
+/* The resource type `address`, a virtual IP. This file connects the resource interface
+ * (resource/engine/resource_ops.h) to src/net/address, which does the actual work in haven-core. */
 #include "resource/engine/resource_ops.h"
 
 #include "base/problem/problem.h"
@@ -160,7 +160,8 @@ static struct address_options options_from_config(const struct config_resource *
                                         .announce_repeat = c->address.announce_repeat};
 }
 
-/* Sets the mark from which the routing daemon announces the address in the current epoch (resource/types/address/bgp_announcement.h). */
+/* Sets the mark from which the routing daemon announces the address in the current epoch
+ * (resource/types/address/bgp_announcement.h). */
 static void mark_for_bgp(struct resource *r)
 {
         uint32_t med = bgp_med_for_epoch(r->config.address.bgp.daemon, r->epoch);

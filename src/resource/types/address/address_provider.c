@@ -2,7 +2,8 @@
  * and the problems.
  *
  * An API that does not answer is never a failure of the resource, because a restart would not help. If the
- * address is not obtained in time, this node merely becomes less preferred. Only a refusal fails the resource. */
+ * address is not obtained in time, this node merely becomes less preferred. Only a refusal fails the
+ * resource. */
 #include "resource/types/address/address_provider.h"
 
 #include "base/duration.h"
@@ -380,8 +381,9 @@ static void request_assignment(struct address_provider *p)
 void address_provider_start(struct address_provider *p)
 {
         request_assignment(p);
-        /* A frozen group resumes in the same epoch, and the provider probably still routes the address to this
-         * node. Waiting for the confirmation would keep the services frozen during an outage of the API. */
+        /* A frozen group resumes in the same epoch, and the provider probably still routes the address to
+         * this node. Waiting for the confirmation would keep the services frozen during an outage of the
+         * API. */
         if (p->was_confirmed && is_same_epoch(p->confirmed_epoch, p->r->epoch))
                 report_started(p);
 }

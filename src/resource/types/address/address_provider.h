@@ -1,5 +1,6 @@
-/* The part of an `address` resource that concerns its cloud provider (src/net/cloud). resource/types/address/address.c calls these
- * functions only for an address that has the setting `provider`. */
+/* The part of an `address` resource that concerns its cloud provider (src/net/cloud).
+ * resource/types/address/address.c calls these functions only for an address that has the setting
+ * `provider`. */
 #pragma once
 
 #include "resource/engine/resource_ops.h"

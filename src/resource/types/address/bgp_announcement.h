@@ -5,8 +5,8 @@
  * it finds there, so the daemon can restart or reload at any time. The mark has a metric, which the daemon
  * sends as the route's MED (multi-exit discriminator). For BIRD, the mark is a route to the address, with
  * the address as its source. When the address is removed or expires, the kernel deletes that route (IPv4) or
- * clears its source (IPv6). FRR prefers the connected route of the address to any such route, so for FRR the mark is the metric of the
- * address itself. */
+ * clears its source (IPv6). FRR prefers the connected route of the address to any such route, so for FRR the
+ * mark is the metric of the address itself. */
 #pragma once
 
 #include "resource/engine/resource_ops.h"

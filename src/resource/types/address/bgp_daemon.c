@@ -1,7 +1,7 @@
 /* Runs haven-bgp for each routing daemon, and distributes its reports (resource/types/address/bgp_daemon.h).
  *
- * haven-bgp exits as soon as the daemon's state differs from the last report. That report is therefore current
- * for as long as haven-bgp is running. */
+ * haven-bgp exits as soon as the daemon's state differs from the last report. That report is therefore
+ * current for as long as haven-bgp is running. */
 #include "resource/types/address/bgp_daemon.h"
 
 #include "base/text.h"

@@ -1,5 +1,5 @@
-/* Keeps track of a routing daemon by running haven-bgp (src/net/bgp). All addresses with the same BGP settings
- * share one such process. Nothing runs while no address is attached. */
+/* Keeps track of a routing daemon by running haven-bgp (src/net/bgp). All addresses with the same BGP
+ * settings share one such process. Nothing runs while no address is attached. */
 #pragma once
 
 #include "net/bgp/report.h"

@@ -1,8 +1,9 @@
 /* The resource type `anycast`: an address that all nodes of an `everywhere` group have on lo. Each node
- * announces the address by BGP (resource/types/address/bgp_announcement.h) while the group's health checks pass there.
+ * announces the address by BGP (resource/types/address/bgp_announcement.h) while the group's health checks
+ * pass there.
  *
- * The address needs no lease. It has a lifetime in the kernel instead, so that a node on which haven no longer
- * checks the service stops attracting traffic. */
+ * The address needs no lease. It has a lifetime in the kernel instead, so that a node on which haven no
+ * longer checks the service stops attracting traffic. */
 #include "base/system/privilege.h"
 #include "base/text.h"
 #include "net/address/netlink/interfaces.h"

@@ -22,12 +22,12 @@ struct data_helper {
         struct resource_context *context;
         const char *engine;
         char cgroup[CGROUP_PATH_SIZE];
-        struct data_settings settings,
-                pending_settings; /* The settings in effect, and those for the next haven-data. */
+        /* The settings in effect, and those for the next haven-data. */
+        struct data_settings settings, pending_settings;
         struct data_operation_report report;
         struct data_desired_state desired;
-        /* `has_desired` is true once `desired` has been set. `unsent` is true if the last message to haven-data could
-         * not be sent yet. */
+        /* `has_desired` is true once `desired` has been set. `unsent` is true if the last message to
+         * haven-data could not be sent yet. */
         bool has_desired, unsent;
         const struct data_helper_callbacks *events;
         void *user;
@@ -36,11 +36,11 @@ struct data_helper {
         struct loop_timer *timer; /* The first start, or the timeout of an exit or server shutdown. */
 
         bool exiting; /* The socket is closed; a new haven-data starts once the old one has exited. */
-        /* The server is being shut down, because its data directory changes or because data_helper_shut_down() was
-         * called. */
+        /* The server is being shut down, because its data directory changes or because
+         * data_helper_shut_down() was called. */
         bool stopping_server;
-        /* Set by data_helper_shut_down(): haven-data is not restarted, and this struct is freed when haven-data
-         * has exited. */
+        /* Set by data_helper_shut_down(): haven-data is not restarted, and this struct is freed when
+         * haven-data has exited. */
         bool final_shutdown;
         struct data_helper *next_stopping; /* The next entry in context->stopping_databases. */
 };

@@ -1,6 +1,6 @@
-/* Supervises the haven-data process (src/resource/database) of one replicated resource, in haven-core. This module
- * restarts haven-data when it exits, sends it the desired state, and receives its reports. The database
- * server is not a child of haven-data, and keeps running when haven-data exits. */
+/* Supervises the haven-data process (src/resource/database) of one replicated resource, in haven-core. This
+ * module restarts haven-data when it exits, sends it the desired state, and receives its reports. The
+ * database server is not a child of haven-data, and keeps running when haven-data exits. */
 #pragma once
 
 #include "resource/database/operation_protocol.h"
@@ -32,8 +32,8 @@ bool data_helper_is_running(const struct data_helper *p);
 void data_helper_kill(struct data_helper *p);
 /* Forwards a request of `haven database`. Returns false if haven-data cannot receive it now. */
 bool data_helper_send_request(struct data_helper *p, const struct data_operation_request *call);
-/* Returns the latest `struct data_operation_report` that the running haven-data has sent, or all zeros if it has sent
- * none. */
+/* Returns the latest `struct data_operation_report` that the running haven-data has sent, or all zeros if it
+ * has sent none. */
 const struct data_operation_report *data_helper_last_report(const struct data_helper *p);
 /* Returns the next entry in the list context->stopping_databases. */
 struct data_helper *data_helper_next_stopping(const struct data_helper *p);

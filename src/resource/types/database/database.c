@@ -1,9 +1,9 @@
 /* The resource types `postgresql`, `mariadb` and `drbd`: replicated data, of which each node of the group has
  * a copy.
  *
- * haven-data (src/resource/database) manages the server on every node of the group for as long as havend runs. This file
- * sends the desired state to haven-data, and turns haven-data's reports into resource events. The resource is
- * `started` on the primary, and `stopped` on the replicas.
+ * haven-data (src/resource/database) manages the server on every node of the group for as long as havend
+ * runs. This file sends the desired state to haven-data, and turns haven-data's reports into resource events.
+ * The resource is `started` on the primary, and `stopped` on the replicas.
  *
  * An epoch is one assignment of the group to a node. A server that has stopped being the primary may not
  * become the primary again in the same epoch (rule K5 in docs/rules.md). A failed primary is therefore never
@@ -167,8 +167,8 @@ static enum data_start_mode convert_bootstrap_mode(enum initial_data begin)
  * This is necessary while the resources that use the data are being stopped. At that stage, this node may no
  * longer ask the leader to remove a failed replica from the synchronous set (rule 12). A process whose write
  * waits for that replica would therefore block forever and could not be stopped. The writes are given up once
- * the lease has expired, the cluster has issued a newer epoch, or the stop has lasted for BLOCKED_WRITE_TIMEOUT. Aborting
- * them is safe, because they have not been acknowledged. */
+ * the lease has expired, the cluster has issued a newer epoch, or the stop has lasted for
+ * BLOCKED_WRITE_TIMEOUT. Aborting them is safe, because they have not been acknowledged. */
 static bool may_abort_pending_writes(const struct database_resource *c)
 {
         instant now = instant_now();
@@ -286,8 +286,8 @@ static bool has_stepped_down(const struct database_resource *c)
 /* Returns true if the server may keep accepting writes although haven has not made it the primary. This
  * applies to a server that was already running before haven began to manage it. Such a server keeps serving
  * until the cluster assigns the group to a node, but does not count as the primary of any epoch (see
- * step_toward_goal() in src/resource/database/iteration.c). The exception does not apply to a server that has ever been the cluster's
- * primary, or that must replicate from another node. */
+ * step_toward_goal() in src/resource/database/iteration.c). The exception does not apply to a server that has
+ * ever been the cluster's primary, or that must replicate from another node. */
 static bool may_serve_unmanaged(const struct database_resource *c)
 {
         const struct data_observed_state *is = &c->view.status;

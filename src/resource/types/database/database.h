@@ -1,5 +1,5 @@
-/* The state of this node's copy of a group's replicated data (a database or DRBD device), as resource/types/database/database.c presents
- * it to the rest of haven-core. */
+/* The state of this node's copy of a group's replicated data (a database or DRBD device), as
+ * resource/types/database/database.c presents it to the rest of haven-core. */
 #pragma once
 
 #include "base/instant.h"
@@ -9,12 +9,12 @@
 #include <stdint.h>
 
 struct replica_view {
-        /* True once haven-data has sent a report to this haven-core process. Until then, `status` holds no valid
-         * report. */
+        /* True once haven-data has sent a report to this haven-core process. Until then, `status` holds no
+         * valid report. */
         bool has_report;
         instant reported_at; /* When the latest report arrived. */
-        /* The revision of the cluster's instructions (struct replication_instructions) that haven-data had received
-         * when it sent the report `status`. */
+        /* The revision of the cluster's instructions (struct replication_instructions) that haven-data had
+         * received when it sent the report `status`. */
         uint32_t revision;
         bool unresponsive; /* The server is suspected of hanging. */
         /* The supervisor of haven-data, or NULL if this node has no copy of the data. */

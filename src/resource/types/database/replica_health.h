@@ -6,8 +6,8 @@
 
 /* Initialize this struct with zeros. */
 struct replica_health {
-        /* The time of haven-data's last report. Before the first report, the time at which replica_health_report_problems()
-         * was first called. */
+        /* The time of haven-data's last report. Before the first report, the time at which
+         * replica_health_report_problems() was first called. */
         instant reported_at;
         /* The time since which the running server has not answered haven-data's queries; zero while it
          * answers. */

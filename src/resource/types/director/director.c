@@ -1,5 +1,6 @@
-/* The resource type `director`, a load balancer. This file connects the resource interface (resource/engine/resource_ops.h) to
- * src/resource/director, and monitors the director's ldirectord configuration files.
+/* The resource type `director`, a load balancer. This file connects the resource interface
+ * (resource/engine/resource_ops.h) to src/resource/director, and monitors the director's ldirectord
+ * configuration files.
  *
  * Each file is monitored separately. An invalid file does not stop a running director: the last valid
  * configuration stays in effect, even after a restart of haven-core. A director that has never had a valid

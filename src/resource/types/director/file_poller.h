@@ -9,8 +9,8 @@
 struct director_file_poller;
 
 struct file_poll_result {
-        /* The files that were passed to director_file_poller_start(), each marked as changed or unchanged. Only the
-         * file list of this plan is used. */
+        /* The files that were passed to director_file_poller_start(), each marked as changed or unchanged.
+         * Only the file list of this plan is used. */
         struct director_plan files;
         /* True if the files were read, because one had changed or because the caller asked for it. The fields
          * below are valid only in that case. */

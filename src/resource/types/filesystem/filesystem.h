@@ -1,5 +1,5 @@
-/* The parts that are specific to the resource type `filesystem`. haven-mount (src/resource/mount) is called like an
- * OCF agent, so resource/types/ocf/ocf.c implements the rest. */
+/* The parts that are specific to the resource type `filesystem`. haven-mount (src/resource/mount) is called
+ * like an OCF agent, so resource/types/ocf/ocf.c implements the rest. */
 #pragma once
 
 #include "resource/agent/agent.h"

@@ -1,8 +1,8 @@
 /* Decides whether this node may become the primary of a mirror (M19 to M22 in docs/mirror-rules.md).
  *
  * The nodes compare their replication positions through notes, which are short strings that are replicated to
- * all nodes (struct engine_note_store). A position consists of a timeline (`line`), which a new primary begins,
- * and a `version` within that timeline. */
+ * all nodes (struct engine_note_store). A position consists of a timeline (`line`), which a new primary
+ * begins, and a `version` within that timeline. */
 #include "resource/types/mirror/mirror_internal.h"
 
 #include "base/duration.h"
@@ -124,8 +124,8 @@ struct peer_positions {
         size_t count;
         struct peer_position peer[MIRROR_NODES_MAX];
         int offline_node,
-                /* `offline_node` is the index of one offline node, and `unreported_node` that of one online node that
-                 * has not reported its position. Each is -1 if there is no such node. */
+                /* `offline_node` is the index of one offline node, and `unreported_node` that of one online
+                 * node that has not reported its position. Each is -1 if there is no such node. */
                 unreported_node;
 };
 
@@ -339,8 +339,8 @@ bool mirror_is_recent_enough(struct mirror_resource *m, char *why, size_t size)
                 return former_primary_is_current(m, &all, why, size);
         /* The lag is unknown if this node has never been in contact with the latest primary. */
         bool known = m->up_to_date_at.us != INSTANT_LONG_AGO.us && (m->successor < 0 || m->successor_seen);
-        /* Even an up-to-date replica confirms its state only every SYNC_CONFIRM_INTERVAL. While the owner is online, do
-         * not count that much time as lag. */
+        /* Even an up-to-date replica confirms its state only every SYNC_CONFIRM_INTERVAL. While the owner is
+         * online, do not count that much time as lag. */
         span young = m->owner == self || mirror_has_remote_primary(m) ? SYNC_CONFIRM_INTERVAL : SPAN_ZERO;
         if ((known && span_sub(data_loss_window(m), young).us <= m->r.config.mirror.loss.us) ||
             is_ahead_of_last_primary(m, &all))
@@ -437,8 +437,8 @@ void mirror_update_eligibility(struct mirror_resource *m)
         text_copy(m->text, sizeof(m->text), why);
         if (strcmp(m->ineligible_reason, why) != 0) {
                 text_copy(m->ineligible_reason, sizeof(m->ineligible_reason), why);
-                m->r.ineligible =
-                        false; /* The reason has changed, so make resource_report() report it again. */
+                /* The reason has changed, so make resource_report() report it again. */
+                m->r.ineligible = false;
                 resource_report(&m->r, RESOURCE_EV_INELIGIBLE, "is not ready: %s", why);
         }
 }

@@ -1,10 +1,10 @@
 /* The resource type `mirror`: a directory tree that is replicated from the group's owner to its other
  * nodes.
  *
- * haven-mirror (src/resource/mirror) does the replication, on every node of the group and for as long as havend runs.
- * This file tells haven-mirror which node is the owner, and uses its reports to determine whether this node
- * could take over. A node is ineligible (`ineligible`) if it has no valid copy, or if its lag exceeds the setting
- * `loss`. The resource is `started` on the primary, and `stopped` on the replicas. */
+ * haven-mirror (src/resource/mirror) does the replication, on every node of the group and for as long as
+ * havend runs. This file tells haven-mirror which node is the owner, and uses its reports to determine
+ * whether this node could take over. A node is ineligible (`ineligible`) if it has no valid copy, or if its
+ * lag exceeds the setting `loss`. The resource is `started` on the primary, and `stopped` on the replicas. */
 #include "resource/types/mirror/mirror_internal.h"
 
 #include "base/child/environment.h"
@@ -181,8 +181,8 @@ static void update_status_text(struct mirror_resource *m)
 }
 
 /* Decides during the start whether this node's files are recent enough to become the primary, and sets
- * `promotion_approved` if they are. This is checked again here because the leader might have assigned the group based
- * on outdated information. */
+ * `promotion_approved` if they are. This is checked again here because the leader might have assigned the
+ * group based on outdated information. */
 static void approve_promotion(struct mirror_resource *m)
 {
         char why[RESOURCE_TEXT_SIZE / 2];
@@ -395,8 +395,8 @@ static int mirror_resource_init(struct resource *r)
         m->owner = m->last_owner = m->successor = -1;
         m->up_to_date_at = m->all_received_at = m->switchover_accepted_at = INSTANT_LONG_AGO;
         r->ineligible = true; /* The node is ineligible until haven-mirror has scanned the files. */
-        /* A resource that this one replaces might have reported RESOURCE_EV_PREFERENCE_LOWERED. Assume that it did, so
-         * that RESOURCE_EV_PREFERENCE_RESTORED is reported if the condition does not apply. */
+        /* A resource that this one replaces might have reported RESOURCE_EV_PREFERENCE_LOWERED. Assume that
+         * it did, so that RESOURCE_EV_PREFERENCE_RESTORED is reported if the condition does not apply. */
         r->less_preferred = true;
         const struct supervised_setup helper = {.loop = r->context->setup.loop,
                                                 .backoff = BACKOFF,
@@ -488,8 +488,8 @@ static void mirror_resource_set_owner(struct resource *r, int owner, struct engi
 static int mirror_resource_reconfigure(struct resource *r, const struct config_resource *config)
 {
         r->config.mirror.loss = config->mirror.loss;
-        r->config.mirror.rate =
-                config->mirror.rate; /* mirror_resource_set_owner() sends the new rate to haven-mirror. */
+        /* mirror_resource_set_owner() sends the new rate to haven-mirror. */
+        r->config.mirror.rate = config->mirror.rate;
         r->config.mirror.port =
                 config->mirror
                         .port; /* mirror_resource_set_owner() restarts haven-mirror if the port or options differ. */
@@ -498,8 +498,8 @@ static int mirror_resource_reconfigure(struct resource *r, const struct config_r
         if (!receivers)
                 return -ENOMEM;
         resource_strv_free(r->config.mirror.receivers);
-        r->config.mirror.receivers =
-                receivers; /* mirror_resource_set_owner() also applies changed receivers. */
+        /* mirror_resource_set_owner() also applies changed receivers. */
+        r->config.mirror.receivers = receivers;
         return 0;
 }
 

@@ -50,8 +50,8 @@ struct mirror_resource {
         struct mirror_desired_state desired; /* The last command that was sent to haven-mirror. */
         struct mirror_status status;
         bool has_status;
-        /* This node may act as the primary: approve_promotion() has found its files recent enough, or the resource was
-         * adopted. */
+        /* This node may act as the primary: approve_promotion() has found its files recent enough, or the
+         * resource was adopted. */
         bool promotion_approved;
         bool was_primary; /* This node has been the primary since haven-core started. */
         /* The other node to which the group was most recently assigned. -1 if there is none, or if this node
@@ -59,18 +59,20 @@ struct mirror_resource {
         int successor;
         bool successor_seen;   /* This node has been in contact with `successor` since that assignment. */
         instant up_to_date_at; /* When this copy was last up to date; INSTANT_LONG_AGO if unknown. */
-        /* When this copy last had all changes that the primary had offered to the replicas. Unlike `up_to_date_at`,
-         * this ignores changes that the primary had not read yet. */
+        /* When this copy last had all changes that the primary had offered to the replicas. Unlike
+         * `up_to_date_at`, this ignores changes that the primary had not read yet. */
         instant all_received_at;
-        instant switchover_accepted_at; /* When this node last accepted a switchover; INSTANT_LONG_AGO if never. */
-        struct engine_epoch
-                attempted_epoch;      /* The epoch of the primary at the time `switchover_accepted_at`. */
+        /* When this node last accepted a switchover; INSTANT_LONG_AGO if never. */
+        instant switchover_accepted_at;
+        /* The epoch of the primary at the time `switchover_accepted_at`. */
+        struct engine_epoch attempted_epoch;
         bool switchover_only;         /* This node is eligible for a switchover, but not for a failover. */
         instant owner_seen_at;        /* When the owner was last online. */
         instant less_preferred_since; /* Since when another node has had newer files, or INSTANT_LONG_AGO. */
         /* Since when an online node has not reported its position, or INSTANT_LONG_AGO. */
         instant awaiting_reports_since;
-        bool comparing_positions; /* The owner is missing heartbeats, so the replicas publish their positions. */
+        /* The owner is missing heartbeats, so the replicas publish their positions. */
+        bool comparing_positions;
         struct mirror_catch_up catch_up;
         struct mirror_stop_state stop;
         char text[RESOURCE_TEXT_SIZE];

@@ -18,8 +18,8 @@ static const struct problem_type state_unknown = {
                 "look for a hung disk or a stopped haven-mirror process on that node, and read havend's log",
 };
 
-/* This problem does not set `disqualifies`, because mirror_update_eligibility() decides whether the node is eligible, and
- * might still allow a switchover to it. */
+/* This problem does not set `disqualifies`, because mirror_update_eligibility() decides whether the node is
+ * eligible, and might still allow a switchover to it. */
 static const struct problem_type replica_ineligible = {
         .code = "mirror-replica-ineligible",
         .severity = SEVERITY_REDUNDANCY_LOST,

@@ -35,9 +35,9 @@ void mirror_catch_up_step(struct mirror_resource *m)
 {
         struct mirror_catch_up *c = &m->catch_up;
         instant since = instant_max(c->since, c->timed_out_at), now = instant_now();
-        /* The target has caught up once it has all changes that the primary has offered so far (`all_received_at`).
-         * It cannot wait to be fully up to date, because the primary can read a file that the service keeps
-         * rewriting only after the service has stopped. */
+        /* The target has caught up once it has all changes that the primary has offered so far
+         * (`all_received_at`). It cannot wait to be fully up to date, because the primary can read a file
+         * that the service keeps rewriting only after the service has stopped. */
         bool caught_up = instant_before(since, m->all_received_at);
 
         if (since.us == INSTANT_LONG_AGO.us)

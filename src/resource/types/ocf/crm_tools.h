@@ -1,6 +1,6 @@
 /* haven-core's side of the emulated Pacemaker tools for OCF agents, such as crm_master and
- * crm_attribute (src/resource/agent/crm.c). This module creates the tools in a directory that only these agents have
- * in their PATH, and answers their queries on a socket.
+ * crm_attribute (src/resource/agent/crm.c). This module creates the tools in a directory that only these
+ * agents have in their PATH, and answers their queries on a socket.
  *
  * An attribute belongs to a node or to the cluster ("*"), and is replicated to all nodes (struct
  * engine_note_store). The reply to a tool is delayed until it holds for the whole cluster. Setting a value

@@ -1,5 +1,6 @@
-/* The resource type `ocf`, which runs an unmodified OCF resource agent (resource/agent/agent.h, resource/engine/exec/program.h). Also
- * implements `filesystem`, `nfs` and `gluster`, whose agents are haven's own helpers.
+/* The resource type `ocf`, which runs an unmodified OCF resource agent (resource/agent/agent.h,
+ * resource/engine/exec/program.h). Also implements `filesystem`, `nfs` and `gluster`, whose agents are
+ * haven's own helpers.
  *
  * Such a resource need not be a process; it can be a mounted file system or a rule in the kernel. Only the
  * agent can therefore say whether it is running, and an empty cgroup does not prove that it has stopped.

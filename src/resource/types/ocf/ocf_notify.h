@@ -39,7 +39,7 @@ bool ocf_notify_find_pending(const struct resource *r, struct ocf_notification *
 /* Acknowledges a notification. */
 void ocf_notify_acknowledge(const struct resource *r, const struct ocf_notification *n);
 
-/* Returns the additional variables for any call of the agent: the roles of all instances and, if `notification` is
- * not NULL, the operation. Returns NULL if memory runs out. The caller frees the result with
- * resource_strv_free(). */
+/* Returns the additional variables for any call of the agent: the roles of all instances and, if
+ * `notification` is not NULL, the operation. Returns NULL if memory runs out. The caller frees the result
+ * with resource_strv_free(). */
 char **ocf_notify_build_environment(const struct resource *r, const struct ocf_notification *notification);

@@ -7,8 +7,8 @@
  * parameters. */
 bool ocf_reload_is_possible(const struct resource *r, const struct ocf_metadata *advice,
                             const struct config_resource *config);
-/* Replaces `*pending` with a copy of the parameters of `config`, or with NULL if the resource has them already. Returns 0 or
- * -ENOMEM. */
+/* Replaces `*pending` with a copy of the parameters of `config`, or with NULL if the resource has them
+ * already. Returns 0 or -ENOMEM. */
 int ocf_reload_prepare(const struct resource *r, const struct config_resource *config, char ***pending);
 /* Makes the pending parameters, if any, those of the resource. */
 void ocf_reload_commit(struct resource *r, char ***pending);

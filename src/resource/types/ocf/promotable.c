@@ -177,7 +177,8 @@ static void promotable_set_ready(struct resource *r, bool wanted, bool held)
 }
 
 /* Stops the local instance permanently. The stop action continues in the background after the resource has
- * been freed (resource/types/ocf/final_stop.h). A shutdown of havend waits for the action, but a reload does not. */
+ * been freed (resource/types/ocf/final_stop.h). A shutdown of havend waits for the action, but a reload does
+ * not. */
 static void promotable_teardown(struct resource *r)
 {
         struct promotable_resource *p = as_promotable_resource(r);

@@ -28,11 +28,12 @@ struct promotable_resource {
         struct action *action;
         enum ocf_action running_action; /* The running action. */
         struct ocf_operation operation;
-        enum ocf_action
-                announced_action; /* The action about which the instances are being notified through `operation`. */
+        /* The action about which the instances are being notified through `operation`. */
+        enum ocf_action announced_action;
         struct ocf_notification notification; /* The notification that the agent is being given. */
         enum instance_role role;
-        bool managed; /* True once this node manages a local instance. promotable_step() does nothing until then. */
+        /* True once this node manages a local instance. promotable_step() does nothing until then. */
+        bool managed;
         bool should_run; /* An instance is to run here, promoted or not. */
         bool killed;
         int stop_attempts, inconclusive_count, failures;

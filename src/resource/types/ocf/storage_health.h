@@ -1,6 +1,7 @@
 /* The problems and readiness checks of the resource types `filesystem`, `nfs` and `gluster`.
  *
- * Their helper programs print a line for each problem that they find (agent_report_problem() in resource/agent/helper.h). */
+ * Their helper programs print a line for each problem that they find (agent_report_problem() in
+ * resource/agent/helper.h). */
 #pragma once
 
 #include "resource/engine/exec/program.h"

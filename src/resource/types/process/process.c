@@ -1,6 +1,6 @@
 /* The resource type `process`: a command that haven runs itself. The command runs under haven-guard
- * (resource/types/process/guard_main.c) and in a cgroup, so that none of its processes survives a stop or the exit of the
- * supervisor.
+ * (resource/types/process/guard_main.c) and in a cgroup, so that none of its processes survives a stop or the
+ * exit of the supervisor.
  *
  * The command must stay in the foreground. When it exits, the resource has ended, and all processes that it
  * started are killed. The command does survive a restart of haven-core. The new haven-core finds it through
@@ -49,7 +49,9 @@ struct process_resource {
         struct child *guard; /* NULL unless the guard is known to be running. */
         /* The check, in a worker thread, that the program exists; NULL if none is in progress. */
         struct executable_check *executable_check;
-        bool checked_early; /* True if the check in `executable_check` was begun by process_resource_prepare(), before the start. */
+        /* True if the check in `executable_check` was begun by process_resource_prepare(), before the
+         * start. */
+        bool checked_early;
         /* If an early check has found the program, the time until which a start may skip its own check. */
         instant check_valid_until;
         struct resource_cgroup_waiter *cgroup_waiter;

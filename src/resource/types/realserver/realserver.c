@@ -1,6 +1,6 @@
 /* The resource type `realserver`: a director's virtual address that this node serves as a backend, on its
- * loopback interface (src/resource/director/loopback_vip.h). Unlike the virtual IP of an `address` resource, it is
- * configured on several nodes at once. */
+ * loopback interface (src/resource/director/loopback_vip.h). Unlike the virtual IP of an `address` resource,
+ * it is configured on several nodes at once. */
 #include "base/problem/problem.h"
 #include "resource/director/loopback_vip.h"
 #include "resource/engine/resource_ops.h"
@@ -16,8 +16,8 @@
 struct realserver_resource {
         struct resource r;
         char state_path[256];
-        char owner_id
-                [192]; /* GROUP/ADDRESS%INTERFACE, which identifies this resource to resource/director/loopback_vip.h. */
+        /* GROUP/ADDRESS%INTERFACE, which identifies this resource to resource/director/loopback_vip.h. */
+        char owner_id[192];
 };
 
 static const struct problem_type realserver_interface_missing = {
@@ -60,8 +60,8 @@ static void realserver_start(struct resource *r)
         int error = loopback_vip_add(&l, why);
 
         if (error < 0) {
-                loopback_vip_remove(&l,
-                                    no); /* Undo a partial setup; the original settings have been saved. */
+                /* Undo a partial setup; the original settings have been saved. */
+                loopback_vip_remove(&l, no);
                 resource_report(r, RESOURCE_EV_START_FAILED, "%s", why);
                 return;
         }
@@ -111,8 +111,8 @@ static bool realserver_on_timeout(struct resource *r)
 }
 
 /* Raises a problem if the configured interface does not exist. Only an IPv4 address needs the interface,
- * because haven changes the interface's ARP settings. A started resource is skipped here, because realserver_on_timeout()
- * already checks those settings periodically. */
+ * because haven changes the interface's ARP settings. A started resource is skipped here, because
+ * realserver_on_timeout() already checks those settings periodically. */
 static void realserver_report_problems(struct resource *r, const struct problem_sink *to)
 {
         if (r->state != RESOURCE_STARTED && r->config.realserver.ip.family == AF_INET &&

@@ -1,4 +1,5 @@
-/* The resource type `script`: a program that implements the actions start, stop and status (resource/engine/exec/program.h).
+/* The resource type `script`: a program that implements the actions start, stop and status
+ * (resource/engine/exec/program.h).
  *
  * Two conventions are supported. An LSB script (Linux Standard Base 5, "Init Script Actions") is called as
  * SCRIPT ACTION, and its exit status is the result. A script from heartbeat's resource.d is called as SCRIPT
@@ -57,8 +58,8 @@ static enum program_status evaluate_heartbeat_status(const char *output)
 }
 
 /* Returns true if the status action of a heartbeat script has itself failed, instead of reporting a state.
- * The output of a failed action does not contain "running", so evaluate_heartbeat_status() would wrongly take it as
- * proof that the resource has stopped. */
+ * The output of a failed action does not contain "running", so evaluate_heartbeat_status() would wrongly take
+ * it as proof that the resource has stopped. */
 static bool heartbeat_status_failed(const struct action_result *look)
 {
         int code = program_exit_code(look);

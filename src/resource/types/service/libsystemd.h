@@ -1,5 +1,5 @@
-/* The functions of libsystemd.so.0 that haven uses. resource/types/service/systemd_bus.c loads them with dlopen() when they are first
- * needed. */
+/* The functions of libsystemd.so.0 that haven uses. resource/types/service/systemd_bus.c loads them with
+ * dlopen() when they are first needed. */
 #pragma once
 
 #include <systemd/sd-bus.h>

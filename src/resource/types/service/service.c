@@ -45,16 +45,20 @@ struct service_resource {
         enum systemd_command last_command; /* The last command of this start or stop. */
         bool command_sent;                 /* `last_command` is valid. */
         bool command_answered;             /* systemd has responded to `last_command`. */
-        char job[JOB_PATH_SIZE]; /* The path of the job that systemd queued for `last_command`; "" if unknown. */
-        char stop_error[160];    /* systemd's reason for refusing the stop, or "". */
-        instant unstable_since; /* Since when the started unit has been down or unstable; 0 if it is healthy. */
-        bool up; /* True if the unit was up at the last query. This matters only while `unstable_since` is set. */
+        /* The path of the job that systemd queued for `last_command`; "" if unknown. */
+        char job[JOB_PATH_SIZE];
+        char stop_error[160]; /* systemd's reason for refusing the stop, or "". */
+        /* Since when the started unit has been down or unstable; 0 if it is healthy. */
+        instant unstable_since;
+        /* True if the unit was up at the last query. This matters only while `unstable_since` is set. */
+        bool up;
         bool stopped_externally; /* The unit was stopped outside haven, and no job is starting it. */
-        /* The descriptor of the file whose lock keeps the unit running at system shutdown (systemd_unit_delay_shutdown()), or
-         * -1. */
+        /* The descriptor of the file whose lock keeps the unit running at system shutdown
+         * (systemd_unit_delay_shutdown()), or -1. */
         int shutdown_lock_fd;
-        bool external_job_seen; /* A job that haven did not request has finished since the unit was last up. */
-        bool running;           /* At the last query, the unit was a service with a running process. */
+        /* A job that haven did not request has finished since the unit was last up. */
+        bool external_job_seen;
+        bool running; /* At the last query, the unit was a service with a running process. */
         /* The unit must be thawed before it can be stopped. A new haven-core assumes this, because its
          * predecessor may have frozen the unit. */
         bool may_be_frozen;

@@ -182,8 +182,8 @@ static int subscribe_to_manager(struct systemd_bus *b)
 
 void systemd_bus_notify_reconnected(struct systemd_bus *b)
 {
-        /* The `on_reconnected` callbacks send new requests. Errors need no handling here: if the connection is
-         * broken again, the next call of process_messages() detects that. */
+        /* The `on_reconnected` callbacks send new requests. Errors need no handling here: if the connection
+         * is broken again, the next call of process_messages() detects that. */
         for (struct systemd_unit *u = b->units; u; u = b->next) {
                 b->next = u->next;
                 u->events->on_reconnected(u->user);

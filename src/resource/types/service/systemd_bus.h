@@ -1,8 +1,8 @@
 /* haven-core's D-Bus connection to the systemd manager, for the resource type `service`.
  *
  * libsystemd is loaded only when the first service needs it. One connection serves all services of an engine.
- * If the connection breaks, it is reestablished, and every unit gets `on_reconnected` so that it can repeat its
- * request. The same happens when systemd itself has left the bus and returned.
+ * If the connection breaks, it is reestablished, and every unit gets `on_reconnected` so that it can repeat
+ * its request. The same happens when systemd itself has left the bus and returned.
  *
  * A unit can have several names, but systemd's signals use only the primary name. This module therefore never
  * compares signals with the configured name. It takes the primary name and the object path from systemd's
@@ -54,8 +54,8 @@ struct systemd_unit_callbacks {
         /* The connection to systemd is back after an interruption. Earlier requests might never be answered,
          * and signals might have been missed. */
         void (*on_reconnected)(void *user);
-        /* The reply to systemd_unit_query_load_state(): the unit's LoadState, and its command, which is empty unless the
-         * unit is loaded. */
+        /* The reply to systemd_unit_query_load_state(): the unit's LoadState, and its command, which is empty
+         * unless the unit is loaded. */
         void (*on_load_state)(void *user, const char *load_state, const struct unit_command *command);
         void (*on_load_failed)(void *user, const char *error);
         /* A query or command has failed. `text` is the error message, usually from systemd. */
@@ -75,19 +75,19 @@ struct systemd_unit *systemd_unit_new(struct systemd_bus *b, const char *unit,
                                       const struct systemd_unit_callbacks *events, void *user);
 void systemd_unit_free(struct systemd_unit *u);
 
-/* systemd_unit_query_state() asks systemd for the state of the unit, and systemd_unit_send_command() sends a command for the unit. The result
- * arrives later through a callback, never before the function has returned. If the reply to an earlier
- * command is still outstanding, systemd_unit_send_command() discards that reply. If a query is already in progress,
- * systemd_unit_query_state() schedules another one after it.
+/* systemd_unit_query_state() asks systemd for the state of the unit, and systemd_unit_send_command() sends a
+ * command for the unit. The result arrives later through a callback, never before the function has returned.
+ * If the reply to an earlier command is still outstanding, systemd_unit_send_command() discards that reply.
+ * If a query is already in progress, systemd_unit_query_state() schedules another one after it.
  *
- * Both return 0, or a negative errno if there is currently no connection. systemd_bus_last_error() then gives the
- * reason, and `on_reconnected` is called once the connection is up. -EAGAIN means that an earlier connection was
- * lost, and -ENXIO that systemd is not running on this machine. */
+ * Both return 0, or a negative errno if there is currently no connection. systemd_bus_last_error() then gives
+ * the reason, and `on_reconnected` is called once the connection is up. -EAGAIN means that an earlier
+ * connection was lost, and -ENXIO that systemd is not running on this machine. */
 int systemd_unit_query_state(struct systemd_unit *u);
 int systemd_unit_send_command(struct systemd_unit *u, enum systemd_command order);
 /* Asks whether systemd can load the unit, and which command the unit runs. The query is independent of
- * systemd_unit_query_state(), and has the same return values. The reply to an earlier query is discarded. If the connection
- * breaks, no reply arrives. */
+ * systemd_unit_query_state(), and has the same return values. The reply to an earlier query is discarded. If
+ * the connection breaks, no reply arrives. */
 int systemd_unit_query_load_state(struct systemd_unit *u);
 /* Keeps the unit running during a system shutdown for as long as any process holds an exclusive flock(2) on
  * the file `lock`. Without this, systemd would stop the unit at the same time as havend, before haven has

@@ -90,15 +90,15 @@ static enum systemd_error classify_error(const char *name)
                                             NULL};
 
         /* While systemd is not on the bus, the D-Bus broker sends the error reply instead. An error beginning
-         * with SPAWN_ERROR_PREFIX means that the broker tried to launch systemd and failed. These errors are temporary,
-         * unless this machine does not run systemd at all. */
+         * with SPAWN_ERROR_PREFIX means that the broker tried to launch systemd and failed. These errors are
+         * temporary, unless this machine does not run systemd at all. */
         if (is_in_list(name, away) || !strncmp(name, SPAWN_ERROR_PREFIX, strlen(SPAWN_ERROR_PREFIX)))
                 return systemd_bus_is_available() ? SYSTEMD_ERROR_UNREACHABLE : SYSTEMD_ERROR_PERMANENT;
         return is_in_list(name, never) ? SYSTEMD_ERROR_PERMANENT : SYSTEMD_ERROR_REFUSED;
 }
 
-/* Returns true if `m` is an error reply, and classifies the error. Sets `last_error` if systemd did not respond,
- * and clears it otherwise. */
+/* Returns true if `m` is an error reply, and classifies the error. Sets `last_error` if systemd did not
+ * respond, and clears it otherwise. */
 static bool read_error(struct systemd_bus *b, sd_bus_message *m, enum systemd_error *ret_kind,
                        const char **ret_text)
 {
@@ -152,8 +152,8 @@ static int on_state_reply(sd_bus_message *m, void *user, sd_bus_error *ret_error
         (void)ret_error;
         u->state_query = u->b->lib.sd_bus_slot_unref(u->state_query);
         if (read_error(u->b, m, &error, &text)) {
-                /* If access is denied, the unit itself might be fine. Report SYSTEMD_ERROR_REFUSED, because SYSTEMD_ERROR_PERMANENT
-                 * would mean that the unit is unusable. */
+                /* If access is denied, the unit itself might be fine. Report SYSTEMD_ERROR_REFUSED, because
+                 * SYSTEMD_ERROR_PERMANENT would mean that the unit is unusable. */
                 bool denied = error == SYSTEMD_ERROR_PERMANENT && is_access_denied(u->b, m);
                 u->events->on_query_failed(u->user, denied ? SYSTEMD_ERROR_REFUSED : error, text);
                 return 0;
@@ -174,9 +174,9 @@ static int on_state_reply(sd_bus_message *m, void *user, sd_bus_error *ret_error
         r = store_unit_identity(u, id, path);
         if (r > 0)
                 r = systemd_bus_subscribe_to_unit(u);
-        /* If systemd_bus_subscribe_to_unit() has just subscribed to the unit's signals, query the state again, because a
-         * change just before the subscription would otherwise be missed. Also send a query that was requested
-         * while this one was in progress. */
+        /* If systemd_bus_subscribe_to_unit() has just subscribed to the unit's signals, query the state
+         * again, because a change just before the subscription would otherwise be missed. Also send a query
+         * that was requested while this one was in progress. */
         if (r > 0 || u->query_again)
                 systemd_unit_query_state(u);
         u->events->on_state(u->user, &state);
@@ -282,8 +282,9 @@ int systemd_unit_query_load_state(struct systemd_unit *u)
                 int r = systemd_bus_connect(b);
                 if (r < 0)
                         return r;
-                /* The reconnection timer normally calls `on_reconnected` for all units after it has reconnected.
-                 * systemd_bus_connect() has just canceled that timer, so notify the units here. */
+                /* The reconnection timer normally calls `on_reconnected` for all units after it has
+                 * reconnected. systemd_bus_connect() has just canceled that timer, so notify the units
+                 * here. */
                 systemd_bus_notify_reconnected(b);
         }
         u->load_query = b->lib.sd_bus_slot_unref(u->load_query);
@@ -332,8 +333,8 @@ static int on_companion_unit_reply(sd_bus_message *m, void *user, sd_bus_error *
         return 0;
 }
 
-/* Builds the name of the companion unit for systemd_unit_delay_shutdown(). '@' is replaced so that the name never denotes a
- * template instance. */
+/* Builds the name of the companion unit for systemd_unit_delay_shutdown(). '@' is replaced so that the name
+ * never denotes a template instance. */
 static void format_companion_name(const struct systemd_unit *u, char name[static COMPANION_NAME_SIZE])
 {
         size_t length = strlen(u->name), suffix = strlen(SERVICE_SUFFIX);

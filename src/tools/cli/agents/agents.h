@@ -17,8 +17,8 @@ void agents_free_list(char **list);
 /* Returns the entry of `list` that is closest to `agent`, which may be an exact match, or NULL if no entry is
  * similar. */
 const char *agents_find_similar(char *const *list, const char *agent);
-/* Returns the agent's metadata (resource/agent/metadata.h) as a new reference. On failure, returns NULL and writes the
- * reason to `why`. */
+/* Returns the agent's metadata (resource/agent/metadata.h) as a new reference. On failure, returns NULL and
+ * writes the reason to `why`. */
 json_t *agents_read_metadata(const char *agent, char why[static AGENTS_ERROR_SIZE]);
 /* Returns the timeout that the metadata recommends for the action, or `otherwise` if there is none. */
 span agents_recommended_timeout(const json_t *meta, const char *action, span otherwise);

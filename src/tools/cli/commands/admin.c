@@ -1,4 +1,5 @@
-/* `haven apply`, `haven rotate-key` and `haven report`. This file checks the arguments; haven-admin does the work (tools/admin/admin.h). */
+/* `haven apply`, `haven rotate-key` and `haven report`. This file checks the arguments; haven-admin does the
+ * work (tools/admin/admin.h). */
 #include "tools/cli/connection.h"
 
 #include "base/instant.h"

@@ -10,8 +10,8 @@
 
 #define WRAP_WIDTH 96
 
-/* Prints one paragraph, wrapped to WRAP_WIDTH, because an agent's description has the line breaks and indentation
- * of its source code. Returns the start of the next paragraph. */
+/* Prints one paragraph, wrapped to WRAP_WIDTH, because an agent's description has the line breaks and
+ * indentation of its source code. Returns the start of the next paragraph. */
 static const char *print_paragraph(const char *text, int indent)
 {
         int column = 0;

@@ -29,7 +29,8 @@ struct drill_client {
         pthread_mutex_t lock; /* protects all fields below */
         bool stop_requested;
         instant last_response; /* time of the last response; 0 if there was none */
-        instant gap_ended; /* time of the first response after the latest interruption (see OUTAGE_THRESHOLD) */
+        /* time of the first response after the latest interruption (see OUTAGE_THRESHOLD) */
+        instant gap_ended;
         span longest_gap;
 };
 
@@ -105,8 +106,9 @@ static bool is_stop_requested(struct drill_client *c)
         return ends;
 }
 
-/* The main function of the client thread. Starts a connection attempt every CONNECT_INTERVAL_MS. Pending attempts are
- * kept in a ring buffer, so an attempt that gets no response is abandoned when its slot is reused. */
+/* The main function of the client thread. Starts a connection attempt every CONNECT_INTERVAL_MS. Pending
+ * attempts are kept in a ring buffer, so an attempt that gets no response is abandoned when its slot is
+ * reused. */
 static void *client_thread_main(void *user)
 {
         struct drill_client *c = user;

@@ -15,9 +15,9 @@ struct drill_client;
 bool cli_is_local_address(const char *address);
 
 /* Starts a client that connects to `address` and `port`. `address` must be numeric, and must have passed
- * cli_is_local_address(). Port 0 means that the port of the service is unknown. The client then tests only whether
- * some node has the address, so a refused connection also counts as a response. Returns NULL if the address
- * is invalid or the thread cannot be created. */
+ * cli_is_local_address(). Port 0 means that the port of the service is unknown. The client then tests only
+ * whether some node has the address, so a refused connection also counts as a response. Returns NULL if the
+ * address is invalid or the thread cannot be created. */
 struct drill_client *drill_client_new(const char *address, int port);
 void drill_client_free(struct drill_client *c);
 
@@ -28,6 +28,6 @@ void drill_client_reset_gap(struct drill_client *c);
 /* Returns true if the service has been responding steadily for at least `time`, that is, with no more than
  * 100 ms between two responses. */
 bool drill_client_is_stable(struct drill_client *c, span time);
-/* Returns the longest time between two responses since drill_client_reset_gap(), including a gap that has not ended
- * yet. */
+/* Returns the longest time between two responses since drill_client_reset_gap(), including a gap that has not
+ * ended yet. */
 span drill_client_longest_gap(struct drill_client *c);

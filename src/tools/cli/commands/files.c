@@ -18,8 +18,9 @@
 #define QUARANTINE_PATH_COUNT 2
 
 /* Builds the two possible paths of the quarantine directory for the mirrored directory `path`. The quarantine
- * is inside the mirrored directory if that is a mount point, and otherwise next to it (src/resource/mirror/fs/tree.h).
- * Both paths can exist, for example if the directory's disk was not mounted for some time. */
+ * is inside the mirrored directory if that is a mount point, and otherwise next to it
+ * (src/resource/mirror/fs/tree.h). Both paths can exist, for example if the directory's disk was not mounted
+ * for some time. */
 static void build_quarantine_paths(const char *path, char aside[static QUARANTINE_PATH_COUNT][PATH_MAX])
 {
         const char *name = strrchr(path, '/') + 1;

@@ -1,5 +1,5 @@
-/* `haven import`: selects the converter for another product's configuration (src/tools/import), and writes the
- * result. */
+/* `haven import`: selects the converter for another product's configuration (src/tools/import), and writes
+ * the result. */
 #include "tools/import/import.h"
 #include "tools/cli/cli.h"
 #include "tools/cli/json_result.h"

@@ -1,6 +1,6 @@
-/* `haven lock`: runs a command while holding a named, cluster-wide lock (src/daemon/core/control/locks.c). The lock is
- * released when the command exits. If the lock is lost, the command is terminated before the lock can be
- * granted to another holder. */
+/* `haven lock`: runs a command while holding a named, cluster-wide lock (src/daemon/core/control/locks.c).
+ * The lock is released when the command exits. If the lock is lost, the command is terminated before the lock
+ * can be granted to another holder. */
 #include "tools/cli/local_role.h"
 #include "tools/cli/run/run.h"
 

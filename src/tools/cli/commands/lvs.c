@@ -8,8 +8,8 @@
 #include <string.h>
 #include <time.h>
 
-/* If a response has data older than STALE_AFTER_MS, the request is repeated, up to RETRIES_MAX times at intervals of
- * RETRY_INTERVAL_MS. */
+/* If a response has data older than STALE_AFTER_MS, the request is repeated, up to RETRIES_MAX times at
+ * intervals of RETRY_INTERVAL_MS. */
 #define STALE_AFTER_MS    2000
 #define RETRY_INTERVAL_MS 100
 #define RETRIES_MAX       10

@@ -1,7 +1,7 @@
 /* `haven run`: runs a command only while a group runs on this node. When the group is about to stop, the
- * command is asked to terminate, and the group waits for it (src/daemon/core/group/run_commands.c). If instead the node is about
- * to lose its cluster lease (its permission to run groups), nothing can wait for the command, so it is killed
- * before the lease expires. */
+ * command is asked to terminate, and the group waits for it (src/daemon/core/group/run_commands.c). If
+ * instead the node is about to lose its cluster lease (its permission to run groups), nothing can wait for
+ * the command, so it is killed before the lease expires. */
 #include "tools/cli/run/run.h"
 #include "tools/cli/local_role.h"
 
@@ -13,8 +13,8 @@
 #include <string.h>
 #include <unistd.h>
 
-/* Takes a shared lock on the group's byte in RUN_COMMANDS_LOCK_FILE. havend delays stopping the group while this lock is
- * held. Returns the descriptor that holds the lock, or prints the reason and returns -1. */
+/* Takes a shared lock on the group's byte in RUN_COMMANDS_LOCK_FILE. havend delays stopping the group while
+ * this lock is held. Returns the descriptor that holds the lock, or prints the reason and returns -1. */
 static int lock_group(const struct run_context *r, const char *directory)
 {
         struct flock lock = {

@@ -1,6 +1,6 @@
 /* The part of `haven files` that deals with DRBD. Before a resynchronization overwrites changes that only
- * this node has, haven saves them in an LVM snapshot (src/resource/database/drbd/snapshot.c). This file lists those
- * snapshots. */
+ * this node has, haven saves them in an LVM snapshot (src/resource/database/drbd/snapshot.c). This file lists
+ * those snapshots. */
 #include "tools/cli/offline.h"
 
 #include "base/child/run.h"

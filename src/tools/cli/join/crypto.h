@@ -47,6 +47,6 @@ bool join_handshake_finish(struct join_handshake *asking, const uint8_t answer[s
 
 /* Encrypts and authenticates a message. Writes n + JOIN_AUTH_TAG_SIZE bytes to `to`. */
 void join_encrypt(struct join_keys *k, const uint8_t *bytes, size_t n, uint8_t *to);
-/* Verifies and decrypts a message in place. `n` includes the JOIN_AUTH_TAG_SIZE bytes. Returns false unless this is
- * the next message that the peer has encrypted. */
+/* Verifies and decrypts a message in place. `n` includes the JOIN_AUTH_TAG_SIZE bytes. Returns false unless
+ * this is the next message that the peer has encrypted. */
 bool join_decrypt(struct join_keys *k, uint8_t *bytes, size_t n);

@@ -12,7 +12,8 @@ struct invitation {
         char *old_text; /* the original text of the main file if that file must change; otherwise NULL */
         char *text;
         int self;
-        int invited_node; /* the invited node, as an index into `config->node`; -1 admits any configured node */
+        /* the invited node, as an index into `config->node`; -1 admits any configured node */
+        int invited_node;
         int listen_fd;
         span lifetime;
         char address[IP_TEXT_SIZE + 12]; /* this node's address, as the user must type it for `haven join` */

@@ -19,8 +19,8 @@ enum join_message_type {
          * ADDRESS and PORT say where to connect. */
         JOIN_MSG_CONNECT,
         JOIN_MSG_WRONG_TOKEN, /* from the listener: the ADDRESS of a client that did not know the token */
-        /* From the listener: "HOST ADDRESS" of a client that knows the token. The answer is JOIN_MSG_BUNDLE or
-         * JOIN_MSG_REFUSED. */
+        /* From the listener: "HOST ADDRESS" of a client that knows the token. The answer is JOIN_MSG_BUNDLE
+         * or JOIN_MSG_REFUSED. */
         JOIN_MSG_REQUEST,
         JOIN_MSG_BUNDLE,         /* the files for the new server (bundle.h) */
         JOIN_MSG_REFUSED,        /* the reason why the new server is refused; the token stays valid */

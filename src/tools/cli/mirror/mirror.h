@@ -8,8 +8,8 @@
 
 #include <limits.h>
 
-/* This and MIRROR_NODE_LOCAL can be passed in place of a node index, to address the mirror's current primary or
- * this node. */
+/* This and MIRROR_NODE_LOCAL can be passed in place of a node index, to address the mirror's current primary
+ * or this node. */
 #define MIRROR_NODE_PRIMARY (-1)
 #define MIRROR_NODE_LOCAL   (-2)
 

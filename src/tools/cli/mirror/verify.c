@@ -1,4 +1,5 @@
-/* `haven mirror verify`: compares the files of every node with their checksums, and repairs them on request. */
+/* `haven mirror verify`: compares the files of every node with their checksums, and repairs them on
+ * request. */
 #include "tools/cli/mirror/mirror.h"
 
 #include "base/json.h"

@@ -59,7 +59,8 @@ int run_refresh_role(struct run_context *r);
 void run_wait_for_event(const struct run_context *r, instant due);
 /* Returns true if a signal has ended the wait for the group or lock, and prints a message in that case. */
 bool run_was_interrupted(const struct run_context *r);
-/* Records for --json that another node or program has the group or lock. Returns the exit status for that case. */
+/* Records for --json that another node or program has the group or lock. Returns the exit status for that
+ * case. */
 int run_report_conflict(const struct run_context *r);
 /* Runs the command, and terminates it if this node loses the group or lock. Returns the exit status for
  * `haven`. */
@@ -99,8 +100,8 @@ enum run_cgroup_result { RUN_CGROUP_ENTERED, RUN_CGROUP_FAILED, RUN_CGROUP_NO_RE
 /* Creates a cgroup for the command if this user may. Call before the fork. */
 void run_cgroup_create(struct run_child *c, const char *directory, const char *name);
 /* Moves the calling process into a cgroup that havend can kill. Call in the child process. Returns
- * RUN_CGROUP_ENTERED on success, RUN_CGROUP_NO_RESPONSE if havend does not respond, or RUN_CGROUP_FAILED with the reason in
- * `why`. */
+ * RUN_CGROUP_ENTERED on success, RUN_CGROUP_NO_RESPONSE if havend does not respond, or RUN_CGROUP_FAILED with
+ * the reason in `why`. */
 enum run_cgroup_result run_cgroup_enter(const struct run_child *c, const char *directory, const char *name,
                                         char *why, size_t size);
 /* Returns true if this node has a valid cluster lease, and thus a quorum. */

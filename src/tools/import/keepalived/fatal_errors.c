@@ -66,7 +66,8 @@ bool ka_report_missing_parameter(struct import *im, const struct directive *d)
         return true;
 }
 
-/* Like directive_lookup(), but does not mark the line as used, so that it still appears in the final report. */
+/* Like directive_lookup(), but does not mark the line as used, so that it still appears in the final
+ * report. */
 static const struct directive *peek_directive(const struct directive *in, const char *keyword)
 {
         const struct directive *d = in ? in->first : NULL;

@@ -5,8 +5,8 @@
 #include <string.h>
 
 /* Returns the port that a keepalived health check (checker) connects to, or NULL if that is the same as
- * ka_get_real_server_port(). The two can differ with direct routing and tunneling. Connections then go to the virtual
- * service's port, but keepalived still checks the port on the real_server line. */
+ * ka_get_real_server_port(). The two can differ with direct routing and tunneling. Connections then go to the
+ * virtual service's port, but keepalived still checks the port on the real_server line. */
 static const char *get_checker_port(const struct lvs_context *l, const struct directive *real,
                                     struct directive *checker)
 {

@@ -28,13 +28,14 @@ struct ka_instance {
 struct ka_group {
         const char *name;
         struct import_item *item;
-        struct directive
-                *sync_block[KA_NODES_MAX];   /* the vrrp_sync_group block in each node's file, or NULL */
+        /* the vrrp_sync_group block in each node's file, or NULL */
+        struct directive *sync_block[KA_NODES_MAX];
         int order[KA_NODES_MAX], node_count; /* node indexes, highest priority first */
         int priority[KA_NODES_MAX];          /* indexed by node; 0 if the node is not in the group */
         /* Total priority that tracked items with a positive weight add while they succeed. */
         int bonus[KA_NODES_MAX];
-        bool has_weights; /* True if a tracked item has a weight. `weight_location` is the location of the first such item. */
+        /* True if a tracked item has a weight. `weight_location` is the location of the first such item. */
+        bool has_weights;
         struct input_location weight_location;
         /* True if the priority values matter, and not only their order, so `preference` must be written. */
         bool needs_preference;
@@ -79,7 +80,8 @@ struct ka_account ka_get_script_account(struct keepalived_importer *k, int node,
 /* Sets the user of the command check that was made from `script`, a vrrp_script or MISC_CHECK block. */
 void ka_convert_script_user(struct keepalived_importer *k, int node, struct directive *script,
                             struct import_item *check);
-/* Translates a line such as notify_down, which may be NULL, into the command setting `setting` of a director. */
+/* Translates a line such as notify_down, which may be NULL, into the command setting `setting` of a
+ * director. */
 void ka_convert_notify_hook(struct keepalived_importer *k, int node, const struct directive *d,
                             struct import_item *in, const char *setting);
 
@@ -89,7 +91,8 @@ void ka_convert_garp_refresh(struct keepalived_importer *k, const struct ka_inst
 
 /* Removes the lines that keepalived ignores, and joins repeated blocks. */
 void ka_normalize_config(struct import *im, struct directive *in);
-/* Reports a keyword that lacks a parameter which keepalived requires. Returns whether `d` is such a keyword. */
+/* Reports a keyword that lacks a parameter which keepalived requires. Returns whether `d` is such a
+ * keyword. */
 bool ka_report_missing_parameter(struct import *im, const struct directive *d);
 /* Reports the instances that keep keepalived from starting. Call after ka_collect_vrrp_instances(). */
 void ka_report_invalid_instances(struct keepalived_importer *k);
@@ -97,14 +100,14 @@ void ka_report_invalid_instances(struct keepalived_importer *k);
 bool ka_is_strict_mode(struct keepalived_importer *k, const struct ka_instance *i, int node);
 
 /* The phases of the import. They must be called in this order, which is also the order of the output. */
-void ka_collect_vrrp_instances(
-        struct keepalived_importer *k); /* collects instances, groups and priorities; adds no items */
+/* collects instances, groups and priorities; adds no items */
+void ka_collect_vrrp_instances(struct keepalived_importer *k);
 void ka_add_group_sections(struct keepalived_importer *k); /* adds the group sections, without resources */
-void ka_convert_tracking(
-        struct keepalived_importer *k); /* adds tracked scripts, processes and interfaces as node checks */
+/* adds tracked scripts, processes and interfaces as node checks */
+void ka_convert_tracking(struct keepalived_importer *k);
 void ka_convert_virtual_servers(struct keepalived_importer *k); /* adds the virtual servers */
 void ka_convert_addresses(struct keepalived_importer *k);
-void ka_audit_addresses(
-        struct keepalived_importer *k); /* reports each virtual IP of the files that the draft lacks */
+/* reports each virtual IP of the files that the draft lacks */
+void ka_audit_addresses(struct keepalived_importer *k);
 void ka_convert_routes_and_notify(struct keepalived_importer *k); /* adds routes, rules and notify scripts */
 void ka_convert_priorities(struct keepalived_importer *k);        /* adds each node's preference value */

@@ -5,8 +5,8 @@
 
 struct mon_importer {
         struct import *im;
-        struct directive
-                *conf; /* global settings, hostgroups, and watches with their services, periods and alerts */
+        /* global settings, hostgroups, and watches with their services, periods and alerts */
+        struct directive *conf;
         struct arena_map hostgroups; /* hostgroup directives, indexed by name */
         struct arena_map alerts;     /* alert items, indexed by all of their settings except `for` */
         struct arena_map watches;    /* maps mon's watch names to haven's */

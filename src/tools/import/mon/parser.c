@@ -220,8 +220,8 @@ struct directive *mon_parse_config(struct import *im, const char *path)
                 }
                 if (n == 0 && !joined.length) {
                         p.open_hostgroup = NULL;
-                        directive_take_comments(
-                                &p.comment); /* A blank line detaches the preceding comments. */
+                        /* A blank line detaches the preceding comments. */
+                        directive_take_comments(&p.comment);
                         continue;
                 }
                 if (!joined.length)

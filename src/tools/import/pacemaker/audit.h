@@ -3,8 +3,8 @@
  *
  * The audit reads only the elements of the input and the sections of the draft. It does not trust the
  * translation's own bookkeeping: it ignores the `used` marks and the units' scores and links, and uses the
- * texts from pcm_set_skip_reason() only in its report. Anything that it cannot find in the draft is reported, as
- * REMARK_UNSAFE if the loss makes the cluster less safe. */
+ * texts from pcm_set_skip_reason() only in its report. Anything that it cannot find in the draft is reported,
+ * as REMARK_UNSAFE if the loss makes the cluster less safe. */
 #pragma once
 
 #include "tools/import/pacemaker/pacemaker_internal.h"
@@ -12,8 +12,8 @@
 /* A group of the draft. */
 struct audit_group {
         const struct import_item *item;
-        struct audit_group
-                *union_parent; /* union-find parent among groups linked by 'with'; NULL for the root */
+        /* union-find parent among groups linked by 'with'; NULL for the root */
+        struct audit_group *union_parent;
         unsigned visit_id;
 };
 
@@ -44,7 +44,8 @@ const struct audit_position *audit_find_primitive(const struct audit_context *a,
 /* Returns the position of the resource, group or clone with this ID. Never returns NULL; `missing` is set
  * instead. */
 const struct audit_position *audit_locate_resource(struct audit_context *a, const char *id);
-/* Reports that `e` is not imported, with the translation's reason if there is one, and otherwise with `why`. */
+/* Reports that `e` is not imported, with the translation's reason if there is one, and otherwise with
+ * `why`. */
 void audit_report_omission(const struct audit_context *a, bool unsafe, const char *noun,
                            const struct directive *e, const char *why);
 void audit_constraints(struct audit_context *a);

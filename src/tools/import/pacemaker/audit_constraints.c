@@ -43,8 +43,9 @@ static struct audit_group *find_colocation_root(struct audit_group *g)
         return root;
 }
 
-/* Joins the groups that `with` links into sets, so that find_colocation_root() returns the same root for all groups that
- * run together. `with` is symmetric and transitive, except when it names a group that runs everywhere. */
+/* Joins the groups that `with` links into sets, so that find_colocation_root() returns the same root for all
+ * groups that run together. `with` is symmetric and transitive, except when it names a group that runs
+ * everywhere. */
 static void merge_colocated_groups(struct audit_context *a)
 {
         for (size_t i = 0; i < a->groups.size; i++) {
@@ -149,8 +150,8 @@ static bool is_anti_colocation_enforced(const struct directive *e, const struct 
                 import_has_value(other->item, "apart", g->item->title));
 }
 
-/* Collects the constraint's resources in `term`. Returns their number, or more than CONSTRAINT_MEMBERS_MAX if there are
- * too many. */
+/* Collects the constraint's resources in `term`. Returns their number, or more than CONSTRAINT_MEMBERS_MAX if
+ * there are too many. */
 static size_t collect_constraint_members(struct audit_context *a, const struct directive *e,
                                          struct constraint_member term[static CONSTRAINT_MEMBERS_MAX])
 {

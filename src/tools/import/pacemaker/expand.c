@@ -21,8 +21,8 @@ static struct directive *find_element_by_id(const struct expansion *x, const cha
                    : NULL;
 }
 
-/* Overrides an attribute. element_attribute() returns the first value of a name, so the new value is put at the
- * front. */
+/* Overrides an attribute. element_attribute() returns the first value of a name, so the new value is put at
+ * the front. */
 static void set_attribute(struct expansion *x, struct directive *e, const char *name, const char *value)
 {
         const char **word = arena_alloc(&x->importer->im->arena, (e->count + 2) * sizeof(*word));

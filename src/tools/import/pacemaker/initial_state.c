@@ -63,8 +63,8 @@ static bool is_stopped_or_blocked(const struct pcm_unit *u)
 
 /* Marks the units that cannot start because they are ordered after, or colocated with, a unit that does not
  * start. In haven, `after` makes a group wait for a stopped group, but `with` does not. A unit that is
- * blocked only by a colocation is therefore also marked as `blocked_by_colocation`, and later gets `initial-state =
- * stopped`. */
+ * blocked only by a colocation is therefore also marked as `blocked_by_colocation`, and later gets
+ * `initial-state = stopped`. */
 void pcm_block_dependents(struct pcm_importer *p)
 {
         bool changed = true;

@@ -491,8 +491,8 @@ void import_pacemaker(struct import *im, int count, char *const *word)
                         im, REMARK_NEEDS_EDIT, p.location, import_add_section(im, NULL, "group", "NAME"),
                         "add a group to the new configuration: the Pacemaker configuration defines no "
                         "resources");
-        /* Audit first. pcm_convert_conditions() below adds banned nodes back to the `nodes` lists and excludes
-         * them with `require` instead, and the audit would mistake that for a lost ban. */
+        /* Audit first. pcm_convert_conditions() below adds banned nodes back to the `nodes` lists and
+         * excludes them with `require` instead, and the audit would mistake that for a lost ban. */
         pcm_audit_import(&p);
         for (const struct pcm_unit *u = p.unit; u; u = u->next)
                 if (u->item && !u->merged_into)

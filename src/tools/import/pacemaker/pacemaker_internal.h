@@ -73,8 +73,8 @@ struct pcm_colocation {
         struct pcm_unit *dependent, *primary;
         double score;
         bool dependent_promoted; /* applies only to the dependent's promoted instance */
-        bool with_promoted,
-                with_unpromoted; /* refers only to the primary's promoted, or unpromoted, instances */
+        /* refers only to the primary's promoted, or unpromoted, instances */
+        bool with_promoted, with_unpromoted;
         struct pcm_colocation *next_primary, *next_dependent;
 };
 
@@ -97,7 +97,8 @@ struct pcm_unit {
         int active_members;      /* number of primitives that are not stopped */
         bool stopped, unmanaged; /* all members are stopped; some member is unmanaged */
         /* `blocked` means that the unit cannot start, because it depends on a unit that does not start.
-         * `blocked_by_colocation` is set in addition if that dependency is a colocation rather than an order. */
+         * `blocked_by_colocation` is set in addition if that dependency is a colocation rather than an
+         * order. */
         bool blocked, blocked_by_colocation;
         int clone_max; /* maximum number of instances of a clone */
         double stickiness, priority;
@@ -230,8 +231,8 @@ void pcm_convert_sensor(struct pcm_importer *p, struct directive *e);
 /* initial_state.c */
 void pcm_read_states(struct pcm_importer *p);
 void pcm_block_dependents(struct pcm_importer *p); /* requires pcm_compute_location_scores() */
-void pcm_convert_initial_state(struct pcm_importer *p,
-                               const struct pcm_unit *u); /* call after all units are drafted */
+/* call after all units are drafted */
+void pcm_convert_initial_state(struct pcm_importer *p, const struct pcm_unit *u);
 
 /* scheduler_simulation.c: computes the node lists of all units. Requires pcm_compute_location_scores(). */
 void pcm_compute_node_lists(struct pcm_importer *p);
@@ -256,8 +257,8 @@ void pcm_convert_watchdog(struct pcm_importer *p);
 void pcm_convert_sbd_device(struct pcm_importer *p, struct import_item *fence, struct directive *e);
 
 /* location.c */
-void pcm_compute_location_scores(
-        struct pcm_importer *p); /* computes all scores; requires pcm_build_constraint_graph() */
+/* computes all scores; requires pcm_build_constraint_graph() */
+void pcm_compute_location_scores(struct pcm_importer *p);
 void pcm_add_group_nodes(struct pcm_importer *p, const struct pcm_unit *u);
 /* Returns whether `id` names a member of the unit other than the first. */
 bool pcm_is_non_first_member(const struct pcm_unit *u, const char *id);

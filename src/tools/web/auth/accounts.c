@@ -19,8 +19,8 @@
 
 #define ACCOUNTS_MAX        256
 #define PASSWORD_CHECKS_MAX 4 /* maximum concurrent verifications; each needs some memory and a whole CPU */
-/* seconds to delay the answer to a wrong password; the attempt counts against PASSWORD_CHECKS_MAX meanwhile, which
- * slows down guessing */
+/* seconds to delay the answer to a wrong password; the attempt counts against PASSWORD_CHECKS_MAX meanwhile,
+ * which slows down guessing */
 #define FAILED_LOGIN_DELAY_S 1
 
 struct web_account {

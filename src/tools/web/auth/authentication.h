@@ -6,7 +6,8 @@
 
 struct web_identity {
         char name[WEB_ACCOUNT_NAME_SIZE]; /* "" for an anonymous request */
-        /* the fingerprint of the account's credentials (web_account_fingerprint()) when the request arrived */
+        /* the fingerprint of the account's credentials (web_account_fingerprint()) when the request
+         * arrived */
         unsigned long long fingerprint;
         char session[SESSION_TOKEN_SIZE]; /* the session token; "" for an API token or an anonymous request */
         const char *error;                /* why the API token of the request was rejected, or NULL */

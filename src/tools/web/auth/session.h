@@ -11,8 +11,8 @@
 struct web_session {
         char token[SESSION_TOKEN_SIZE]; /* "" if the slot is free */
         char name[WEB_ACCOUNT_NAME_SIZE];
-        unsigned long long
-                fingerprint; /* web_account_fingerprint() at login; the session ends when that value changes */
+        /* web_account_fingerprint() at login; the session ends when that value changes */
+        unsigned long long fingerprint;
         long long created_us, last_used_us;
 };
 

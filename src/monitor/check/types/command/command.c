@@ -1,8 +1,8 @@
 /* Health checks that run a program. These are the user's commands, in any of the three supported styles, and
  * the helpers haven-look (local checks) and haven-look-postgresql and haven-look-mysql (databases).
  *
- * This code runs in haven-checker. A separate process starts the program (runner/command_host.h). This file reads a
- * bounded amount of the program's output and evaluates its exit status. */
+ * This code runs in haven-checker. A separate process starts the program (runner/command_host.h). This file
+ * reads a bounded amount of the program's output and evaluates its exit status. */
 #include "monitor/check/helpers/sql_probe.h"
 #include "monitor/check/probe.h"
 #include "monitor/check/protocol.h"
@@ -39,9 +39,9 @@ struct probe {
         struct command_history *history;
         const struct config_check *check;
         struct output_stream stdout_stream; /* Standard output, which has the result. */
-        struct output_stream
-                stderr_stream; /* Standard error, which has warnings and the errors of a broken command. */
-        int settings_fd;       /* Socket for sending a database helper its settings, or -1. */
+        /* Standard error, which has warnings and the errors of a broken command. */
+        struct output_stream stderr_stream;
+        int settings_fd; /* Socket for sending a database helper its settings, or -1. */
         int socket;
         uv_poll_t status_poll;
         bool user_lookup_pending; /* The lookup of the configured user has not finished yet. */
@@ -162,8 +162,8 @@ static enum probe_reason reason_from_local_helper(int status)
         }
 }
 
-/* Converts the exit status of a database helper to a reason code. The helper exits with SQL_PROBE_EXIT_BASE plus the
- * reason code (helpers/sql_probe.h). */
+/* Converts the exit status of a database helper to a reason code. The helper exits with SQL_PROBE_EXIT_BASE
+ * plus the reason code (helpers/sql_probe.h). */
 static enum probe_reason reason_from_sql_helper(int status)
 {
         return status >= SQL_PROBE_EXIT_BASE && status < SQL_PROBE_EXIT_BASE + PROBE_REASON_COUNT
@@ -245,8 +245,8 @@ static void drain_stream(struct probe *p, struct output_stream *s)
 }
 
 /* Sends the database helper its settings, which include the password. This is called when the helper has
- * printed SQL_PROBE_READY_LINE, which means that other processes cannot read its memory. A send error is ignored,
- * because the helper then fails and its exit status reports that. */
+ * printed SQL_PROBE_READY_LINE, which means that other processes cannot read its memory. A send error is
+ * ignored, because the helper then fails and its exit status reports that. */
 static void send_sql_settings(struct probe *p)
 {
         static struct command_buffer r; /* Too large for the stack. */

@@ -1,5 +1,5 @@
-/* Builds the request that haven-checker sends to haven-commands (runner/command_host.h): the program, its arguments
- * and its environment. */
+/* Builds the request that haven-checker sends to haven-commands (runner/command_host.h): the program, its
+ * arguments and its environment. */
 #pragma once
 
 #include "config/check.h"

@@ -27,8 +27,8 @@ typedef bool tcp_response_fn(struct probe *p, const char *bytes, size_t n, struc
 /* Reads until the socket would block or the probe has ended. */
 void tcp_request_read_response(struct tcp_request *c, tcp_response_fn *take);
 
-/* tcp_request_finish() ends the probe with the result `e`, and tcp_request_fail() ends it with a socket error.
- * Both functions free the probe and then call `on_done`. */
+/* tcp_request_finish() ends the probe with the result `e`, and tcp_request_fail() ends it with a socket
+ * error. Both functions free the probe and then call `on_done`. */
 void tcp_request_finish(struct tcp_request *c, const struct probe_result *e);
 void tcp_request_fail(struct tcp_request *c, int error); /* `error` is a positive errno. */
 

@@ -2,9 +2,9 @@
  * to an IP address.
  *
  * This client is optimized for many checks: it uses one socket, parses the response in place, and copies the
- * body only if a pattern must match it. libcurl (curl_client.c) handles all other checks, at several times the cost.
- * libcurl also takes over when a redirect must be followed or the response is ambiguous. Both clients use
- * evaluate.c. */
+ * body only if a pattern must match it. libcurl (curl_client.c) handles all other checks, at several times
+ * the cost. libcurl also takes over when a redirect must be followed or the response is ambiguous. Both
+ * clients use evaluate.c. */
 #include "monitor/check/types/common/pattern_cache.h"
 #include "monitor/check/types/common/tcp_request.h"
 #include "monitor/check/types/http/evaluate.h"

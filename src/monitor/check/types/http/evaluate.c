@@ -43,9 +43,9 @@ bool http_has_enough_body(const struct check_http *check, const char *body, size
 {
         if (now >= HTTP_BODY_MAX || now < HTTP_BODY_EARLY_STOP_SIZE || before >= HTTP_BODY_EARLY_STOP_SIZE)
                 return now >= HTTP_BODY_MAX;
-        /* The body has just reached HTTP_BODY_EARLY_STOP_SIZE bytes. Stop if there is no pattern, or if the pattern
-         * already matches. A match of a Perl pattern is not final, because such a pattern can require that
-         * some text is absent from the whole body. */
+        /* The body has just reached HTTP_BODY_EARLY_STOP_SIZE bytes. Stop if there is no pattern, or if the
+         * pattern already matches. A match of a Perl pattern is not final, because such a pattern can require
+         * that some text is absent from the whole body. */
         return check->expect == NULL ||
                (!perl_regex_has_prefix(check->expect) && pattern_matches(check->expect, body, now));
 }

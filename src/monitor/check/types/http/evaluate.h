@@ -1,5 +1,5 @@
-/* Evaluates an HTTP response against the settings of a check. Both the built-in client (builtin_client.c) and the
- * libcurl client (curl_client.c) use it. */
+/* Evaluates an HTTP response against the settings of a check. Both the built-in client (builtin_client.c) and
+ * the libcurl client (curl_client.c) use it. */
 #pragma once
 
 #include "monitor/check/probe.h"

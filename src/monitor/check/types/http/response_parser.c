@@ -1,4 +1,5 @@
-/* The state machine that parses HTTP responses for haven-checker's built-in HTTP client (builtin_client.c). */
+/* The state machine that parses HTTP responses for haven-checker's built-in HTTP client
+ * (builtin_client.c). */
 #include "monitor/check/types/http/response_parser.h"
 
 #include <string.h>

@@ -2,9 +2,9 @@
  * side.
  *
  * The replica's server is stopped, so its port is free. haven-data-copy listens on that port, and the replica
- * announces this by taking a user lock on the primary (replication/peer.c). The primary's haven-data then runs
- * mariabackup against the running server and sends the output, encrypted and authenticated with the shared
- * secret. Neither side needs a login on the other machine or an additional port.
+ * announces this by taking a user lock on the primary (replication/peer.c). The primary's haven-data then
+ * runs mariabackup against the running server and sends the output, encrypted and authenticated with the
+ * shared secret. Neither side needs a login on the other machine or an additional port.
  *
  * The copy is received into DATA/.haven/new. The previous contents of DATA are then moved to
  * DATA/.haven/before (or to found-TIME, if they never belonged to this group), and the copy is moved into
@@ -237,10 +237,10 @@ static const char *describe_job_failure(const char *message, char line[static DA
         return line;
 }
 
-/* Returns true if the received copy has a position file, which is renamed to POSITION_FILE if necessary. Without
- * the position, the replica would apply all of the primary's transactions again. Only the file in the new
- * copy is renamed, because existing data may contain a POSITION_FILE_V11 file from a copy that was made long
- * ago. */
+/* Returns true if the received copy has a position file, which is renamed to POSITION_FILE if necessary.
+ * Without the position, the replica would apply all of the primary's transactions again. Only the file in the
+ * new copy is renamed, because existing data may contain a POSITION_FILE_V11 file from a copy that was made
+ * long ago. */
 static bool ensure_position_file(const struct data_settings *s)
 {
         char new[MARIA_PATH_SIZE], name[MARIA_PATH_SIZE], name_11[MARIA_PATH_SIZE];

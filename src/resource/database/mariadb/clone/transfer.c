@@ -244,8 +244,8 @@ static void close_connection(struct pending_connection *c)
         c->fd = -1;
 }
 
-/* Accepts a connection and sends the hello (encrypted_stream.h). With SO_RCVLOWAT, poll() reports the socket as
- * readable only when the sender's whole greeting has arrived. */
+/* Accepts a connection and sends the hello (encrypted_stream.h). With SO_RCVLOWAT, poll() reports the socket
+ * as readable only when the sender's whole greeting has arrived. */
 static void accept_and_send_hello(int listening, struct pending_connection *c)
 {
         int enough = STREAM_GREETING_SIZE;

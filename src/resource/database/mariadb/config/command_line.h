@@ -13,7 +13,8 @@ struct maria_cmdline {
 };
 
 /* Builds the command line in `o`. With `keep_tail`, crash recovery keeps unacknowledged transactions. With
- * `filtered`, the server reads the copy of the option files that maria_config_write_filtered() has written. */
+ * `filtered`, the server reads the copy of the option files that maria_config_write_filtered() has
+ * written. */
 void maria_cmdline_build(const struct data_context *d, struct maria_cmdline *o, bool keep_tail,
                          bool filtered);
 void maria_cmdline_add(struct maria_cmdline *o, const char *format, ...)

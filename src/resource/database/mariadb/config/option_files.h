@@ -6,15 +6,15 @@
 struct maria_config {
         char file[DATA_PATH_SIZE]; /* Main option file; "" if there is none. */
         char socket[108];          /* Path of the server's Unix socket. */
-        char log_bin
-                [DATA_PATH_SIZE]; /* Absolute path of the binary log, without the suffix such as ".000001". */
+        /* Absolute path of the binary log, without the suffix such as ".000001". */
+        char log_bin[DATA_PATH_SIZE];
         char log_index[DATA_PATH_SIZE];    /* Path of the binary log index. */
         char log_error[DATA_PATH_SIZE];    /* Error log; "" if the server logs to standard error. */
         char bind_address[DATA_TEXT_SIZE]; /* bind-address; "" means all addresses. */
         /* An option that stores part of the data outside the data directory, or "". */
         char external_data_option[DATA_TEXT_SIZE];
-        char binlog_filter_option
-                [DATA_TEXT_SIZE]; /* An option that excludes changes from the binary log, or "". */
+        /* An option that excludes changes from the binary log, or "". */
+        char binlog_filter_option[DATA_TEXT_SIZE];
         uint16_t port;
         unsigned version;          /* Server version, such as 101119 for 10.11.19. */
         bool skip_networking;      /* skip-networking is set. */

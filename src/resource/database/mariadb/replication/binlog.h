@@ -31,8 +31,8 @@ struct binlog_divergence {
 /* Finds the transactions that another server does not have. `history` is the other server's
  * gtid_binlog_state. */
 int binlog_find_divergence(const char *path, const char *history, struct binlog_divergence *ret_surplus);
-/* Saves the transactions that binlog_find_divergence() has found. Copies the header of the log file `path` and
- * everything from `surplus->first_offset` on to the new file `to`, and syncs that file. */
+/* Saves the transactions that binlog_find_divergence() has found. Copies the header of the log file `path`
+ * and everything from `surplus->first_offset` on to the new file `to`, and syncs that file. */
 int binlog_save_diverged_events(const char *path, const struct binlog_divergence *surplus, const char *to);
 
 /* Returns true if the file has no complete event at `offset`, because the file ends there or inside that

@@ -210,8 +210,8 @@ static void set_primary_status(struct data_context *d)
 
 static enum data_step_result maintain_primary(struct data_context *d)
 {
-        /* Skip update_sync_replica() while writers are locked out, because the global read lock would block its
-         * account changes. */
+        /* Skip update_sync_replica() while writers are locked out, because the global read lock would block
+         * its account changes. */
         enum data_step_result step = pause_for_external_replica(d)    ? DATA_STEP_DONE
                                      : maria_strict_break_deadlock(d) ? DATA_STEP_PENDING
                                                                       : update_sync_replica(d);

@@ -129,8 +129,8 @@ static enum data_step_result start_replication(struct data_context *d, const cha
  * if replication must be configured again.
  *
  * Also returns false if there is an authentication or certificate error and replication was configured at
- * least RETRY_DELAY_MS ago, because the server would keep retrying with the old password. The password changes
- * with the cluster key, and the primary may get the new key a moment later than this node. */
+ * least RETRY_DELAY_MS ago, because the server would keep retrying with the old password. The password
+ * changes with the cluster key, and the primary may get the new key a moment later than this node. */
 static bool is_replication_config_current(const struct data_context *d, const char *user)
 {
         const struct maria_engine *m = d->engine_state;
@@ -265,7 +265,8 @@ static enum data_step_result handle_io_thread_state(struct data_context *d)
         return s->io_running ? DATA_STEP_DONE : DATA_STEP_PENDING;
 }
 
-/* Sets m->clone_reason if the tables may differ from the primary's even though the GTID positions are equal. */
+/* Sets m->clone_reason if the tables may differ from the primary's even though the GTID positions are
+ * equal. */
 static void detect_table_differences(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
@@ -311,8 +312,8 @@ static enum data_step_result replicate_from_primary(struct data_context *d)
         char user[64];
 
         /* Connect with the confirm account, which can acknowledge commits, if the primary is new or has
-         * invited this node to. If the account turns out to be locked, handle_io_thread_state() falls back to the
-         * follow account. */
+         * invited this node to. If the account turns out to be locked, handle_io_thread_state() falls back to
+         * the follow account. */
         if (m->owner != d->desired.owner || m->peer[d->desired.owner].accepts_acks)
                 m->use_semisync = true;
         if (data_is_asynchronous(d))

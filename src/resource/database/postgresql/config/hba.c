@@ -16,8 +16,8 @@
 #define IDENT_DIGEST_COMMENT "# User name maps: " /* Followed by a digest of pg_ident.conf. */
 
 struct hba_rule {
-        char type[32], databases[1024], users[1024], method[64],
-                option[256]; /* `method` and `option` are valid only for a local rule. */
+        /* `method` and `option` are valid only for a local rule. */
+        char type[32], databases[1024], users[1024], method[64], option[256];
 };
 
 /* Returns the length of a token, which ends at an unquoted space, comma or comment. */

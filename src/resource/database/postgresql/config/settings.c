@@ -33,7 +33,8 @@ static FILE *open_memory_stream(struct memory_stream *t)
         return t->file;
 }
 
-/* Writes and frees the text. Returns the result of pg_conf_write_if_changed(), and sets the status text on failure. */
+/* Writes and frees the text. Returns the result of pg_conf_write_if_changed(), and sets the status text on
+ * failure. */
 static int save_memory_stream(struct data_context *d, struct memory_stream *t, const char *path)
 {
         int r = fclose(t->file) == 0 ? pg_conf_write_if_changed(path, t->bytes) : -ENOMEM;

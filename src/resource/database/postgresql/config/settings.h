@@ -35,8 +35,8 @@ struct pg_overrides {
 const struct pg_overrides *pg_overrides_compute(const struct data_context *d,
                                                 const struct pg_control_data *control);
 const struct pg_override *pg_override_find(const struct pg_overrides *all, const char *name);
-/* The "limits" are the PG_LIMIT_COUNT parameters that must be at least as high on a standby as on its primary.
- * These functions return a limit's name, its configured value, and its value in pg_control_data. */
+/* The "limits" are the PG_LIMIT_COUNT parameters that must be at least as high on a standby as on its
+ * primary. These functions return a limit's name, its configured value, and its value in pg_control_data. */
 const char *pg_limit_name(int limit);
 uint32_t pg_limit_configured(const struct data_context *d, int limit);
 uint32_t pg_limit_in_control_file(const struct pg_control_data *control, int limit);

@@ -29,9 +29,9 @@ void pg_delay_update(struct data_context *d)
 
         if (pg->state.delay == d->desired.delay || (d->desired.delay == 0 && !is_set_by_haven(d)))
                 return;
-        /* The delay belongs in haven's role file (config/settings.h), because a value set with ALTER SYSTEM would be
-         * copied to other nodes. A server that an earlier haven release started does not read that file, so
-         * it must be restarted. */
+        /* The delay belongs in haven's role file (config/settings.h), because a value set with ALTER SYSTEM
+         * would be copied to other nodes. A server that an earlier haven release started does not read that
+         * file, so it must be restarted. */
         if (!pg_uses_generated_config(d))
                 pg->needs_restart = !d->desired.alone;
         else

@@ -220,8 +220,9 @@ static bool query_local_system_info(struct data_context *d, uint64_t *ret_system
         return *ret_system != 0 && *ret_segment_size != 0;
 }
 
-/* Sets pg->divergence_lsn from the two timeline histories. Sets *ret_same_number if the primary's history uses the
- * local timeline's number for a different timeline. Returns false if the primary does not respond. */
+/* Sets pg->divergence_lsn from the two timeline histories. Sets *ret_same_number if the primary's history
+ * uses the local timeline's number for a different timeline. Returns false if the primary does not
+ * respond. */
 static bool find_divergence_point(struct data_context *d, PGconn *conn, uint32_t ours, uint32_t theirs,
                                   bool *ret_same_number)
 {

@@ -5,9 +5,9 @@
  * reuse both for different WAL. A replica would stream that WAL without an error and count as synchronous,
  * although it has different data.
  *
- * The WAL must be compared (divergence.c) after each start of the server, and in each new epoch. There are two
- * exceptions: data that has just been copied or rewound, and a running replica that is in the synchronous set
- * of the new epoch. Because of the second exception, the comparison does not delay a failover.
+ * The WAL must be compared (divergence.c) after each start of the server, and in each new epoch. There are
+ * two exceptions: data that has just been copied or rewound, and a running replica that is in the synchronous
+ * set of the new epoch. Because of the second exception, the comparison does not delay a failover.
  *
  * A server that cannot finish starting without more WAL may connect before the comparison. An asynchronous
  * replica may keep its existing connection until the comparison. */
@@ -31,8 +31,8 @@ bool pg_is_local_wal_replayed(struct data_context *d);
 /* Records that the comparison has found no difference. */
 void pg_history_mark_verified(const struct data_context *d);
 
-/* Writes the role file for a standby that has not accepted connections yet (config/settings.c). Returns false and
- * sets the status text on failure. */
+/* Writes the role file for a standby that has not accepted connections yet (config/settings.c). Returns false
+ * and sets the status text on failure. */
 bool pg_role_file_write(struct data_context *d);
 
 /* Returns true if pg_wal has the segment after the one that is being replayed, or if that is unknown

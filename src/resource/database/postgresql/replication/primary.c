@@ -120,8 +120,8 @@ static bool prepare_promotion(struct data_context *d)
         return pg_unlogged_restore(d) && enter_epoch(d);
 }
 
-/* Flags the data as unique (PG_MARKER_UNIQUE_DATA) while there is no synchronous replica, because commits then exist
- * only on this node. Removes the flag once a replica has caught up. */
+/* Flags the data as unique (PG_MARKER_UNIQUE_DATA) while there is no synchronous replica, because commits
+ * then exist only on this node. Removes the flag once a replica has caught up. */
 static void update_unique_data_marker(struct data_context *d, uint64_t nodes)
 {
         if (nodes == 0) {

@@ -1,5 +1,5 @@
-/* Implements `haven database rebuild` for PostgreSQL, which replaces a replica's data. resync.c makes the copy
- * next to the old data. If both do not fit, the old tables and WAL are deleted first. The rest of the
+/* Implements `haven database rebuild` for PostgreSQL, which replaces a replica's data. resync.c makes the
+ * copy next to the old data. If both do not fit, the old tables and WAL are deleted first. The rest of the
  * directory stays, because it has the configuration and the links to other disks. */
 #include "resource/database/postgresql/operations.h"
 #include "resource/database/postgresql/postgresql_internal.h"

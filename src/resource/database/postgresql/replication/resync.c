@@ -1,6 +1,7 @@
-/* Resynchronizes a PostgreSQL replica with the primary: with pg_run_rewind if the WAL allows it, and otherwise
- * with a new copy from pg_basebackup. The copy is made next to the old data directory and replaces it once it
- * is complete. The old directory is deleted only if storage/preserve_data.c finds that nothing in it is unique. */
+/* Resynchronizes a PostgreSQL replica with the primary: with pg_run_rewind if the WAL allows it, and
+ * otherwise with a new copy from pg_basebackup. The copy is made next to the old data directory and replaces
+ * it once it is complete. The old directory is deleted only if storage/preserve_data.c finds that nothing in
+ * it is unique. */
 #include "resource/database/postgresql/storage/layout.h"
 
 #include "base/text.h"
@@ -70,8 +71,8 @@ static enum data_step_result start_job(struct data_context *d, const char *name,
         return DATA_STEP_FAILED;
 }
 
-/* Starts a job that deletes unfinished copies and discarded data on all disks. Returns DATA_STEP_DONE if there are
- * none. */
+/* Starts a job that deletes unfinished copies and discarded data on all disks. Returns DATA_STEP_DONE if
+ * there are none. */
 static enum data_step_result remove_leftovers(struct data_context *d, const char *job)
 {
         char paths[LEFTOVERS_MAX][PG_PATH_SIZE];
@@ -160,8 +161,8 @@ static void report_progress(struct data_context *d)
                                 (int)(percent - start), start);
 }
 
-/* Removes the flag files (enum pg_marker) that a copy or rewind has brought along from the primary, and creates
- * standby.signal. */
+/* Removes the flag files (enum pg_marker) that a copy or rewind has brought along from the primary, and
+ * creates standby.signal. */
 static void reset_inherited_markers(const struct data_context *d)
 {
         (void)pg_create_standby_signal(d);
@@ -281,9 +282,9 @@ static bool removal_has_failed(const struct data_context *d)
         return data_job_has_exited(d, "remove") && !has_job_succeeded(d);
 }
 
-/* Handles a failed pg_basebackup, and starts a job that removes the partial copy. pg_clone_from_primary() returns
- * DATA_STEP_FAILED only after that job has ended. If the failure were returned now, the job's exit would wake the
- * main loop and cut the retry delay short. */
+/* Handles a failed pg_basebackup, and starts a job that removes the partial copy. pg_clone_from_primary()
+ * returns DATA_STEP_FAILED only after that job has ended. If the failure were returned now, the job's exit
+ * would wake the main loop and cut the retry delay short. */
 static enum data_step_result handle_clone_failure(struct data_context *d)
 {
         char why[DATA_TEXT_SIZE];

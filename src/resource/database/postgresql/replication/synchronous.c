@@ -169,8 +169,8 @@ static void poll_checkpoint(struct data_context *d)
         }
 }
 
-/* Updates pg->sync_enforced, which shows whether commits check the list, and starts a checkpoint to prove it if
- * necessary. */
+/* Updates pg->sync_enforced, which shows whether commits check the list, and starts a checkpoint to prove it
+ * if necessary. */
 static void verify_sync_enforced(struct data_context *d)
 {
         struct pg_engine *pg = pg_get_engine(d);
@@ -187,8 +187,8 @@ static void verify_sync_enforced(struct data_context *d)
                 text_copy(pg->sync_enforced_for, sizeof(pg->sync_enforced_for), pg->state.start_time);
                 pg_save_engine_state(d);
         } else if (!pg->sync_enforced && strcmp(pg->sync_enforced_for, pg->state.start_time) == 0) {
-                pg->sync_enforced =
-                        true; /* An earlier haven-data process proved it for this server process. */
+                /* An earlier haven-data process proved it for this server process. */
+                pg->sync_enforced = true;
         } else if (!pg->sync_enforced && pg->checkpoint_conn == NULL) {
                 pg_start_checkpoint(d, true);
         }

@@ -313,7 +313,8 @@ static bool has_move_journal(const struct linked_dir *p)
         return lstat(p->journal, &st) == 0 || errno != ENOENT;
 }
 
-/* Carries out the move that the journal describes. A failed move is undone; if that fails too, the journal remains. */
+/* Carries out the move that the journal describes. A failed move is undone; if that fails too, the journal
+ * remains. */
 static int finish_move(struct linked_dir *p, const char *to)
 {
         int r = move_files(p, p->target, to);

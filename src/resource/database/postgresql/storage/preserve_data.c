@@ -5,8 +5,8 @@
  * rewind brings the primary's marks along, and earlier haven releases do not remove them.
  *
  * A directory that may have unique data is never rewound or deleted; it is replaced by a new copy and kept
- * (replication/resync.c). Before any other directory is rewound or replaced, its configuration files and the WAL that the
- * primary lacks are saved. */
+ * (replication/resync.c). Before any other directory is rewound or replaced, its configuration files and the
+ * WAL that the primary lacks are saved. */
 #include "resource/database/postgresql/postgresql_internal.h"
 
 #include "base/file.h"

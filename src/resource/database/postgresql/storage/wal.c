@@ -102,8 +102,8 @@ int pg_wal_copy_segment_tail(const char *source, const struct pg_wal_segment *se
         return r;
 }
 
-/* Reads the next line of a history file: a timeline, the position at which it ended, and a reason. After the last
- * line, it returns the history's own timeline, which has not ended. */
+/* Reads the next line of a history file: a timeline, the position at which it ended, and a reason. After the
+ * last line, it returns the history's own timeline, which has not ended. */
 static struct timeline_end parse_next_timeline_switch(const char **history, uint32_t own)
 {
         unsigned int number, high, low;
