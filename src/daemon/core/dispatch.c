@@ -12,6 +12,7 @@
 #include "daemon/core/group/maintenance.h"
 #include "daemon/core/group/restart_times.h"
 #include "daemon/core/problems/problems.h"
+#include "daemon/core/quorum/quorum.h"
 #include "daemon/core/quorum/unfence.h"
 #include "resource/engine/exec/cgroup.h"
 

@@ -11,6 +11,7 @@
 #include "daemon/core/config/loader.h"
 #include "daemon/core/loop_latency.h"
 #include "daemon/core/problems/problems.h"
+#include "daemon/core/quorum/quorum.h"
 #include "daemon/core/quorum/unfence.h"
 
 #include <errno.h>

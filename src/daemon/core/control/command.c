@@ -13,6 +13,7 @@
 #include "daemon/core/control/detach.h"
 #include "daemon/core/group/maintenance.h"
 #include "daemon/core/problems/problems.h"
+#include "daemon/core/quorum/quorum.h"
 
 #include <assert.h>
 #include <errno.h>

@@ -8,6 +8,7 @@
 #include "base/child/child.h"
 #include "base/text.h"
 #include "daemon/core/core.h"
+#include "daemon/core/quorum/quorum.h"
 #include "resource/director/director.h"
 
 #include <errno.h>

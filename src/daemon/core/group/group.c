@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "cluster/groups/maintenance.h"
+#include "daemon/core/quorum/quorum.h"
 #include "daemon/core/quorum/unfence.h"
 #include "net/address/remove.h"
 #include "state/state_file.h"

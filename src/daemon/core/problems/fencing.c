@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 #include "cluster/arbiter/fence_limit.h"
+#include "daemon/core/quorum/quorum.h"
 #include "daemon/core/quorum/unfence.h"
 #include "quorum/fence/prober.h"
 #include "state/watchdog.h"

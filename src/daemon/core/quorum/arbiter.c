@@ -4,6 +4,7 @@
 #include "base/duration.h"
 #include "config/node_overrides.h"
 #include "daemon/core/quorum/arbiter_diagnosis.h"
+#include "daemon/core/quorum/quorum.h"
 
 #include <stdarg.h>
 #include <stdio.h>

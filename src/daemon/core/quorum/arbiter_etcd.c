@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "cluster/arbiter/cas_arbiter.h"
+#include "daemon/core/quorum/quorum.h"
 #include "quorum/etcd/ipc.h"
 
 #include <errno.h>

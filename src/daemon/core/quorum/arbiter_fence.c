@@ -2,6 +2,7 @@
  * gets the deciding vote by powering off its peer. Answers the state machine's requests, and starts the
  * fencing when the arbiter calls for it. */
 #include "daemon/core/core.h"
+#include "daemon/core/quorum/quorum.h"
 
 #include <stdio.h>
 

@@ -15,6 +15,7 @@
 #include "base/net/vrf.h"
 #include "base/text.h"
 #include "config/node_overrides.h"
+#include "daemon/core/quorum/quorum.h"
 #include "net/heartbeat/cipher.h"
 #include "net/heartbeat/witness_protocol.h"
 

@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "daemon/core/control/detach.h"
+#include "daemon/core/quorum/quorum.h"
 #include "daemon/core/quorum/unfence.h"
 #include "state/watchdog.h"
 

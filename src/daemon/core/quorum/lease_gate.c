@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "base/text.h"
+#include "daemon/core/quorum/quorum.h"
 
 #include <stdio.h>
 #include <string.h>

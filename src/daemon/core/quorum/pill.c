@@ -5,6 +5,7 @@
 #include "base/child/supervised.h"
 #include "base/log.h"
 #include "base/text.h"
+#include "daemon/core/quorum/quorum.h"
 #include "quorum/pill/format.h"
 
 #include <fcntl.h>

@@ -11,6 +11,7 @@
 #include "daemon/core/group/maintenance.h"
 #include "daemon/core/loop_latency.h"
 #include "daemon/core/problems/problems.h"
+#include "daemon/core/quorum/quorum.h"
 #include "daemon/core/status/simulate.h"
 
 #include <errno.h>

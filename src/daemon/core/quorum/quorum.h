@@ -1,0 +1,85 @@
+/* haven-core's interfaces to the arbiters, to fencing and to the lease filter. The conventions of core.h
+ * apply. */
+#pragma once
+
+#include "daemon/core/core.h"
+
+/* arbiter_fence.c */
+int core_arbiter_fence_open(struct core *core);
+void core_arbiter_fence_request(struct core *core, const struct arbiter_request *q);
+/* Reports the result of fencing a node to the fence arbiter. `off` is true if the node is certainly fenced.
+ * `asked` is when the call of the fence agent that confirmed this was started. */
+void core_arbiter_on_fence_result(struct core *core, int node, bool off, instant asked);
+/* Tells the fence arbiter that an operator has declared the node to be off. */
+void core_arbiter_on_confirm_off(struct core *core, int node);
+
+/* fence.c */
+int core_fence_open(struct core *core);
+/* Starts to fence the node. The state machine receives the result as CLUSTER_EV_FENCED. */
+void core_fence_node(struct core *core, int node);
+/* Asks the supervisor to arm the watchdog as soon as that is safe, and reports changes of the watchdog's
+ * state to the state machine. */
+void core_watchdog_update(struct core *core);
+/* Describes the watchdog for the status, and returns `text`. The string is empty if no watchdog is
+ * configured. */
+const char *core_watchdog_text(struct core *core, char text[static VIEW_WATCHDOG_TEXT_SIZE]);
+/* Handles a group that has failed to stop: requests a reset of this machine if the group has `on-stop-failure
+ * = reset`. */
+void core_handle_stop_failure(struct core *core, int group);
+
+/* arbiter.c */
+/* Sends output.arbiter_request to the configured arbiter. The reply arrives as CLUSTER_EV_ARBITER. */
+void core_arbiter_send_request(struct core *core);
+/* Returns the part of a status line that says whether a witness or etcd votes for this node, such as " and
+ * votes for this node". The caller puts the arbiter's name before the returned string. `lost` means that the
+ * arbiter has lost its state, and `older` that its state is out of date. */
+const char *core_arbiter_vote_text(enum arbiter_request_type ask, bool yes, bool lost, bool older);
+/* Stores a description of the arbiter's latest response for the status. */
+void core_arbiter_set_status(struct core *core, const char *format, ...)
+        __attribute__((format(printf, 2, 3)));
+
+/* arbiter_witness.c */
+int core_arbiter_witness_open(struct core *core, const struct keyring *keys);
+void core_arbiter_witness_request(struct core *core, const struct arbiter_request *q);
+void core_arbiter_witness_set_keys(struct core *core, const struct keyring *keys);
+void core_arbiter_witness_close(struct core *core);
+
+/* arbiter_etcd.c */
+int core_arbiter_etcd_open(struct core *core);
+void core_arbiter_etcd_request(struct core *core, const struct arbiter_request *q);
+void core_arbiter_etcd_close(struct core *core);
+/* Size of the message buffer of core_arbiter_etcd_can_vote(). */
+#define ETCD_TEXT_SIZE 160
+/* Tests whether etcd could give a vote, and blocks until the answer arrives. Only for the trial run of `haven
+ * restart`. If the result is false, `why` has the reason. */
+bool core_arbiter_etcd_can_vote(struct core *core, char why[static ETCD_TEXT_SIZE]);
+
+/* lease_gate.c */
+/* Returns the ID that distinguishes this havend's eBPF lease filter from those of other instances on the
+ * machine. */
+uint32_t core_lease_gate_id(const struct core *core);
+/* Installs or removes the eBPF lease filter, according to the setting `gate`. Addresses that an earlier run
+ * left in the kernel must have been removed first. */
+void core_lease_gate_configure(struct core *core, const struct config *old); /* `old` is NULL at startup. */
+void core_lease_gate_view(const struct core *core, struct view *ret_view);
+
+/* arbiter_disk.c */
+int core_arbiter_disk_open(struct core *core, const struct keyring *keys);
+void core_arbiter_disk_request(struct core *core, const struct arbiter_request *q);
+void core_arbiter_disk_set_keys(struct core *core, const struct keyring *keys);
+/* Derives the keys that protect the records on a shared disk. The caller must wipe them. */
+void core_derive_disk_keys(const struct core *core, const struct keyring *keys, struct disk_keys *ret_keys);
+/* Describes the disk arbiter's latest reply and the state of the disk. */
+void core_arbiter_disk_view(const struct core *core, char *text, size_t size);
+/* Returns whether this node's index is final. Only then can the node write to its slot on a shared disk
+ * without overwriting the slot of another node. */
+bool core_is_node_index_final(const struct core *core);
+
+/* pill.c: sending and receiving poison pills */
+int core_pill_open(struct core *core, const struct keyring *keys);
+/* Gives the fencer, if it exists yet, the program and the keys that it needs to write poison pills. */
+void core_pill_configure_fencer(struct core *core);
+void core_pill_close(struct core *core);
+void core_pill_set_keys(struct core *core, const struct keyring *keys);
+/* Starts, stops or restarts haven-pill as the configuration requires, and reports a received pill. */
+void core_pill_update(struct core *core);
