@@ -45,13 +45,11 @@ struct service_resource {
         enum systemd_command last_command; /* The last command of this start or stop. */
         bool command_sent;                 /* `last_command` is valid. */
         bool command_answered;             /* systemd has responded to `last_command`. */
-        /* The path of the job that systemd queued for `last_command`; "" if unknown. */
-        char job[JOB_PATH_SIZE];
-        char stop_error[160]; /* systemd's reason for refusing the stop, or "". */
+        char job[JOB_PATH_SIZE];           /* The path of systemd's job for `last_command`; "" if unknown. */
+        char stop_error[160];              /* systemd's reason for refusing the stop, or "". */
         /* Since when the started unit has been down or unstable; 0 if it is healthy. */
         instant unstable_since;
-        /* True if the unit was up at the last query. This matters only while `unstable_since` is set. */
-        bool up;
+        bool up;                 /* While `unstable_since` is set: the unit was up at the last query. */
         bool stopped_externally; /* The unit was stopped outside haven, and no job is starting it. */
         /* The descriptor of the file whose lock keeps the unit running at system shutdown
          * (systemd_unit_delay_shutdown()), or -1. */
