@@ -127,7 +127,7 @@ struct core {
         bool journal_lost; /* the latest event could not be written to the journal */
         struct api *api;
         struct api *readonly_api; /* the read-only socket; NULL if it could not be opened */
-        struct names *user_names;
+        struct user_name_cache *user_names;
         struct failover_stats *failover_stats;
         instant freezing_due;      /* when core_freezing_update() next asks the resources */
         int64_t restart_times_sum; /* sum of the saved restart times, to detect a change */
@@ -187,7 +187,7 @@ struct core {
         int status_file_error;                  /* last logged error of the status file, or 0 */
         struct run_commands *runs;
         /* Measures how long the event loop is delayed (loop_latency.c). NULL if that cannot be measured. */
-        struct held *loop_latency;
+        struct loop_latency *loop_latency;
         struct lock_server *locks;
         struct api_reply *detach_reply; /* the pending reply to `haven detach`, or NULL */
         bool exiting;
