@@ -3,7 +3,7 @@
 
 #include "world/world.h"
 
-/* By how much the outage may exceed the disturbance. */
+/* The outage of a group may last at most this much longer than the temporary fault that caused it. */
 #define DISTURBANCE_OUTAGE_MARGIN span_ms(500)
 
 enum disturbance_type {

@@ -18,13 +18,14 @@
 
 #define JOBS_MAX 64
 
-#define DEFAULT_MAX_NODES 9 /* default maximum; the cost grows with the number of node pairs */
+/* Default upper limit for --nodes. The simulation time grows with the number of node pairs. */
+#define DEFAULT_MAX_NODES 9
 
 struct options {
         struct schedule_options schedule;
         uint64_t first_seed, last_seed;
         int jobs;
-        bool stop; /* stop at the first violation */
+        bool stop; /* stop at the first violation of an invariant */
         bool trace;
         bool scenarios;
         const char *scenario; /* NULL: all scenarios */

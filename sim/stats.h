@@ -3,8 +3,8 @@
 
 #include "schedule/schedule.h"
 
-#define FAILOVER_HISTOGRAM_BINS                                                                              \
-        8000 /* histogram bins of 1 ms for failover times; longer times go into the last bin */
+/* histogram bins of 1 ms for failover times; longer times go into the last bin */
+#define FAILOVER_HISTOGRAM_BINS 8000
 
 struct sim_stats {
         uint64_t schedules, failed, tolerated_splits, moves, steps, failovers;
@@ -20,7 +20,8 @@ struct sim_stats {
 void sim_stats_add(struct sim_stats *t, const struct schedule_result *r);
 void sim_stats_merge(struct sim_stats *t, const struct sim_stats *other);
 void sim_stats_print(const struct sim_stats *t, uint64_t first_seed, double wall_s, FILE *out);
-/* Prints the needless moves and outages that scheduling delays caused (--jitter). */
+/* Prints the unnecessary failovers and outages that occurred only because processes woke up late
+ * (--jitter). */
 void sim_stats_print_jitter(const struct sim_stats *t, FILE *out);
 /* Prints the last lines of a trace, up to and including its first violation. */
 void sim_print_trace_tail(const char *description, FILE *out);

@@ -1,6 +1,7 @@
-/* Scenarios for votes, commits and the replicated state. Each tests a rule whose removal no random schedule
- * has detected (tests/rules/README.md). In all of them, a node acts on a version of the replicated state that
- * is outdated or that other nodes never received. */
+/* Scenarios for votes, commits and the replicated state. Each tests a safety rule that the random fault
+ * schedules do not cover: they still pass if the rule's code is removed (tests/rules/README.md). In all of
+ * them, a node acts on a version of the replicated state that is outdated or that other nodes never
+ * received. */
 #include "scenarios/scenario.h"
 
 static const struct cluster_shared_state *node_shared_state(const struct scenario_context *s, uint8_t node)
@@ -43,7 +44,8 @@ static void set_up_uncommitted_failover(struct scenario_context *s)
         for (int i = 0; i < 400 && version_equal(node_document_version(s, 0), before); i++)
                 scenario_run_for(s, span_ms(1));
         scenario_run_for(s, span_ms(10));
-        /* Node 4 loses the version that it had no time to save, but remembers its vote. */
+        /* Node 4 loses the newest version of the replicated state, which it had no time to save. Its vote is
+         * already on disk. */
         world_power_off(s->w, 4);
         world_set_disk_fault(s->w, 4, SPAN_ZERO, false);
         world_isolate_node(s->w, 4, true);
@@ -89,7 +91,8 @@ static void test_lease_grant_without_document(struct scenario_context *s)
         scenario_expect(s, world_leader(s->w) == 0, "node 0 does not lead");
         scenario_issue_command(s, COMMAND_STOP, 1, NODE_NONE, SPAN_ZERO);
         scenario_wait_up_to(s, span_s(1));
-        /* the leader is heard, but each lease expires in transit */
+        /* Node 1 still receives the leader's heartbeats, but the lease in each one expires before it
+         * arrives. */
         world_set_link_delay(s->w, 0, 1, span_ms(450));
         scenario_run_for(s, span_s(1));
         scenario_issue_command(s, COMMAND_START, 1, NODE_NONE, SPAN_ZERO);
@@ -142,7 +145,7 @@ static void test_release_before_commit(struct scenario_context *s)
 
 /* Tests rule 1: a candidate's own vote counts only once it is on disk. Without the rule, node 2 becomes the
  * leader while its disk hangs, and has forgotten that term after a reboot. A second leader of the same term
- * would then create versions that are older than those of node 2. */
+ * would then create versions of the replicated state that compare as older than those of node 2. */
 static void test_own_vote_lost_in_reboot(struct scenario_context *s)
 {
         scenario_expect(s, world_leader(s->w) == 0, "node 0 does not lead");
@@ -187,7 +190,8 @@ static void test_two_candidates_in_one_term(struct scenario_context *s)
         scenario_expect_settles(s, span_s(5));
 }
 
-/* Tests rule 11. The leader counts toward the quorum for a version only once it has that version on disk. */
+/* Tests rule 11. A version of the replicated state is committed when a quorum has saved it. The leader must
+ * not count itself in that quorum until its own disk write has completed. */
 static void test_leader_loses_unsaved_version(struct scenario_context *s)
 {
         scenario_expect(s, world_leader(s->w) == 0, "node 0 does not lead");
@@ -241,9 +245,9 @@ static void test_partition_heals_during_stop(struct scenario_context *s)
         scenario_expect_holder(s, 0, 1);
 }
 
-/* Tests rule 6. Node 1 elects node 2 as the leader, and then loses its state. The previous leader, node 0,
- * needs node 1 for a quorum, and must not readmit it. Otherwise a quorum could form that knows nothing of the
- * decisions that node 1 took part in. */
+/* Tests rule 6. Node 1 elects node 2 as the leader, and then loses its state file. The previous leader, node
+ * 0, needs node 1 for a quorum, and must not readmit node 1 as a voter. Otherwise a quorum could form that
+ * knows nothing of the decisions that node 1 took part in. */
 static void test_old_leader_cannot_readmit(struct scenario_context *s)
 {
         scenario_expect(s, world_leader(s->w) == 0, "node 0 does not lead");
@@ -271,9 +275,10 @@ static void test_old_leader_cannot_readmit(struct scenario_context *s)
 }
 
 /* Tests rule 6. Node 1 returns with a state file from a backup, and has forgotten that it voted for node 0 in
- * a later term. Node 2 must not be elected with node 1's vote. Node 2 has a new core, so only the boot count
- * in the replicated state tells it that node 1's file is old. With `older`, the backup is also from an
- * earlier term, so that node 2 requests the vote before it sends the replicated state. */
+ * a later term. Node 2 must not be elected with node 1's vote. haven-core has restarted on node 2, so node 2
+ * can recognize the outdated file only by node 1's boot count in the replicated state. With `older`, the
+ * backup is also from an earlier term, so that node 2 requests the vote before it sends the replicated
+ * state. */
 static void check_vote_from_restored_state(struct scenario_context *s, bool older)
 {
         scenario_expect(s, world_leader(s->w) == 0, "node 0 does not lead");

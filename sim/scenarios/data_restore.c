@@ -1,8 +1,8 @@
-/* Scenarios in which a node's data is restored or replaced (rule K7 of docs/rules.md). */
+/* Scenarios in which a node's data is restored or replaced (replication rule K7 of docs/rules.md). */
 #include "scenarios/replication_helpers.h"
 
-/* Tests K7. Data from a backup is not up to date, even if the synchronous set has not changed since the
- * backup. */
+/* Tests replication rule K7. Data that was restored from a backup must not count as up to date, even if the
+ * node has been a synchronous replica ever since the backup. */
 static void test_backup_is_restored(struct scenario_context *s)
 {
         world_back_up_data(s->w, 1);
@@ -22,8 +22,9 @@ static void test_backup_is_restored(struct scenario_context *s)
         scenario_expect_sync_set(s, 7);
 }
 
-/* Makes the last node leave and rejoin the synchronous set, and powers it off before it has saved the join.
- * Its data is then restored from a backup, or deleted if `nothing` is set. */
+/* Makes `node`, which must have the highest index, leave and rejoin the set of synchronous replicas. Powers
+ * the node off before its state file records that it has rejoined. Its data is then restored from a backup,
+ * or deleted if `nothing` is set. */
 static void rejoin_then_replace_data(struct scenario_context *s, uint8_t node, bool nothing)
 {
         uint64_t all = (2U << node) - 1;
@@ -37,15 +38,15 @@ static void rejoin_then_replace_data(struct scenario_context *s, uint8_t node, b
                 scenario_run_for(s, span_us(100));
         scenario_expect_sync_set(s, all);
         world_set_disk_fault(s->w, node, span_ms(500), false);
-        scenario_run_for(s, span_ms(15)); /* the other nodes commit the join */
+        scenario_run_for(s, span_ms(15)); /* the other nodes commit the new synchronous set */
         world_power_off(s->w, node);
         scenario_expect(s, world_restore_data(s->w, node, nothing), "nothing is replaced");
         world_set_disk_fault(s->w, node, SPAN_ZERO, false);
 }
 
-/* Tests K7. The node returns with replaced data, and with a saved state that shows it outside the synchronous
- * set. It then learns that it is in the set. It must not take this for a new join and mark its data as valid,
- * because it joined before the data was replaced. */
+/* Tests replication rule K7. The node returns with replaced data, and with a saved state that shows it
+ * outside the synchronous set. It then learns that it is in the set. That membership dates from before the
+ * data was replaced, so the node must not conclude that its present data is up to date. */
 static void test_data_replaced_after_join(struct scenario_context *s)
 {
         rejoin_then_replace_data(s, 2, true);
@@ -55,8 +56,9 @@ static void test_data_replaced_after_join(struct scenario_context *s)
         scenario_expect_sync_set(s, 7);
 }
 
-/* Tests K7 like test_data_replaced_after_join(). In addition, an isolated leader tells only this node that it
- * is removed from the synchronous set. That leader then fails, so the removal is never committed. */
+/* Tests replication rule K7 like test_data_replaced_after_join(). In addition, an isolated leader tells only
+ * the restored node that it is removed from the synchronous set. That leader then fails, so the removal is
+ * never committed. */
 static void test_uncommitted_sync_set_removal(struct scenario_context *s)
 {
         rejoin_then_replace_data(s, 4, false);
@@ -88,9 +90,9 @@ static void test_uncommitted_sync_set_removal(struct scenario_context *s)
         scenario_expect_writes(s, span_ms(100));
 }
 
-/* Makes an operator accept alpha's data while beta, the only node with the newest writes, is off. The
- * database on alpha becomes the primary at once, but the rest of the group takes five seconds to start. The
- * replicated state records the operator's choice for that long. */
+/* Makes an operator accept data loss and choose alpha's outdated data while beta, the only node with the
+ * newest writes, is off. The database on alpha becomes the primary at once, but the rest of the group takes
+ * five seconds to start. The replicated state keeps the operator's choice until that start has completed. */
 static void accept_data_of_alpha(struct scenario_context *s)
 {
         world_back_up_data(s->w, 0);
@@ -119,9 +121,9 @@ static void reconnect_replication(struct scenario_context *s)
                 world_cut_replication(s->w, i, (uint8_t)((i + 1) % 3), false);
 }
 
-/* Tests K7. After an operator has chosen alpha's data, alpha's disk is full, so alpha saves no later version
- * of the replicated state. Its data is then restored from a backup. Its saved state still describes its data
- * as chosen, but the restored data must not count as up to date. */
+/* Tests replication rule K7. An operator accepts data loss and chooses alpha's data. Alpha's disk then fills
+ * up, so its state file keeps showing that choice. Later, alpha's data is restored from a backup. The old
+ * choice must not make the restored data count as up to date. */
 static void test_restore_with_stale_accept_loss(struct scenario_context *s)
 {
         accept_data_of_alpha(s);
@@ -148,8 +150,9 @@ static void test_restore_with_stale_accept_loss(struct scenario_context *s)
         scenario_expect_writes(s, span_ms(100));
 }
 
-/* Tests K7. An operator's choice of alpha's data ends as soon as a replica has joined. If alpha's data is
- * then restored from a backup, the restored data must not count as chosen. */
+/* Tests replication rule K7. An operator accepts data loss and chooses alpha's data. That choice expires as
+ * soon as a replica has become synchronous. If alpha's data is then restored from a backup, the choice must
+ * not apply to the restored data. */
 static void test_restore_after_accept_loss(struct scenario_context *s)
 {
         accept_data_of_alpha(s);

@@ -14,8 +14,8 @@ static void expect_no_split_brain(struct scenario_context *s)
                 scenario_expect(s, world_split_brain_time(s->w, g).us == 0, "two held group%u", g);
 }
 
-/* Runs until the node begins to write a record of this type, but at most for `most`. Returns false on
- * timeout. */
+/* Runs the simulation until the node begins to write a record of type `kind` to the arbiter disk. Returns
+ * false if the timeout `most` expires first. */
 static bool run_until_write_begins(struct scenario_context *s, uint8_t node, enum disk_record_type kind,
                                    span most)
 {
@@ -52,9 +52,9 @@ static uint8_t partition_and_elect_by_disk(struct scenario_context *s)
         return leader;
 }
 
-/* Delays the leader's renewal until the other node has read the disk, found no change and begun to write its
- * ballot. At that moment the renewal reaches the disk and is read back. The renewed lease is valid, so the
- * candidate must begin its wait for the end of that lease again. */
+/* Delays the leader's write of a lease renewal to the arbiter disk. Meanwhile, the other node reads the disk,
+ * finds no change, and begins to write its ballot (its claim to the leadership). The renewal then completes,
+ * so the lease is valid again. The candidate must restart its wait for that lease to expire. */
 static void test_renewal_between_read_and_ballot(struct scenario_context *s)
 {
         uint8_t leader = partition_and_elect_by_disk(s);
@@ -79,7 +79,8 @@ static void test_renewal_between_read_and_ballot(struct scenario_context *s)
         repair_and_settle(s);
 }
 
-/* Lets both ballots reach the disk before either node reads it, so that neither wins. */
+/* Lets both candidates write their ballots to the arbiter disk before either reads the disk. Each then sees
+ * the other's ballot, so neither wins the election. */
 static void check_neither_ballot_wins(struct scenario_context *s)
 {
         for (uint8_t i = 0; i < 2; i++)
@@ -89,9 +90,9 @@ static void check_neither_ballot_wins(struct scenario_context *s)
         repair_and_settle(s);
 }
 
-/* Lets the second ballot reach the disk after the first one has won. This is harmless while the nodes are
- * connected, but the second ballot blocks all renewals on the disk in that term. The leader must therefore
- * hold a new election before it next needs the disk's vote. */
+/* Lets node 1's ballot reach the arbiter disk after node 0 has won the election. This is harmless while the
+ * nodes are connected, but the late ballot prevents all lease renewals through the disk in that term. The
+ * leader must therefore hold a new election before it next needs the disk's vote. */
 static void check_first_ballot_wins(struct scenario_context *s)
 {
         world_disk_hold_writes(s->w, 0, false);
@@ -99,7 +100,7 @@ static void check_first_ballot_wins(struct scenario_context *s)
         world_disk_hold_writes(s->w, 1, false);
         world_isolate_node(s->w, 0, false);
         scenario_expect_settles(s, span_s(5));
-        scenario_run_for(s, span_s(5)); /* failback */
+        scenario_run_for(s, span_s(5)); /* wait for group1 to fail back to node 1 */
         scenario_wait_up_to(s, span_ms(100));
         world_reset_stats(s->w);
         world_power_off(s->w, 1);
@@ -129,9 +130,9 @@ static void test_two_ballots_in_one_term(struct scenario_context *s)
                 check_first_ballot_wins(s);
 }
 
-/* Tests rule 21: a renewed lease starts before the renewal is written. The other node begins to wait for the
- * end of the lease as soon as it sees the renewal on the disk. The leader learns of the successful write much
- * later, and then loses access to the disk. */
+/* Tests rule 21: a renewed lease is measured from the time at which the write to the arbiter disk began. The
+ * other node begins to wait for the end of the lease as soon as it sees the renewal on the disk. The leader
+ * learns of the successful write much later, and then loses access to the disk. */
 static void test_renewal_completes_late(struct scenario_context *s)
 {
         uint8_t leader = partition_and_elect_by_disk(s);
@@ -156,9 +157,10 @@ static void test_renewal_completes_late(struct scenario_context *s)
         repair_and_settle(s);
 }
 
-/* Tests rule 21: any change on the disk restarts a candidate's wait for the old lease. While the follower
- * cannot reach the disk, the leader writes renewals, and its next core overwrites them with a ballot. The
- * follower then sees only the ballot, but the lease from the last renewal is still valid. */
+/* Tests rule 21: any change on the arbiter disk restarts a candidate's wait for the old lease to expire.
+ * While the follower cannot reach the disk, the leader writes lease renewals. The leader's haven-core then
+ * restarts and overwrites them with an election ballot. The follower then sees only the ballot, but the lease
+ * from the last renewal is still valid. */
 static void test_ballot_overwrites_renewals(struct scenario_context *s)
 {
         uint8_t leader = partition_and_elect_by_disk(s);
@@ -180,8 +182,8 @@ static void test_ballot_overwrites_renewals(struct scenario_context *s)
         repair_and_settle(s);
 }
 
-/* Kills the core while one of its writes is pending. The next core must not write until that write has
- * completed, because the old write could otherwise overwrite the new one. */
+/* Kills haven-core while one of its writes to the arbiter disk is pending. The restarted process must not
+ * write until that write has completed, because the old write could otherwise overwrite the new one. */
 static void test_late_write_of_previous_core(struct scenario_context *s)
 {
         uint8_t leader = partition_and_elect_by_disk(s);
@@ -217,7 +219,7 @@ static void test_leader_killed_in_partition(struct scenario_context *s)
         expect_no_split_brain(s);
 }
 
-/* Tests a disk whose failure timeout is six times that of the nodes. During a partition, the disk is
+/* Tests an arbiter disk whose failure timeout is six times that of the nodes. During a partition, the disk is
  * repeatedly unreachable for a while, as when its storage paths fail over. The leader must keep its groups,
  * because the disk's longer lease covers these gaps. */
 static void test_slow_disk_in_partition(struct scenario_context *s)
@@ -243,8 +245,8 @@ static void test_slow_disk_in_partition(struct scenario_context *s)
         repair_and_settle(s);
 }
 
-/* Tests a disk on which every operation takes most of a second. When one node fails, the survivor takes over
- * after two or three operations. */
+/* Tests an arbiter disk on which every operation takes most of a second. When one node fails, the survivor
+ * takes over after two or three operations. */
 static void test_election_with_slow_disk(struct scenario_context *s)
 {
         uint8_t dead = (uint8_t)(s->seed % 2);
@@ -282,9 +284,10 @@ static void test_failover_awaits_disk_timeout(struct scenario_context *s)
         repair_and_settle(s);
 }
 
-/* Tests a leader that has a long lease from a slow disk, and votes for its peer after a restart of its core.
- * After this vote, the peer waits only for the normal lease duration before a failover. The nodes are then
- * partitioned again, and the former leader must not keep its groups for the disk's longer duration. */
+/* Tests a leader that has a long lease from a slow arbiter disk, and votes for its peer after a restart of
+ * haven-core. After this vote, the peer waits only for the normal lease duration before a failover. The nodes
+ * are then partitioned again, and the former leader must not keep its groups for the disk's longer
+ * duration. */
 static void test_vote_after_long_lease(struct scenario_context *s)
 {
         world_cut_arbiter_link(s->w, 0, true); /* otherwise node 0 would win the election */
@@ -296,7 +299,8 @@ static void test_vote_after_long_lease(struct scenario_context *s)
         scenario_run_for(s, span_s(1));
         scenario_wait_up_to(s, span_ms(300));
         world_cut_arbiter_link(s->w, 1, true);
-        /* so the new core gets a vote request before it can send its own */
+        /* This ensures that the restarted haven-core on node 1 receives a vote request before it can send its
+         * own. */
         world_set_link_delay(s->w, 1, 0, span_ms(30));
         world_kill_core(s->w, 1, span_ms(20));
         world_isolate_node(s->w, 0, false);

@@ -103,8 +103,8 @@ static void test_disks_fill_and_are_freed(struct scenario_context *s)
         scenario_expect(s, world_move_count(s->w, 0) + world_move_count(s->w, 1) == 0, "something moved");
 }
 
-/* Restarts a node whose disk is full. The boot counter needs no new disk blocks, so the node's state stays
- * valid. The node can vote again as soon as it has disk space. */
+/* Restarts a node whose disk is full. Incrementing the boot counter needs no new disk blocks, so it succeeds
+ * and the node's persistent state stays valid. The node can vote again as soon as it has disk space. */
 static void test_restart_with_full_disk(struct scenario_context *s)
 {
         uint8_t node = (uint8_t)(s->seed % 2);
@@ -164,8 +164,8 @@ static void test_full_disk_with_one_way_link(struct scenario_context *s)
         scenario_expect_settles(s, span_s(5));
 }
 
-/* Tests a returning node that can write, but lacks the decisions made in its absence. It must receive them
- * before it replaces the leader whose disk is full. */
+/* Tests a returning node that can write its state file, but has missed changes to the replicated state. The
+ * node must receive those changes before it replaces the leader, whose disk is full. */
 static void test_node_returns_with_old_document(struct scenario_context *s)
 {
         uint8_t leader = world_leader(s->w), other = scenario_other_node(s, leader);

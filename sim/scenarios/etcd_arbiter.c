@@ -17,8 +17,9 @@ static bool run_until_lease_renewal(struct scenario_context *s, uint8_t node)
         return shared->lease_end.us != before.us;
 }
 
-/* Tests rule 24: a lease starts before the request is sent. The leader's request takes so long that little of
- * the lease remains when the reply arrives. The leader then loses its connection to etcd. */
+/* Tests rule 24: a lease is measured from the time just before the request is sent to etcd. The leader's
+ * request takes so long that little of the lease remains when the reply arrives. The leader then loses its
+ * connection to etcd. */
 static void test_reply_near_lease_end(struct scenario_context *s)
 {
         world_isolate_node(s->w, 0, true);
@@ -39,8 +40,9 @@ static void test_reply_near_lease_end(struct scenario_context *s)
         }
 }
 
-/* Tests rule 24. Both nodes start in a partition, and read the same value of the key. The second node's
- * compare-and-swap fails, so the node reads again and finds the vote for its peer. */
+/* Tests rule 24. Both nodes start in a partition, and read the same value of the etcd key that stores the
+ * arbiter's vote. The second node's compare-and-swap fails, so the node reads again and finds the vote for
+ * its peer. */
 static void test_concurrent_writes(struct scenario_context *s)
 {
         for (uint8_t i = 0; i < 2; i++)
@@ -56,9 +58,9 @@ static void test_concurrent_writes(struct scenario_context *s)
         scenario_expect_holder(s, 1, side);
 }
 
-/* Restores a backup of etcd. Later writes give the key exactly the revision and the number of renewals that
- * the follower saw before the restore. The follower must still notice that the leader has renewed its
- * lease. */
+/* Restores a backup of etcd. Later writes give the arbiter's key exactly the revision and the number of
+ * renewals that the follower saw before the restore. The follower must still notice that the leader has
+ * renewed its lease. */
 static void test_restore_repeats_revision(struct scenario_context *s)
 {
         uint8_t leader, other;
@@ -75,7 +77,8 @@ static void test_restore_repeats_revision(struct scenario_context *s)
         scenario_expect(s, run_until_lease_renewal(s, leader), "nothing renews its lease");
         world_cut_arbiter_link(s->w, leader, true);
         world_cut_pair(s->w, 0, 1, false);
-        scenario_run_for(s, span_s(5)); /* in normal operation, the follower reads the key occasionally */
+        /* in normal operation, the follower reads the etcd key occasionally */
+        scenario_run_for(s, span_s(5));
         world_cut_arbiter_link(s->w, leader, false);
         scenario_run_for(s, span_s(2));
         scenario_expect(s, world_leader(s->w) == leader, "another leads");

@@ -1,5 +1,6 @@
-/* Scenarios for groups with exclusive data. They test which proofs allow a failover after the owner has
- * stopped responding (docs/rules.md, rules 14 and 15). */
+/* Scenarios for groups with exclusive data, which only one node may use at a time. When the owner stops
+ * responding, a failover requires proof that the owner has stopped: fencing, a watchdog reset or an
+ * operator's confirmation (docs/rules.md, rules 14 and 15). */
 #include "scenarios/scenario.h"
 
 #include "world/arbiter_model.h"
@@ -19,8 +20,8 @@ static void expect_blocked(struct scenario_context *s, uint8_t by)
         scenario_expect(s, a->unconfirmed_count == 1 && a->unconfirmed[0].node == 0, "node 0 owes nothing");
 }
 
-/* Checks that the group stays blocked, because the cluster cannot tell whether the owner has failed or
- * hangs. */
+/* Checks that a group with exclusive data does not fail over, because the cluster cannot tell whether the
+ * owner has failed or hangs. */
 static void test_unconfirmed_failure_blocks(struct scenario_context *s)
 {
         scenario_wait_up_to(s, span_ms(200));
@@ -123,8 +124,9 @@ static void test_watchdog_resets_hung_owner(struct scenario_context *s)
         scenario_expect_settles(s, span_s(10));
 }
 
-/* Tests rule 15 with a new havend whose configuration lacks group1. That havend holds nothing and sends
- * keepalives to the watchdog, but the data that the previous havend left is still in use. */
+/* Tests rule 15 with a restarted havend whose configuration lacks group1. The previous havend left group1
+ * running. The new one knows nothing of the group, and keeps sending keepalives to the watchdog without a
+ * lease. The watchdog timeout therefore does not prove that group1 has stopped. */
 static void test_watchdog_with_unconfigured_group(struct scenario_context *s)
 {
         scenario_wait_up_to(s, span_ms(100));
@@ -140,8 +142,8 @@ static void test_watchdog_with_unconfigured_group(struct scenario_context *s)
         scenario_expect_settles(s, span_s(10));
 }
 
-/* Tests a partition of two nodes with a weak arbiter. The node that holds the data must win the fence
- * race. */
+/* Tests a partition of two nodes with a weak arbiter, which lets both sides elect a leader. Each node tries
+ * to fence the other, and the node that runs the groups with exclusive data must win. */
 static void test_data_holder_wins_fence_race(struct scenario_context *s)
 {
         scenario_issue_command(s, COMMAND_MOVE, 1, 0, SPAN_ZERO); /* both groups run on node 0 */
@@ -156,8 +158,9 @@ static void test_data_holder_wins_fence_race(struct scenario_context *s)
         scenario_expect_settles(s, span_s(5));
 }
 
-/* Checks how long a node without data waits before it fences the hung node that has the data. The wait lets a
- * node with data win if both nodes try to fence each other, and must be no longer than that requires. */
+/* Checks how long the standby node waits before it fences the hung node that runs the groups with exclusive
+ * data. The wait lets the active node win if both nodes try to fence each other, and must be no longer than
+ * that requires. */
 static void test_delay_before_fencing_holder(struct scenario_context *s)
 {
         uint8_t holder = s->seed % 2;
@@ -167,15 +170,14 @@ static void test_delay_before_fencing_holder(struct scenario_context *s)
         scenario_run_for(s, span_s(2));
         scenario_wait_up_to(s, span_ms(100));
         world_pause_machine(s->w, holder, span_s(100));
-        scenario_run_for(s, holder == 0
-                                    ? span_ms(4200)
-                                    : span_ms(6200)); /* one or two fence delays, plus the device's time */
+        /* Wait for one or two fence delays, plus the time that the fence device needs. */
+        scenario_run_for(s, holder == 0 ? span_ms(4200) : span_ms(6200));
         scenario_expect_holder(s, 0, !holder);
         scenario_expect_holder(s, 1, !holder);
 }
 
-/* Tests rule 23. A restarted core must not fence the healthy owner if its predecessor had not heard that
- * owner either. */
+/* Tests rule 23. A node must not fence a peer from which it has received nothing since the boot. This must
+ * remain true after a restart of haven-core. */
 static void test_core_killed_before_peer_contact(struct scenario_context *s)
 {
         world_isolate_node(s->w, 1, true);
@@ -237,8 +239,8 @@ static void test_switchover_target_lacks_storage(struct scenario_context *s)
                 "the switchover is pending");
 }
 
-/* Checks that a node starts no exclusive data while it is still recorded as fenced, even if it has regained
- * its storage. If the node failed afterwards, that record would wrongly count as proof that it has
+/* Checks that a node starts no group with exclusive data while it is still recorded as fenced, even if it has
+ * regained its storage. If the node failed afterwards, that record would wrongly count as proof that it has
  * stopped. */
 static void test_no_start_while_marked_fenced(struct scenario_context *s)
 {

@@ -1,5 +1,6 @@
-/* Scenarios for short disturbances: frozen groups (rules 40 to 47), and the setting `failover-delay`. Unless
- * it has replicated data, each group needs 5 s to start. */
+/* Scenarios for short faults. They test the setting `failover-delay`, and groups whose processes are frozen
+ * and later resumed instead of being restarted (rules 40 to 47). Unless it has replicated data, each group
+ * needs 5 s to start. */
 #include "scenarios/scenario.h"
 
 #include "disturbance.h"
@@ -10,7 +11,8 @@
 #define WITH_FREEZING   .freeze_timeout = {45000000}
 #define WITH_SLOW_START WITH_FREEZING, .start_min = {5000000}
 
-/* Expects that the group, which runs on the node of the same index, survives a disturbance. */
+/* Injects a temporary fault into the machines in the mask `nodes`. Expects that the group is not restarted,
+ * and that its outage barely exceeds the fault. Group N must be running on node N. */
 static void expect_survives(struct scenario_context *s, uint8_t group, enum disturbance_type kind,
                             uint64_t nodes, span length)
 {
@@ -19,7 +21,9 @@ static void expect_survives(struct scenario_context *s, uint8_t group, enum dist
         scenario_wait_up_to(s, span_ms(100));
         world_reset_stats(s->w);
         disturbance_run(s->w, kind, nodes, length);
-        scenario_run_for(s, span_s(61)); /* longer than the window in which handbacks are limited */
+        /* A failover is canceled in favor of the frozen owner only a limited number of times per period. Wait
+         * until that period is over. */
+        scenario_run_for(s, span_s(61));
         scenario_expect(s,
                         world_group_holder(s->w, group) == group &&
                                 epoch_equal(world_group_epoch(s->w, group, group), epoch),
@@ -32,7 +36,8 @@ static void expect_survives(struct scenario_context *s, uint8_t group, enum dist
                         (int)span_to_ms(length), (int)span_to_ms(world_time_without_service(s->w, group)));
 }
 
-/* group0 fails back automatically, and group1 does not. */
+/* Checks that no type of short fault restarts a group. The seed selects group0, which fails back
+ * automatically, or group1, which does not. */
 static void test_short_disturbances(struct scenario_context *s)
 {
         static const int lengths[] = {300, 1200, 4000};
@@ -52,7 +57,8 @@ static void test_primary_survives(struct scenario_context *s)
         expect_survives(s, 0, DISTURB_BLACKOUT, world_all_nodes(s->w), span_s(30));
 }
 
-/* Isolates the node. It reaches its ping targets again `early` before it reaches its peer. */
+/* Isolates the node for the duration `length`, and then reconnects it to its ping targets. The connection to
+ * its peer is restored after the additional delay `early`. */
 static void reconnect_ping_targets_first(struct scenario_context *s, uint8_t node, span length, span early)
 {
         world_isolate_node(s->w, node, true);
@@ -65,7 +71,8 @@ static void reconnect_ping_targets_first(struct scenario_context *s, uint8_t nod
         world_hide_from_clients(s->w, node, false);
 }
 
-/* The returning node starts an election, so the cluster can have a new leader when the nodes reconnect. */
+/* Checks that a frozen group is resumed even if the leader changes. The isolated node starts an election when
+ * it reaches its ping targets again, just before it reaches its peer. */
 static void test_election_on_reconnect(struct scenario_context *s)
 {
         for (int round = 0; round < 3; round++) {
@@ -88,7 +95,8 @@ static void test_election_on_reconnect(struct scenario_context *s)
         }
 }
 
-/* The successor has served, and is starting the group a second time when the frozen owner is elected. */
+/* Lets a node with a frozen group become the leader while the other node is starting that group. The other
+ * node has already served clients in an earlier run, so the failover must not be canceled. */
 static void test_elected_after_successor_served(struct scenario_context *s)
 {
         world_isolate_node(s->w, 1, true);
@@ -112,8 +120,9 @@ static void test_returning_node_keeps_leader(struct scenario_context *s)
         scenario_expect(s, world_leader(s->w) == leader, "the returning node has deposed the leader");
 }
 
-/* A failed switch returns after the leases have expired, but before the nodes declare each other offline. The
- * leader reaches its ping targets first, and commits the move that its loss of the carrier has caused. */
+/* A failed network switch recovers after the leases have expired, but before the nodes declare each other
+ * offline. The leader reaches its ping targets first, and commits a move of its group because it had lost the
+ * carrier. The group must still be resumed in place. */
 static void test_switch_returns_before_timeout(struct scenario_context *s)
 {
         uint8_t leader = world_leader(s->w);
@@ -133,7 +142,8 @@ static void test_switch_returns_before_timeout(struct scenario_context *s)
                         leader);
 }
 
-/* The owner returns just as its successor finishes the start. Either may serve, but neither starts again. */
+/* The node with the frozen group returns just as the failover target finishes starting the group. Either node
+ * may keep the group, but the group must not be started a second time. */
 static void test_owner_returns_as_start_finishes(struct scenario_context *s)
 {
         span length = span_us(5000000 + (int64_t)s->seed * 1500);
@@ -146,7 +156,8 @@ static void test_owner_returns_as_start_finishes(struct scenario_context *s)
         scenario_expect(s, !world_is_frozen(s->w, 1, 1), "still frozen");
 }
 
-/* The successor has served, and a third node is starting the group when the frozen owner returns. */
+/* The frozen group's node returns after a second node has served clients, and while a third is starting the
+ * group. The frozen processes are outdated and must not be resumed. */
 static void test_no_resume_after_successor_served(struct scenario_context *s)
 {
         world_isolate_node(s->w, 1, true);
@@ -195,7 +206,7 @@ static void test_failover_delay_keeps_primary(struct scenario_context *s)
         scenario_expect_holder(s, 0, 1);
 }
 
-/* The primary fails just after it has resumed. Its replicas must still be synchronous. */
+/* The primary fails just after its frozen processes were resumed. Its replicas must still be synchronous. */
 static void test_primary_keeps_its_replicas(struct scenario_context *s)
 {
         disturbance_run(s->w, DISTURB_BLACKOUT, 1, span_s(3));
@@ -205,7 +216,8 @@ static void test_primary_keeps_its_replicas(struct scenario_context *s)
         scenario_expect(s, world_group_holder(s->w, 0) != NODE_NONE, "no replica was promoted");
 }
 
-/* A provider waits for its dependents to stop, so a frozen dependent would block the failover of both. */
+/* With `restart-with`, group0 stops only after its dependent, group1, has stopped. Checks that a frozen
+ * group1 does not block the failover of both groups. */
 static void test_dependent_does_not_block(struct scenario_context *s)
 {
         scenario_move_group(s, 1, 0);
@@ -219,7 +231,8 @@ static void test_dependent_does_not_block(struct scenario_context *s)
         scenario_expect_holder(s, 1, 1);
 }
 
-/* Expects that the group is on the node, and has not been started there since `since`. */
+/* Expects that the group runs on the node, that it was last started there before the time `since`, and that
+ * its outage lasted no longer than `most`. */
 static void expect_resumed(struct scenario_context *s, uint8_t group, uint8_t node, span since, span most)
 {
         scenario_expect_holder(s, group, node);
@@ -235,7 +248,8 @@ static void make_stops_slow(struct scenario_context *s)
                 world_set_service_faults(s->w, i, (struct service_faults){.stop_delay = span_s(3)});
 }
 
-/* A failover takes 5.5 s. The failback adds no second start, and does not wait for the slow stop. */
+/* Checks that a failback resumes the frozen processes, without waiting for the slow stop on the other node.
+ * The total outage is therefore little more than the 5.5 s of the failover. */
 static void test_failback_resumes_group(struct scenario_context *s)
 {
         span began = world_now(s->w);
@@ -257,7 +271,8 @@ static void test_failback_restarts_group(struct scenario_context *s)
         scenario_expect(s, world_started_at(s->w, 0, 0).us > began.us, "not restarted");
 }
 
-/* The frozen processes are not kept if an operator prevents the failback, or if the timeout expires first. */
+/* After a failover, the old node keeps the group frozen for a later failback. Checks that the node stops the
+ * group if an operator prevents the failback, or if the freeze timeout expires. */
 static void test_parked_group_stops(struct scenario_context *s)
 {
         world_set_not_ready(s->w, 0, 0, true);
@@ -281,7 +296,8 @@ static void test_successor_stops_slowly(struct scenario_context *s)
         expect_survives(s, 0, s->seed % DISTURBANCE_TYPE_COUNT, 1, span_s(2));
 }
 
-/* Both groups run on node 0. The longer disturbance lets the successor finish the start of group0 only. */
+/* Checks that two colocated groups on node 0 are resumed together. With the 7 s fault, the failover target
+ * has time to start group0, but not group1. */
 static void test_colocated_groups_survive(struct scenario_context *s)
 {
         span began = world_now(s->w), length = span_ms(s->seed % 3 ? 1200 : 7000);
@@ -292,7 +308,8 @@ static void test_colocated_groups_survive(struct scenario_context *s)
                 expect_resumed(s, g, 0, began, span_add(length, DISTURBANCE_OUTAGE_MARGIN));
 }
 
-/* The dependent is disturbed alone, and then together with its provider. */
+/* Checks that group1, which has `restart-with` on group0, is not restarted by a short fault. The fault first
+ * affects only group1, and then both groups. */
 static void test_dependent_survives(struct scenario_context *s)
 {
         expect_survives(s, 1, s->seed % DISTURBANCE_TYPE_COUNT, 2, span_s(2));
@@ -308,7 +325,8 @@ static void test_dependent_survives(struct scenario_context *s)
                 expect_resumed(s, g, 0, began, span_ms(2500));
 }
 
-/* The provider is restarted on another node while its dependent is frozen. */
+/* Moves group0 while group1, which has `restart-with` on group0, is frozen. group1 must be restarted instead
+ * of resumed. */
 static void test_dependent_restarts(struct scenario_context *s)
 {
         span began = world_now(s->w);
@@ -324,7 +342,8 @@ static void test_dependent_restarts(struct scenario_context *s)
         scenario_expect(s, !strstr(world_drain_log(s->w), "resumed on"), "resumed before the restart");
 }
 
-/* No replica is synchronous, so the group has no owner during the disturbance. */
+/* Checks that a frozen primary is resumed if no replica is synchronous. No node can take over, so the group
+ * has no owner during the fault. */
 static void test_primary_without_successor(struct scenario_context *s)
 {
         world_cut_replication(s->w, 0, 1, true);
@@ -357,7 +376,8 @@ static void test_resume_with_fence_arbiter(struct scenario_context *s)
         expect_resumed(s, leader, leader, began, span_ms(3500));
 }
 
-/* The carrier is lost every 6 s. The failback delay exceeds that after the fourth loss. */
+/* The preferred node loses its carrier every 6 s, and each loss increases the failback delay. After the
+ * fourth loss, the delay exceeds that interval, so the group stops moving back. */
 static void test_flapping_delays_failback(struct scenario_context *s)
 {
         for (int i = 0; i < 20; i++) {

@@ -1,7 +1,8 @@
 /* Scenarios with large clusters, up to the maximum size that the state machine supports. */
 #include "scenarios/scenario.h"
 
-/* The limit for a failover: the time with three nodes, plus the staggered delays of a few more candidates. */
+/* The longest acceptable failover in a large cluster. Candidates start their elections one after another, so
+ * this is a little more than the time with three nodes. */
 #define FAILOVER_TIME_MAX span_ms(900)
 
 static void test_leader_fails(struct scenario_context *s)

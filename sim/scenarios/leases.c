@@ -1,6 +1,6 @@
-/* Scenarios for acknowledgments, lease grants and restarts. Each tests a rule whose removal no random
- * schedule has detected (tests/rules/README.md). In all of them, a misinterpreted message could extend a
- * lease, or make a valid lease appear to have ended. */
+/* Scenarios for acknowledgments, lease grants and restarts. Each tests a safety rule that the random fault
+ * schedules do not cover: they still pass if the rule's code is removed (tests/rules/README.md). In all of
+ * them, a misinterpreted message could extend a lease, or make a valid lease appear to have ended. */
 #include "scenarios/scenario.h"
 
 static uint32_t node_term(const struct scenario_context *s, uint8_t node)
@@ -82,9 +82,10 @@ static void test_minority_leader_steps_down(struct scenario_context *s)
         scenario_expect_settles(s, span_s(1));
 }
 
-/* Tests rule 4. A lease starts when the message that the grant names was sent. Here the grant is delayed
- * until the receiver's core has restarted and has sent a message with the same sequence number. The new core
- * must not accept the grant, because the lease would start too late. */
+/* Tests rule 4. A lease grant cites the sequence number of one of the receiver's messages, and the lease
+ * counts from when that message was sent. Here the grant is delayed until the receiver's haven-core has
+ * restarted and has reused that number. The new process must reject the grant, because the lease would end
+ * too late. */
 static void test_grant_to_previous_core(struct scenario_context *s)
 {
         scenario_expect(s, world_leader(s->w) == 0, "node 0 does not lead");
@@ -93,8 +94,8 @@ static void test_grant_to_previous_core(struct scenario_context *s)
         scenario_run_for(s, span_ms(6));
         instant lease = node_lease_end(s, 1);
         for (int i = 0; i < 300 && node_lease_end(s, 1).us == lease.us; i++)
-                scenario_run_for(s,
-                                 span_ms(1)); /* wait for the first grant, while sequence numbers are low */
+                /* wait for the first lease grant, while sequence numbers are low */
+                scenario_run_for(s, span_ms(1));
         world_set_link_delay(s->w, 0, 1, span_ms(300));
         scenario_cut_one_way(s, 1, 0, true);
         world_cut_pair(s->w, 1, 2, true);
@@ -178,8 +179,9 @@ static void test_havend_dies(struct scenario_context *s)
         scenario_expect_settles(s, span_s(5));
 }
 
-/* Tests rule 9 with a new havend that is slow to stop the leftover resources. The new boot is not announced
- * yet, so the group is not reassigned until the lease of the previous boot has expired. */
+/* Tests rule 9 with a new havend that is slow to stop the leftover resources. havend announces its new boot
+ * count only after that cleanup, so the group is not reassigned until the lease of the previous boot has
+ * expired. */
 static void test_havend_dies_with_slow_cleanup(struct scenario_context *s)
 {
         world_set_service_faults(s->w, 2, (struct service_faults){.stop_delay = span_ms(300)});
@@ -187,8 +189,8 @@ static void test_havend_dies_with_slow_cleanup(struct scenario_context *s)
 }
 
 /* Tests rule 13. Before node 1 is assigned group1, it sends a message that says that it holds no group. That
- * message is delayed until a later havend on node 1 is still stopping the group, and must not count as a
- * release. */
+ * message is delayed until havend has restarted on node 1 and is stopping the group. The old message must not
+ * count as proof that node 1 has released the group. */
 static void test_message_from_previous_boot(struct scenario_context *s)
 {
         world_set_degraded(s->w, 1, 1, true);
@@ -230,9 +232,9 @@ static void test_leader_briefly_unreachable(struct scenario_context *s)
                         "another was elected beside the leader");
 }
 
-/* Tests rule 4. Node 1's acknowledgment to the leader's previous core arrives when the new core has reached
- * the same sequence number. No node acknowledges the new core, and the old acknowledgment must not renew its
- * lease. */
+/* Tests rule 4. An acknowledgment from node 1 is delayed until the leader's haven-core has restarted and has
+ * reached the same sequence number again. No node acknowledges the new process, and the old acknowledgment
+ * must not renew its lease. */
 static void test_ack_to_previous_core(struct scenario_context *s)
 {
         scenario_expect(s, world_leader(s->w) == 0, "node 0 does not lead");

@@ -63,7 +63,7 @@ static void test_holder_is_isolated(struct scenario_context *s)
         expect_lock_holder(s, 1);
 }
 
-/* Checks that a lock survives a restart of the core, but not a restart of havend. */
+/* Checks that a lock survives a restart of haven-core, but not a restart of havend. */
 static void test_restarts_while_lock_is_held(struct scenario_context *s)
 {
         world_request_lock(s->w, 1, true);
@@ -87,7 +87,7 @@ static void test_restarts_while_lock_is_held(struct scenario_context *s)
                         "an epoch of the havend before lives on");
 }
 
-/* Restarts havend and then its new core. Throughout both restarts, a program still relies on the lock that it
+/* Restarts havend and then haven-core. Throughout both restarts, a program still relies on the lock that it
  * got from the previous havend. */
 static void test_havend_then_core_restart(struct scenario_context *s)
 {

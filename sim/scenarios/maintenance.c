@@ -256,8 +256,8 @@ static void test_initial_state_maintenance(struct scenario_context *s)
 }
 
 /* Adds group2 to the configuration while only one node is running. That node is elected with a weak arbiter's
- * vote, and records the group early, because the other node might be running it. The group must still get its
- * configured initial state. */
+ * vote, and adds the group to the replicated state before placing it, because the other node might be running
+ * it. The group must still get its configured initial state. */
 static void check_group_added_on_lone_node(struct scenario_context *s, enum reason_code code)
 {
         for (uint8_t i = 0; i < 2; i++) {
@@ -284,8 +284,9 @@ static void test_group_added_in_maintenance(struct scenario_context *s)
                         "the feature level was not raised");
 }
 
-/* Tests rule 13. The first start of the group must wait until the node has saved the end of the maintenance.
- * Otherwise a restarted havend would read that it has never managed the group, and would leave it running. */
+/* Tests rule 13. The first start of a group with `initial-state = maintenance` must wait until the node has
+ * saved the end of the maintenance. Otherwise a restarted havend would read that it has never managed the
+ * group, and would leave it running. */
 static void test_first_start_waits_for_save(struct scenario_context *s)
 {
         world_set_disk_fault(s->w, GAMMA, SPAN_ZERO, true);

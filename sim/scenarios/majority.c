@@ -1,8 +1,8 @@
 /* Scenarios with three or five nodes. A majority decides, so a group must never have two owners. */
 #include "scenarios/scenario.h"
 
-/* The limit for a failover from a silent node: `dead` on a slow clock, plus the detection interval and the
- * start. */
+/* The longest acceptable failover from an unreachable node. It is the failure timeout (`dead`) as measured by
+ * a slow clock, plus the time to notice its expiry and to start the group. */
 #define FAILOVER_TIME_MAX span_ms(560)
 
 /* Cuts either all incoming or all outgoing links of node 0. Its replicated state becomes outdated, and the
@@ -16,8 +16,8 @@ static void test_one_way_cut(struct scenario_context *s)
                 for (uint8_t l = 0; l < 2; l++)
                         world_cut_link(s->w, deaf ? other : 0, deaf ? 0 : other, l, true);
         scenario_run_for(s, span_ms(1500));
-        /* While the other nodes still hear the leader, they keep supporting it until it steps down after
-         * `dead`. */
+        /* The failover takes longer if the leader can still send. The other nodes then keep supporting it
+         * until it steps down, one failure timeout later. */
         scenario_expect_max_outage(s, 0, deaf ? span_ms(700) : FAILOVER_TIME_MAX);
         scenario_expect(s, world_group_holder(s->w, 0) != 0, "the node that is cut off still holds group0");
         scenario_move_group(s, 1, 2);
@@ -56,8 +56,8 @@ static void test_reboot_after_release(struct scenario_context *s)
                         "group0 runs under an epoch that was over");
 }
 
-/* Tests rule 5. Each core continues from shared memory, so killing the core twice in quick succession changes
- * nothing. */
+/* Tests rule 5. A restarted haven-core takes over its state from shared memory, so killing it twice in quick
+ * succession must not affect any group. */
 static void test_core_killed_twice(struct scenario_context *s)
 {
         world_kill_core(s->w, 0, span_ms(20));
@@ -82,8 +82,8 @@ static void test_two_long_core_outages(struct scenario_context *s)
         scenario_expect_settles(s, span_s(5));
 }
 
-/* Tests rule 5. Restarted cores must honor their predecessors' promises to the leader when they vote for
- * another node. */
+/* Tests rule 5. By acknowledging a heartbeat, a voter promises to respect the leader's lease. That promise
+ * must still hold when the voter's haven-core restarts and votes for another node. */
 static void test_voters_killed(struct scenario_context *s)
 {
         scenario_wait_up_to(s, span_ms(100));
@@ -95,9 +95,9 @@ static void test_voters_killed(struct scenario_context *s)
         scenario_expect(s, world_group_holder(s->w, 0) != 0, "cut off, it still holds group0");
 }
 
-/* Tests rule 5. The leader's new core does not know which leases its predecessor granted, and neither does
- * the voter that elects it again, which was cut off. The new core must therefore assume that such leases are
- * still valid. */
+/* Tests rule 5. The leader's haven-core restarts, and does not know which leases it had granted. It is
+ * elected again by a voter that was cut off and does not know them either. The leader must therefore assume
+ * that such leases are still valid. */
 static void test_leader_killed_as_quorum_shifts(struct scenario_context *s)
 {
         world_isolate_node(s->w, 1, true);
@@ -112,7 +112,7 @@ static void test_leader_killed_as_quorum_shifts(struct scenario_context *s)
 }
 
 /* Like test_leader_killed_as_quorum_shifts(), but the leader resigns. Its successor was cut off, and can
- * learn of the granted lease only from the former leader's vote. */
+ * learn of node 2's lease only from the former leader's vote. */
 static void test_leader_resigns_as_quorum_shifts(struct scenario_context *s)
 {
         world_isolate_node(s->w, 1, true);
@@ -189,7 +189,8 @@ static void test_move_retargeted(struct scenario_context *s)
         scenario_expect_holder(s, 0, 2);
 }
 
-/* Tests rules 12 and 18. An epoch that the supervisor has begun to release is never resumed. */
+/* Tests rules 12 and 18. haven-core stays down for so long that the supervisor begins to stop the group. The
+ * group may then run again only under a new epoch. */
 static void test_supervisor_release_is_final(struct scenario_context *s)
 {
         struct epoch before = world_group_epoch(s->w, 1, 1);
@@ -203,7 +204,8 @@ static void test_supervisor_release_is_final(struct scenario_context *s)
                         "the released epoch of group1 lives on");
 }
 
-/* Tests rule 14. A release by the second owner does not settle the debt of the first owner, which hangs. */
+/* Tests rule 14. The first owner hangs, and is recorded as possibly still running the group. That record must
+ * remain when the second owner releases the group, and must disappear when the first owner responds. */
 static void test_hung_owner(struct scenario_context *s)
 {
         struct epoch owed = world_group_epoch(s->w, 0, 0);
@@ -242,7 +244,8 @@ static void test_hung_owner_of_exclusive_data(struct scenario_context *s)
         scenario_expect_settles(s, span_s(2));
 }
 
-/* Tests rule 11. A report that was sent before the group was assigned is not a release of the group. */
+/* Tests rule 11. A delayed status report says that a node does not hold the group. The report was sent before
+ * the group was assigned to that node, so it must not count as proof of a release. */
 static void test_stale_report_is_not_a_release(struct scenario_context *s)
 {
         world_set_link_delay(s->w, 1, 0, span_ms(10 * (int64_t)s->seed));
@@ -259,7 +262,7 @@ static void test_stale_report_is_not_a_release(struct scenario_context *s)
         scenario_expect_settles(s, span_s(2));
 }
 
-/* Tests rule 6. A node that has lost its state could vote twice in one term, so it must not vote. */
+/* Tests rule 6. A node that has lost its state file could vote twice in one term, so it must not vote. */
 static void test_voter_lost_state(struct scenario_context *s)
 {
         world_power_off(s->w, 1);

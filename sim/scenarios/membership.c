@@ -42,8 +42,8 @@ static void test_timing_changed_and_reverted(struct scenario_context *s)
         expect_groups_undisturbed(s);
 }
 
-/* Cuts off the owner during a change of the timing. The owner's lease uses the old timing, while the node
- * that takes over uses the new one. */
+/* Cuts off the owner during a change of the heartbeat timing. The owner's lease uses the old timing, while
+ * the node that takes over uses the new one. */
 static void isolate_owner_in_timing_change(struct scenario_context *s, uint32_t before, uint32_t after)
 {
         reload_all(s, 3, before);
@@ -70,8 +70,8 @@ static void test_isolated_while_timeout_rises(struct scenario_context *s)
         isolate_owner_in_timing_change(s, 0, VARIANT_LONG_TIMEOUT);
 }
 
-/* Cuts the leader's outgoing links just before it raises the timeout. The leader still receives from the
- * other nodes, but must not rely on a change that they never got. */
+/* Cuts the leader's outgoing links just before it raises the failure timeout. The leader still receives from
+ * the other nodes, but must not rely on a change that they never got. */
 static void test_leader_muted_as_timeout_rises(struct scenario_context *s)
 {
         uint8_t leader = world_leader(s->w);
@@ -134,9 +134,9 @@ static void test_timing_change_awaits_all_nodes(struct scenario_context *s)
         expect_timing(s, VARIANT_LONG_TIMEOUT);
 }
 
-/* Tests a node that has lost its state, and must wait for its earlier promises to expire before it votes
- * again. The node must take the length of that wait from the replicated state, not from its own
- * configuration. */
+/* Tests a node that has lost its state file. Before it votes again, it must wait until any lease that it
+ * supported earlier has expired. That wait must use the failure timeout in the replicated state, not the
+ * shorter one in the node's own configuration. */
 static void test_readmission_uses_cluster_timeout(struct scenario_context *s)
 {
         reload_all(s, 3, VARIANT_LONG_TIMEOUT);
@@ -167,7 +167,7 @@ static void run_rolling_upgrade(struct scenario_context *s, uint8_t nodes)
                 scenario_run_for(s, span_s(1));
         }
         scenario_expect(s, world_feature_level(s->w) == 1, "raised before all understand it");
-        world_restart_with_release(s->w, last, 1); /* the leader */
+        world_restart_with_release(s->w, last, 1); /* upgrades the leader last */
         scenario_run_for(s, span_s(2));
         scenario_expect(s, world_feature_level(s->w) == FEATURE_NEWEST + 1,
                         "not raised though all understand it");
@@ -250,8 +250,8 @@ static void test_add_node_with_slow_disk(struct scenario_context *s)
         scenario_run_for(s, span_s(4));
 }
 
-/* Tests a partition while two nodes are added. The new nodes have their own sectors on the disk, which the
- * existing nodes read along with the others. */
+/* Tests a partition while two nodes are added. The new nodes have their own sectors on the arbiter disk,
+ * which the existing nodes read along with the others. */
 static void test_partition_while_adding_two(struct scenario_context *s)
 {
         for (uint8_t i = 2; i < 4; i++)

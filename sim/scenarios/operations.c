@@ -1,8 +1,8 @@
 /* Scenarios for operator commands, failures of groups, and limits on the number of moves. */
 #include "scenarios/scenario.h"
 
-/* Tests a switchover. The target first starts the group's warm part, which may run on two nodes at once. The
- * outage therefore lasts only for one stop and one message. */
+/* Tests a switchover. The target first starts those resources that may run on two nodes at once (the warm
+ * part). The outage therefore lasts only for one stop and one message. */
 static void test_switchover(struct scenario_context *s)
 {
         scenario_wait_up_to(s, span_ms(100));
@@ -71,7 +71,8 @@ static void test_preferred_node_boots_last(struct scenario_context *s)
         scenario_expect_holder(s, 1, 1);
 }
 
-/* Tests I5. The preferred node fails repeatedly, and the delay before the failback grows each time. */
+/* Tests invariant I5, which limits how often a group moves. The preferred node fails repeatedly, and the
+ * delay before the failback grows each time. */
 static void test_flapping_node(struct scenario_context *s)
 {
         for (int i = 0; i < 40; i++) {
@@ -221,7 +222,7 @@ static void test_switchover_target_fails(struct scenario_context *s)
         world_power_off(s->w, 1);
         scenario_run_for(s, span_s(3));
         scenario_expect_settles(s, SPAN_ZERO);
-        /* `dead`, plus the time to start both parts of the group */
+        /* The limit is the failure timeout, plus the time to start all resources of the group. */
         scenario_expect_max_outage(s, 0, span_ms(510 + 400));
 }
 

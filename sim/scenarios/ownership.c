@@ -1,6 +1,7 @@
-/* Scenarios about the ownership of groups. Each tests a rule whose removal random schedules do not detect
- * (tests/rules/README.md). Either the failure needs several events in a particular order, or a random
- * schedule would accept it as a split brain that a weak arbiter cannot prevent. */
+/* Scenarios about the ownership of groups. Each tests a safety rule that the random fault schedules do not
+ * cover: they still pass if the rule's code is removed (tests/rules/README.md). Either the failure needs
+ * several events in a particular order, or a random schedule would accept it as a split brain that a weak
+ * arbiter cannot prevent. */
 #include "scenarios/scenario.h"
 
 #define LONG_HANG span_s(100)
@@ -12,8 +13,8 @@ static void expect_only_hung_node_holds(struct scenario_context *s, uint8_t grou
                         "the frozen owner's data runs elsewhere too");
 }
 
-/* Tests rule 15. The fence device reports a failure, and may or may not have cut the power. The debt remains,
- * because the node might still be running the group. */
+/* Tests rule 15. The fence device reports a failure, and may or may not have cut the power. The failover must
+ * stay blocked, because the node might still be running the group. */
 static void test_fencing_fails(struct scenario_context *s)
 {
         scenario_wait_up_to(s, span_ms(200));
@@ -46,7 +47,7 @@ static void test_peer_misses_reassignment(struct scenario_context *s)
         scenario_run_for(s, span_ms(45 + (int64_t)s->seed));
         world_cut_pair(s->w, 0, 1, true);
         world_set_service_faults(s->w, 1, (struct service_faults){0});
-        scenario_run_for(s, span_s(12)); /* the failure records expire meanwhile */
+        scenario_run_for(s, span_s(12)); /* the records of the failed starts expire meanwhile */
         scenario_expect(s, world_split_brain_time(s->w, 1).us == 0, "both run the data of group1");
         world_cut_pair(s->w, 0, 1, false);
         scenario_expect_settles(s, span_s(15));
@@ -74,7 +75,7 @@ static void test_second_move_from_hung_owner(struct scenario_context *s)
 /* Tests rule 26. Two nodes are partitioned just as the leader adds a third voter, and the weak arbiter's vote
  * commits that change. Three voters use no arbiter, but the isolated node does not know of the third. It acts
  * as the leader of the old pair, with the weak arbiter's vote, and keeps feeding its watchdog. The other
- * nodes must therefore not take over its data. */
+ * nodes must therefore not take over its group, which has exclusive data. */
 static void test_partition_while_adding_node(struct scenario_context *s)
 {
         uint8_t leader = world_leader(s->w), other = !leader;
@@ -142,8 +143,8 @@ static void test_standby_node_hangs(struct scenario_context *s)
         }
 }
 
-/* Tests I5. The preferred node fails repeatedly, and each time stays online for longer than the initial
- * failback delay. Each failure doubles the delay. */
+/* Tests invariant I5, which limits how often a group moves. The preferred node fails repeatedly, and each
+ * time stays online for longer than the initial failback delay. Each failure doubles the delay. */
 static void test_failback_delay_doubles(struct scenario_context *s)
 {
         const uint32_t times = 12;

@@ -1,5 +1,5 @@
-/* Scenarios for placement: overlapping moves, groups that must run on the same node (a unit), and groups that
- * run everywhere. */
+/* Scenarios for placement: overlapping moves, groups that must run on the same node, and groups that run on
+ * all nodes at once. */
 #include "scenarios/scenario.h"
 
 /* Starts the groups again during a slow stop. The node releases the old epoch and begins the new one in a
@@ -37,11 +37,11 @@ static span measure_time_apart(struct scenario_context *s, span length)
         return span_ms(apart);
 }
 
-/* how long the groups of a unit may be apart, as they are handed over one by one */
+/* Colocated groups are handed over one by one, so they may be on different nodes for this long. */
 #define HANDOVER_TIME_MAX span_ms(300)
 
-/* Moves a unit while one of its two groups is still finishing an earlier move. Neither group may move ahead
- * of the other. */
+/* Moves two colocated groups while one of them is still finishing an earlier move. Neither group may move
+ * ahead of the other. */
 static void test_unit_waits_for_slowest_group(struct scenario_context *s)
 {
         world_set_service_faults(s->w, 0, (struct service_faults){.stop_delay = span_s(3)});
@@ -58,8 +58,8 @@ static void test_unit_waits_for_slowest_group(struct scenario_context *s)
         scenario_expect_holder(s, 1, 1);
 }
 
-/* Checks that a node with the capacity for two groups gets the unit only after the group that is leaving the
- * node has stopped. */
+/* Moves two colocated groups to a node that has the capacity for two groups, but is still stopping a third.
+ * Neither group may move until there is capacity for both. */
 static void test_unit_waits_for_full_capacity(struct scenario_context *s)
 {
         scenario_expect_holder(s, 2, 2);
@@ -122,8 +122,8 @@ static void test_everywhere_node_list_shrinks(struct scenario_context *s)
         expect_running_on(s, true, true, true);
 }
 
-/* Removes a running `everywhere` group from the configuration, and then kills the core. The new core must
- * keep managing the group, because nothing else would ever stop it. */
+/* Removes a group that runs on all nodes (`everywhere`) from the configuration, and then kills the core. The
+ * new core must keep managing the group, because nothing else would ever stop it. */
 static void test_everywhere_removed_from_config(struct scenario_context *s)
 {
         scenario_wait_up_to(s, span_ms(100));
@@ -139,8 +139,9 @@ static void test_everywhere_removed_from_config(struct scenario_context *s)
         scenario_expect(s, !world_has_pending_config(s->w, 1), "what does not run is kept in the file");
 }
 
-/* Changes an `everywhere` group into an ordinary one. An isolated node keeps running the group under its old
- * configuration and state, so no other node may start it as the single owner. */
+/* Changes a group that runs on all nodes (`everywhere`) into one with a single owner. An isolated node keeps
+ * running the group under its old configuration and state, so no other node may start it as the single
+ * owner. */
 static void test_everywhere_to_single_owner(struct scenario_context *s)
 {
         world_isolate_node(s->w, 2, true);
@@ -159,11 +160,14 @@ static void test_everywhere_to_single_owner(struct scenario_context *s)
         scenario_run_for(s, span_s(1));
         expect_running_on(s, false, false, true);
         world_isolate_node(s->w, 2, false);
-        scenario_run_for(s, span_s(4)); /* the preferred node declines, as its configuration differs */
+        /* The preferred node refuses to become the owner, because its configuration still says
+         * `everywhere`. */
+        scenario_run_for(s, span_s(4));
         expect_running_on(s, true, false, false);
         world_configure_node(s->w, 2, VARIANT_TOGGLE_EVERYWHERE, true);
         scenario_expect_settles(s, span_s(1));
-        scenario_run_for(s, span_s(9)); /* the failure record expires */
+        /* The refusal was recorded as a failure on node 2. Wait until that record expires. */
+        scenario_run_for(s, span_s(9));
         expect_running_on(s, false, false, true);
 }
 
@@ -190,8 +194,8 @@ static void test_to_single_owner_with_node_removal(struct scenario_context *s)
         expect_running_on(s, true, false, false);
 }
 
-/* Changes an ordinary group into an `everywhere` group. The owner is cut off, and might still hold the group
- * until it is heard again. */
+/* Changes a group with a single owner into one that runs on all nodes (`everywhere`). The owner is cut off
+ * and might still hold the group, so no node may start it until the owner is reachable again. */
 static void test_single_owner_to_everywhere(struct scenario_context *s)
 {
         world_isolate_node(s->w, 2, true);
@@ -282,7 +286,8 @@ static void test_flapping_penalty(struct scenario_context *s)
         scenario_expect_holder(s, 0, home);
 }
 
-/* The preferred node returns while its successor waits for a cloud provider. */
+/* The preferred node returns while another node is starting the group and is waiting for a cloud provider's
+ * API. The failback must not interrupt that start. */
 static void test_failback_awaits_cloud_start(struct scenario_context *s)
 {
         world_set_service_faults(s->w, 1, (struct service_faults){.start_delay = span_s(20)});

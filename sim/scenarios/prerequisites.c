@@ -173,8 +173,8 @@ static void test_degraded_beats_not_ready(struct scenario_context *s)
         scenario_expect_holder(s, 0, other);
 }
 
-/* Tests a switchover whose target does not catch up. The owner serves throughout, and the group moves once
- * the target has the files. */
+/* Tests a switchover whose target has a backlog of mirrored files. The owner serves throughout, and the group
+ * moves once the target has the files. */
 static void test_target_has_backlog(struct scenario_context *s)
 {
         uint8_t owner = world_group_holder(s->w, 0), target = scenario_other_node(s, owner);

@@ -1,5 +1,5 @@
-/* Scenarios with asynchronous replicas, replicas that are never promoted, and strict mode: K9 to K11 of
- * docs/rules.md. */
+/* Scenarios with asynchronous replicas, replicas that are never promoted, and strict mode, which blocks
+ * writes while no replica is synchronous. They test replication rules K9 to K11 of docs/rules.md. */
 #include "scenarios/replication_helpers.h"
 
 #include <string.h>

@@ -1,5 +1,5 @@
-/* Scenarios in which group0 has replicated data. They test rules K1 to K8 of docs/rules.md, except K7, which
- * is tested in data_restore.c. */
+/* Scenarios in which group0 has replicated data. They test replication rules K1 to K8 of docs/rules.md,
+ * except K7, which is tested in data_restore.c. */
 #include "scenarios/replication_helpers.h"
 
 #include <string.h>
@@ -9,7 +9,8 @@
                 .nodes = 2, .replicated = 1, .arbiter = &arbiter_fence, .fence = true                        \
         }
 
-/* Runs until the next write is acknowledged, but at most for `most`, and returns how long that took. */
+/* Runs the simulation until the next database write is acknowledged, or until the timeout `most` expires.
+ * Returns the elapsed time. */
 static span measure_write_stall(struct scenario_context *s, span most)
 {
         uint32_t before = world_acked_write_count(s->w, 0);
@@ -35,8 +36,8 @@ static void test_primary_fails(struct scenario_context *s)
         scenario_expect_writes(s, span_ms(100));
 }
 
-/* Tests K1: a returning replica becomes synchronous only when it has all writes. The primary fails while the
- * replica is catching up, at a point that depends on the seed. */
+/* Tests replication rule K1: a returning replica becomes synchronous only when it has all writes. The primary
+ * fails while the replica is catching up, at a point that depends on the seed. */
 static void test_primary_fails_during_join(struct scenario_context *s)
 {
         world_cut_replication(s->w, 0, 2, true);
@@ -55,8 +56,9 @@ static void test_primary_fails_during_join(struct scenario_context *s)
         scenario_expect_writes(s, span_ms(1000));
 }
 
-/* Tests K1. A joining replica responds, falls silent and responds again, while reports and instructions are
- * in transit. Then the primary fails. */
+/* Tests replication rule K1. A replica that is joining the synchronous set loses and regains its connection,
+ * while messages between the database engine and haven-core are in transit. Then the primary fails. No
+ * acknowledged write may be lost. */
 static void test_replica_rejoins_repeatedly(struct scenario_context *s)
 {
         for (int i = 0; i < 8; i++) {
@@ -80,12 +82,13 @@ static void test_replica_rejoins_repeatedly(struct scenario_context *s)
         scenario_expect_settles(s, span_s(5));
 }
 
-/* Tests K2. Writes wait for an unresponsive replica for one failure timeout, and then continue without it. */
+/* Tests replication rule K2. Writes wait for an unresponsive replica for one failure timeout, and then
+ * continue without it. */
 static void test_replica_stops_responding(struct scenario_context *s)
 {
         scenario_wait_up_to(s, span_ms(200));
         world_cut_replication(s->w, 0, 2, true);
-        scenario_run_for(s, span_ms(60)); /* lets pending confirmations arrive */
+        scenario_run_for(s, span_ms(60)); /* lets the replica's pending write confirmations arrive */
         span stall = measure_write_stall(s, span_s(5));
         scenario_expect(s, stall.us >= span_ms(300).us && stall.us <= span_ms(800).us,
                         "writes stalled for %.0f ms", (double)stall.us / 1000);
@@ -100,13 +103,14 @@ static void test_replica_stops_responding(struct scenario_context *s)
                         (double)stall.us / 1000);
 }
 
-/* Tests K2. A request to remove replicas has no effect unless a leader accepts it. The isolated primary keeps
- * waiting for its replicas while another node takes over. */
+/* Tests replication rule K2. A request to remove replicas from the synchronous set has no effect unless a
+ * leader accepts it. The isolated primary keeps waiting for its replicas while another node takes over. */
 static void test_primary_is_isolated(struct scenario_context *s)
 {
         scenario_wait_up_to(s, span_ms(200));
         if (s->seed % 2)
-                world_pause_supervisor(s->w, 0, span_s(3)); /* the core and the engine keep running */
+                /* haven-core and the database engine keep running */
+                world_pause_supervisor(s->w, 0, span_s(3));
         world_isolate_node(s->w, 0, true);
         scenario_run_for(s, span_s(2));
         scenario_expect_holder(s, 0, 1);
@@ -116,7 +120,7 @@ static void test_primary_is_isolated(struct scenario_context *s)
         scenario_expect_sync_set(s, 7);
 }
 
-/* Tests K3. Only an operator can give the group to a node that lacks acknowledged writes. */
+/* Tests replication rule K3. Only an operator can give the group to a node that lacks acknowledged writes. */
 static void test_only_up_to_date_node_is_off(struct scenario_context *s)
 {
         char text[CLUSTER_TEXT_SIZE];
@@ -158,9 +162,9 @@ static void test_only_up_to_date_node_is_off(struct scenario_context *s)
         scenario_expect(s, scenario_sync_set(s) & 1, "who came back does not follow");
 }
 
-/* Tests K3. The fence arbiter does not store the replicated state, so a node that returns alone has only its
- * own outdated version. That version lists the node's data as up to date, although the peer has accepted
- * writes since. */
+/* Tests replication rule K3. The fence arbiter does not store the replicated state, so a node that returns
+ * alone has only its own outdated version. That version lists the node's data as up to date, although the
+ * peer has accepted writes since. */
 static void test_stale_replica_returns_alone(struct scenario_context *s)
 {
         uint8_t first = s->seed % 2, last = !first; /* `first` fails first, and also returns first */
@@ -183,9 +187,9 @@ static void test_stale_replica_returns_alone(struct scenario_context *s)
         scenario_expect_writes(s, span_ms(100));
 }
 
-/* Tests K3. Node 1 leaves cleanly, so node 0 continues without an election and the term does not rise. Both
- * nodes then go down, and node 1 returns first. The terms do not show which node has the newer data, so an
- * operator must decide. */
+/* Tests replication rule K3. Node 1 leaves cleanly, so node 0 continues without an election and the term does
+ * not rise. Both nodes then go down, and node 1 returns first. The terms do not show which node has the newer
+ * data, so an operator must decide. */
 static void test_stale_replica_after_shutdown(struct scenario_context *s)
 {
         char text[CLUSTER_TEXT_SIZE];
@@ -221,8 +225,9 @@ static void test_stale_replica_after_shutdown(struct scenario_context *s)
         scenario_expect_writes(s, span_ms(100));
 }
 
-/* Tests K3. Node 1 cannot write its state, and so fails to save its removal from the synchronous set. Its
- * next core finds only the outdated set on disk, and must not promote its replica. */
+/* Tests replication rule K3. Node 1 cannot write its state, and so fails to save its removal from the
+ * synchronous set. After a restart, its haven-core finds only the outdated set on disk, and must not promote
+ * its replica. */
 static void test_sync_set_removal_not_saved(struct scenario_context *s)
 {
         world_set_disk_fault(s->w, 1, SPAN_ZERO, true);
@@ -239,7 +244,8 @@ static void test_sync_set_removal_not_saved(struct scenario_context *s)
         scenario_expect_holder(s, 0, NODE_NONE);
 }
 
-/* Tests K3. A node that has continued alone has the newest writes, even after its core has restarted. */
+/* Tests replication rule K3. A primary that has continued without its peer has the newest writes. Its data
+ * must still count as up to date after a restart of haven-core. */
 static void test_core_dies_while_alone(struct scenario_context *s)
 {
         world_power_off(s->w, 1);
@@ -252,9 +258,9 @@ static void test_core_dies_while_alone(struct scenario_context *s)
         scenario_expect_writes(s, span_ms(100));
 }
 
-/* Tests K2. The owner is cut off just as it asks to remove its replica from the synchronous set. The fence
- * arbiter may replace only the vote of a node that is off. The request must therefore not be committed, and
- * the primary must not acknowledge writes alone. */
+/* Tests replication rule K2. The owner is cut off just as it asks to remove its replica from the synchronous
+ * set. The fence arbiter may replace only the vote of a node that is off. The request must therefore not be
+ * committed, and the primary must not acknowledge writes alone. */
 static void test_isolated_during_sync_request(struct scenario_context *s)
 {
         world_cut_replication(s->w, 0, 1, true);
@@ -272,7 +278,7 @@ static void test_isolated_during_sync_request(struct scenario_context *s)
         scenario_expect_writes(s, span_ms(1000));
 }
 
-/* Tests K3. `--accept-loss` has no effect while the group runs on up-to-date data. */
+/* Tests replication rule K3. `--accept-loss` has no effect while the group runs on up-to-date data. */
 static void test_needless_accept_loss_ignored(struct scenario_context *s)
 {
         scenario_issue_command(s, COMMAND_ACCEPT_LOSS, 0, 2, SPAN_ZERO);
@@ -281,7 +287,8 @@ static void test_needless_accept_loss_ignored(struct scenario_context *s)
         scenario_expect_sync_set(s, 7);
 }
 
-/* Tests K4. The first writes after a failover are replicated too. */
+/* Tests replication rule K4. The new primary fails right after a failover. Even its first acknowledged writes
+ * must be on a replica. */
 static void test_new_primary_fails_at_once(struct scenario_context *s)
 {
         world_power_off(s->w, 0);
@@ -295,7 +302,8 @@ static void test_new_primary_fails_at_once(struct scenario_context *s)
         scenario_expect_writes(s, span_ms(100));
 }
 
-/* Tests K5. A crash of the primary ends its epoch. A replica takes over, and no failure is recorded. */
+/* Tests replication rule K5. A crash of the primary ends its epoch. A replica takes over, and no failure is
+ * recorded. */
 static void test_database_crashes(struct scenario_context *s)
 {
         struct epoch was = world_group_epoch(s->w, 0, 0);
@@ -317,8 +325,8 @@ static void test_database_crashes(struct scenario_context *s)
         scenario_expect_sync_set(s, 7);
 }
 
-/* Tests K5. If no other node is up to date, the primary restarts on the same node. After repeated crashes,
- * the leader waits longer before each restart. */
+/* Tests replication rule K5. If no other node is up to date, the primary restarts on the same node. After
+ * repeated crashes, the leader waits longer before each restart. */
 static void test_crash_without_sync_replica(struct scenario_context *s)
 {
         for (uint8_t i = 1; i < 3; i++)
@@ -337,8 +345,8 @@ static void test_crash_without_sync_replica(struct scenario_context *s)
         scenario_expect_writes(s, span_ms(100));
 }
 
-/* Tests K6. The owner's core is killed repeatedly while it requests changes of the synchronous set. Then the
- * owner fails. */
+/* Tests replication rule K6. The owner's core is killed repeatedly while it requests changes of the
+ * synchronous set. Then the owner fails. */
 static void test_core_dies_during_sync_request(struct scenario_context *s)
 {
         for (int i = 0; i < 6; i++) {
@@ -353,8 +361,8 @@ static void test_core_dies_during_sync_request(struct scenario_context *s)
         scenario_expect_writes(s, span_ms(1500));
 }
 
-/* Tests K8. The primary keeps writing while it is cut off. These writes were never acknowledged, and are
- * discarded when it becomes a replica. */
+/* Tests replication rule K8. The primary keeps writing while it is cut off. These writes were never
+ * acknowledged, and are discarded when it becomes a replica. */
 static void test_unacked_writes_are_discarded(struct scenario_context *s)
 {
         world_isolate_node(s->w, 0, true);
@@ -367,8 +375,8 @@ static void test_unacked_writes_are_discarded(struct scenario_context *s)
         scenario_expect_writes(s, span_ms(100));
 }
 
-/* Tests a replica that loses power before it has saved the failover, and so forgets its new primary. The
- * replica must not roll back writes that it has confirmed. */
+/* Tests a replica that loses power before it has recorded the failover in its state file, and so forgets its
+ * new primary. The replica must not roll back writes that it has confirmed. */
 static void test_replica_forgets_failover(struct scenario_context *s)
 {
         world_set_disk_fault(s->w, 2, span_ms(300), false);
@@ -389,9 +397,9 @@ static void test_replica_forgets_failover(struct scenario_context *s)
         scenario_expect_writes(s, span_s(2));
 }
 
-/* Tests K8. A replica's state file is restored from a backup that still names the former owner, whose engine
- * keeps writing without a core. The replica must not switch back to that engine and roll back the writes that
- * it has confirmed to the new primary. */
+/* Tests replication rule K8. A replica's state file is restored from a backup that still names the former
+ * owner, whose database keeps writing while its haven-core is down. The replica must not switch back to that
+ * database and roll back the writes that it has confirmed to the new primary. */
 static void test_restored_state_names_old_primary(struct scenario_context *s)
 {
         world_back_up_state(s->w, 2);
@@ -435,8 +443,8 @@ static void test_one_primary_on_each_node(struct scenario_context *s)
         expect_both_databases_writable(s, 1U << lives);
         world_power_on(s->w, dies);
         scenario_run_for(s, span_s(20));
-        scenario_expect_holder(s, 0, 0);                 /* failback */
-        scenario_expect_holder(s, 1, dies == 1 ? 0 : 1); /* no failback */
+        scenario_expect_holder(s, 0, 0);                 /* group0 fails back automatically */
+        scenario_expect_holder(s, 1, dies == 1 ? 0 : 1); /* group1 has no automatic failback */
         expect_both_databases_writable(s, 3);
         world_power_off(s->w, 0);
         world_power_off(s->w, 1);
@@ -466,8 +474,8 @@ static void test_switchover_and_back(struct scenario_context *s)
         scenario_expect_writes(s, span_ms(200));
 }
 
-/* Tests rule 16. The target's replica does not catch up. The primary serves throughout, and no group moves
- * later. */
+/* Tests rule 16. The replica on the target of a switchover does not catch up, so the switchover is canceled.
+ * The primary must serve throughout, and must not move when the replica catches up later. */
 static void test_target_declines_switchover(struct scenario_context *s)
 {
         world_set_mirror_backlog(s->w, 1, 0, true);
@@ -487,8 +495,8 @@ static void test_target_declines_switchover(struct scenario_context *s)
         scenario_expect_writes(s, span_ms(100));
 }
 
-/* Checks that a former primary becomes a replica only after its node has released the group (K8). Until then
- * the node has the address, so clients would write to a replica. */
+/* Checks that a former primary becomes a replica only after its node has released the group (replication rule
+ * K8). Until then the node has the virtual IP, so clients would write to a replica. */
 static void test_release_precedes_demotion(struct scenario_context *s)
 {
         const struct cluster *cluster = world_node_cluster(s->w, 0);
@@ -507,8 +515,8 @@ static void test_release_precedes_demotion(struct scenario_context *s)
                         "it does not follow the new owner");
 }
 
-/* Tests a node that returns with the first release, which does not support replicated data. The node reports
- * the problem, and the other nodes continue. */
+/* Tests a node that returns with the first haven release, which does not support replicated data. The node
+ * reports the problem, and the other nodes continue. */
 static void test_node_returns_with_old_release(struct scenario_context *s)
 {
         world_power_off(s->w, 2);
@@ -525,7 +533,7 @@ static void test_node_returns_with_old_release(struct scenario_context *s)
         scenario_expect(s, world_group_holder(s->w, 0) != 2, "it took what it does not know");
 }
 
-/* Tests a rolling upgrade from the first release, where each upgraded node has a configuration with a
+/* Tests a rolling upgrade from the first haven release, where each upgraded node has a configuration with a
  * database. The database must not start before all nodes are upgraded, and the other group must keep
  * running. */
 static void test_rolling_upgrade(struct scenario_context *s)

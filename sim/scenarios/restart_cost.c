@@ -1,5 +1,6 @@
-/* Scenarios for the failure timeout that automatic tuning derives from restart times and repeated heartbeat
- * gaps (src/cluster/timing/restart_cost.h). The measurement rounds last 50 ms. */
+/* Scenarios for the failure timeout that automatic tuning derives from the groups' restart times and repeated
+ * heartbeat gaps (src/cluster/timing/restart_cost.h). Each measurement period of the tuning lasts only 50 ms
+ * here. */
 #include "scenarios/scenario.h"
 
 #include "cluster/timing/restart_cost.h"
@@ -34,7 +35,7 @@ static uint32_t disturb_and_count_starts(struct scenario_context *s, enum distur
         return world_start_count(s->w, 0) + world_start_count(s->w, 1);
 }
 
-/* Returns one node or all nodes, depending on the seed. */
+/* Returns a bit mask of either one node or all nodes, depending on the seed. */
 static uint64_t pick_nodes_by_seed(const struct scenario_context *s)
 {
         return s->seed % 3 == 2 ? world_all_nodes(s->w) : 1ULL << s->seed % 3;
@@ -85,7 +86,8 @@ static void test_repeated_gaps_raise_timeout(struct scenario_context *s)
                         "the third disturbance restarted a group");
 }
 
-/* A failover is faster than waiting for such a gap to end, and a reboot is not a gap at all. */
+/* Checks that long pauses and reboots do not raise the failure timeout. A 6 s pause exceeds the groups'
+ * restart time, so a failover is faster than waiting. A reboot does not count as a heartbeat gap. */
 static void test_long_gaps_and_reboots_ignored(struct scenario_context *s)
 {
         scenario_run_for(s, span_s(10));
@@ -111,8 +113,8 @@ static void test_failover_stays_fast(struct scenario_context *s)
         expect_failover_within(s, span_ms(195));
 }
 
-/* The release of a node that has just booted is briefly unknown, so nothing would be frozen at that
- * moment. */
+/* After a node boots, its haven version is briefly unknown, so groups cannot be frozen for a moment. That
+ * must not raise the failure timeout. */
 static void test_reboots_do_not_raise_timeout(struct scenario_context *s)
 {
         for (int i = 0; i < 5; i++) {
@@ -133,7 +135,7 @@ static void test_repeated_pauses_are_reported(struct scenario_context *s)
         scenario_run_for(s, span_s(10));
         for (int i = 1; i <= PAUSES_REPEAT_THRESHOLD; i++) {
                 disturb_and_count_starts(s, DISTURB_PAUSE, 1U << 1, 1000 + 200 * i);
-                /* No pause lies in the future, so the beginning of time sees all of them as recent. */
+                /* Pass INSTANT_LONG_AGO as the current time, so that no recorded pause counts as expired. */
                 span longest = cluster_repeated_pause(world_node_cluster(s->w, 1), INSTANT_LONG_AGO);
                 scenario_expect(s, i < PAUSES_REPEAT_THRESHOLD ? longest.us == 0 : longest.us > 1400000,
                                 "after %d pauses, %d ms are reported", i, (int)span_to_ms(longest));

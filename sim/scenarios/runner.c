@@ -1,4 +1,5 @@
-/* Runs the scenarios of the files scenarios_*.c, and implements their helper functions (scenario.h). */
+/* Runs the scenarios that the other files of this directory define, and implements their helper functions
+ * (scenario.h). */
 #include "scenarios/runner.h"
 
 #include "scenarios/scenario.h"
@@ -125,7 +126,8 @@ static struct world_config config_with_defaults(const struct scenario *what, uin
 static void set_up_scenario(struct scenario_context *s, const struct scenario *what)
 {
         bool knows_all = !what->config.old_release ||
-                         /* a node with the older release does not know a group0 that has replicated data */
+                         /* The older haven release does not support replicated data, so group0 cannot
+                          * start. */
                          !what->config.replicated;
         if (what->config.initial != CLUSTER_INITIAL_STARTED || what->config.initial_standby)
                 world_run(s->w, span_s(5));

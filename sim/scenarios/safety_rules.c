@@ -1,5 +1,5 @@
-/* Scenarios for rules whose removal random schedules do not detect. Each needs several events in a particular
- * order within a few milliseconds (tests/rules/README.md). */
+/* Scenarios for safety rules that the random fault schedules do not cover. Violating one of these rules needs
+ * several events in a particular order within a few milliseconds (tests/rules/README.md). */
 #include "scenarios/scenario.h"
 
 /* Tests rule 1: a vote is on disk before it is sent. The voter's disk is slow, and the voter loses power
@@ -12,7 +12,8 @@ static void test_power_loss_before_vote_saved(struct scenario_context *s)
         world_isolate_node(s->w, 2, true);
         scenario_wait_up_to(s, span_ms(200));
         world_kill_core(s->w, 0, span_ms(1)); /* the new core starts an election at once */
-        scenario_run_for(s, span_ms(180));    /* a vote would be sent with the next heartbeat */
+        /* long enough for a heartbeat, which would carry a premature vote */
+        scenario_run_for(s, span_ms(180));
         world_power_off(s->w, 1);
         world_cut_pair(s->w, 0, 1, true);
         world_cut_pair(s->w, 1, 2, false);
@@ -42,8 +43,8 @@ static void test_voter_reboots_and_votes(struct scenario_context *s)
         scenario_expect_settles(s, span_s(5));
 }
 
-/* Tests rule 5. A held group that is missing from the new core's configuration must be released, not
- * forgotten. Found by seed 300. */
+/* Tests rule 5. haven-core restarts with a configuration that lacks a group that the node is running. The
+ * group must be released, not forgotten. The random schedule with seed 300 found this case. */
 static void test_group_removed_from_config(struct scenario_context *s)
 {
         scenario_wait_up_to(s, span_ms(100));

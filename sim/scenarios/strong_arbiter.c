@@ -1,11 +1,12 @@
-/* Scenarios with two nodes and a strong arbiter, run once for each of witness, etcd and disk. Every type must
- * keep the promises of cluster/arbiter/arbiter.h, so a group must never have two owners. */
+/* Scenarios with two nodes and a strong arbiter, which votes for only one side of a partition. They run once
+ * for each of witness, etcd and disk. Every type must keep the promises of cluster/arbiter/arbiter.h, so a
+ * group must never have two owners. */
 #include "scenarios/scenario.h"
 
 #include "world/arbiter_model.h"
 #include "world/disk_arbiter.h"
 
-/* The limit for a failover. It allows for the slowest type of arbiter. */
+/* The longest acceptable outage in a failover. It allows for the slowest type of arbiter. */
 #define FAILOVER_TIME_MAX span_ms(600)
 
 static void expect_no_split_brain(struct scenario_context *s)
@@ -208,7 +209,8 @@ static void expect_no_holder(struct scenario_context *s)
         expect_no_split_brain(s);
 }
 
-/* Reconnects the nodes, and checks that the arbiter is readmitted and can vote in a failover again. */
+/* Reconnects the nodes, and checks that the arbiter regains its right to vote, so that a failover works
+ * again. */
 static void expect_readmitted(struct scenario_context *s)
 {
         world_isolate_node(s->w, 0, false);
@@ -223,8 +225,8 @@ static void expect_readmitted(struct scenario_context *s)
         scenario_expect_max_outage(s, 0, FAILOVER_TIME_MAX);
 }
 
-/* Tests rule 6. An arbiter that loses its state has forgotten its vote and the replicated state. It must not
- * vote until a leader that does not need its vote readmits it. */
+/* Tests rule 6. An arbiter that loses its state has forgotten its vote and the replicated state. It may vote
+ * again only after being readmitted by a leader that has a quorum without the arbiter. */
 static void test_arbiter_loses_state(struct scenario_context *s)
 {
         world_isolate_node(s->w, 0, true);
@@ -240,7 +242,8 @@ static void test_arbiter_loses_state(struct scenario_context *s)
 }
 
 /* Tests rule 6 with an arbiter whose state is restored from an old backup. The arbiter must not use that
- * state, which lacks its later promises, and must not load it again at its next start. */
+ * state, which lacks the votes and leases that it granted later, and must not load it again at its next
+ * start. */
 static void test_arbiter_restored_from_backup(struct scenario_context *s)
 {
         world_change_arbiter_state(s->w, ARBITER_STATE_BACK_UP);
@@ -249,7 +252,8 @@ static void test_arbiter_restored_from_backup(struct scenario_context *s)
         scenario_wait_up_to(s, span_ms(100));
         world_change_arbiter_state(s->w, ARBITER_STATE_RESTORE);
         if (s->seed % 2)
-                /* the new core must find the arbiter's earlier reports in the state file */
+                /* The restarted haven-core must still detect the outdated arbiter, from the arbiter's earlier
+                 * reports in the node's state file. */
                 world_kill_core(s->w, 0, span_ms(20));
         scenario_run_for(s, span_s(4));
         expect_no_holder(s);

@@ -1,6 +1,6 @@
-/* Scenarios for the automatic tuning of `heartbeat` and `dead` (src/cluster/timing/delay_stats.h), with
- * measurement rounds of 50 ms. The "cheap" timing is the fastest one that needs only ten heartbeats per
- * second. Its `dead` is 170 ms. */
+/* Scenarios for the automatic tuning of the heartbeat interval and the failure timeout, `dead`
+ * (src/cluster/timing/delay_stats.h). Each measurement period lasts 50 ms here. Scenarios named "cheap" use
+ * the shortest timeout that needs only ten heartbeats per second, which is 170 ms. */
 #include "scenarios/scenario.h"
 
 #include "world/arbiter_model.h"
@@ -28,8 +28,8 @@ static void expect_nothing_moved(struct scenario_context *s)
                                 "group%u moved, or stopped", g);
 }
 
-/* Checks that `dead` falls to its lower limit if there are no delays, and that a node failure is detected
- * that quickly. */
+/* Checks that the tuned failure timeout falls to its lower limit if there are no delays, and that a node
+ * failure is detected that quickly. */
 static void test_timeout_falls_without_delays(struct scenario_context *s)
 {
         scenario_run_for(s, span_s(5));
@@ -43,7 +43,8 @@ static void test_timeout_falls_without_delays(struct scenario_context *s)
         scenario_expect_max_outage(s, 0, span_ms(110));
 }
 
-/* Pauses the cores for 50% longer in each round. `dead` must grow fast enough to stay above the pauses. */
+/* Pauses haven-core repeatedly, for 50% longer in each iteration. The tuned failure timeout must grow fast
+ * enough to stay longer than the pauses. */
 static void test_timeout_grows_with_delays(struct scenario_context *s)
 {
         scenario_run_for(s, span_s(5));
@@ -60,8 +61,8 @@ static void test_timeout_grows_with_delays(struct scenario_context *s)
         expect_nothing_moved(s);
 }
 
-/* Checks that the timing stays unchanged while a node is off, because that node could neither agree to a
- * change nor learn of it. */
+/* Checks that the heartbeat timing stays unchanged while a node is off, because that node could neither agree
+ * to a change nor learn of it. */
 static void test_no_tuning_while_node_is_off(struct scenario_context *s)
 {
         world_power_off(s->w, 2);
@@ -74,8 +75,8 @@ static void test_no_tuning_while_node_is_off(struct scenario_context *s)
         expect_failure_timeout(s, 60, before.us / 1000);
 }
 
-/* Waits for the cheap timing: ten heartbeats per second, with `dead` less than two intervals. This timing
- * works because a lost heartbeat is retransmitted. */
+/* Waits until the automatic tuning has reached ten heartbeats per second and a failure timeout of 170 ms. A
+ * timeout of less than two heartbeat intervals works because a lost heartbeat is retransmitted. */
 static void wait_for_low_rate_timing(struct scenario_context *s)
 {
         scenario_run_for(s, span_s(5));
@@ -155,8 +156,9 @@ static void test_tuned_packet_loss(struct scenario_context *s)
         expect_nothing_moved(s);
 }
 
-/* Checks that in a larger cluster, the first node to acknowledge does not get a lease that ends before the
- * next heartbeat. */
+/* Checks that leases do not lapse in a larger cluster. The first node to acknowledge a heartbeat does so
+ * before a majority has renewed the leader's own lease. That node's lease must still last until the next
+ * heartbeat. */
 static void test_tuned_large_cluster(struct scenario_context *s)
 {
         wait_for_low_rate_timing(s);
@@ -164,7 +166,8 @@ static void test_tuned_large_cluster(struct scenario_context *s)
         expect_nothing_moved(s);
 }
 
-/* Checks that the leader asks the witness before its lease ends, and before the other node asks. */
+/* Checks that a leader that loses its peer requests the witness's vote in time: before its lease ends, and
+ * before the peer requests that vote. */
 static void test_tuned_partition(struct scenario_context *s)
 {
         wait_for_low_rate_timing(s);
@@ -192,8 +195,8 @@ static void test_tuned_cores_restart(struct scenario_context *s)
 }
 
 /* Runs until the node's lease has just been renewed, which is a safe moment to make the leader fail. If the
- * leader failed between a heartbeat and the resulting grant, the node's lease would end before a new leader
- * is elected. */
+ * leader failed between a heartbeat and the resulting lease grant, the node's lease would end before a new
+ * leader is elected. */
 static void wait_for_lease(struct scenario_context *s, uint8_t node)
 {
         instant before = cluster_get_shared_state(world_node_cluster(s->w, node))->lease_end;
@@ -246,9 +249,9 @@ static void test_tuned_vote_is_lost(struct scenario_context *s)
         scenario_expect_max_outage(s, g, SPAN_ZERO);
 }
 
-/* Tests a round trip that is longer than `dead`, so that no message can prove that its sender currently hears
- * the receiver. Such a message normally triggers a reply, but the nodes must not keep replying to each
- * other. */
+/* Tests a round-trip time that exceeds the failure timeout. To each node, every message then suggests that
+ * the peer has not received anything from it recently. A node normally answers such a message at once, but
+ * this must not cause an endless exchange. */
 static void test_tuned_long_round_trip(struct scenario_context *s)
 {
         wait_for_low_rate_timing(s);

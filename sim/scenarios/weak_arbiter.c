@@ -102,7 +102,7 @@ static void test_partition_heals_as_core_starts(struct scenario_context *s)
 }
 
 /* Tests rule 7. The node with the newer replicated state cannot become the leader because it is shutting
- * down, so it passes that state on. Found by seed 35981. */
+ * down, so it must send that state to its peer. The random schedule with seed 35981 found this case. */
 static void test_partition_heals_during_shutdown(struct scenario_context *s)
 {
         world_isolate_node(s->w, 0, true);
@@ -121,8 +121,9 @@ static void test_partition_heals_during_shutdown(struct scenario_context *s)
         scenario_expect_holder(s, 1, 0);
 }
 
-/* Splits four nodes into halves. The owner according to the newer replicated state fails, while the original
- * owner still holds the group. */
+/* Splits four nodes into halves, so that both halves run group0. The node that took the group over fails just
+ * as the partition ends. The original owner must keep the group, although the newer replicated state names
+ * the failed node. */
 static void test_halves_rejoin_without_new_owner(struct scenario_context *s)
 {
         for (uint8_t a = 0; a < 4; a += 3)
@@ -158,8 +159,8 @@ static void test_halves_stop_without_tiebreaker(struct scenario_context *s)
         scenario_expect_holder(s, 0, 1);
 }
 
-/* Tests a partition in which the address probe is answered on the service network. Each node thus finds that
- * its peer is running, and leaves the peer's group alone. */
+/* Cuts the heartbeat links while the client network still works. Before a failover, each node probes the
+ * virtual IP of its peer's group. The peer answers, so the node must not start that group. */
 static void test_address_probe_blocks_failover(struct scenario_context *s)
 {
         struct epoch before[2] = {world_group_epoch(s->w, 0, 0), world_group_epoch(s->w, 1, 1)};
@@ -180,8 +181,8 @@ static void test_address_probe_blocks_failover(struct scenario_context *s)
         scenario_expect_logged(s, world_drain_log(s->w), "another host uses the group's address");
 }
 
-/* Powers off the holder after its address has answered a probe. The probe must be repeated, and the group
- * taken over. */
+/* Powers off the active node after an answer from its virtual IP has prevented a failover. The peer must
+ * probe the address again, and must then take the group over. */
 static void test_holder_fails_after_probe(struct scenario_context *s)
 {
         world_set_conflict_detection(s->w, true);
@@ -193,8 +194,8 @@ static void test_holder_fails_after_probe(struct scenario_context *s)
         scenario_expect_holder(s, 1, 1);
 }
 
-/* Cuts the links in one direction. A node that is heard is alive, and a weak arbiter must never outvote such
- * a node. */
+/* Cuts the links in one direction. A node that still receives its peer's heartbeats knows that the peer is
+ * running. It must not use the weak arbiter's vote to act without that peer. */
 static void test_one_way_link(struct scenario_context *s)
 {
         uint8_t deaf = (uint8_t)(s->seed % 2);
@@ -216,7 +217,8 @@ static void test_one_way_link(struct scenario_context *s)
 }
 
 /* Pauses one node for longer than `dead`, and then the other for slightly less. The nodes do not hear each
- * other throughout, which has the effect of a partition without any network fault. Found by seed 31700. */
+ * other throughout, which has the effect of a partition without any network fault. The random schedule with
+ * seed 31700 found this case. */
 static void test_consecutive_pauses(struct scenario_context *s)
 {
         world_pause_core(s->w, 0, span_ms(660));

@@ -34,9 +34,10 @@ static void test_restart_during_partition(struct scenario_context *s)
         expect_one_side_holds_all(s);
 }
 
-/* Tests rule 6. The old leader sends a request while its lease is still valid without the witness. The
- * request arrives after the witness has voted for the other node and then lost its state. Such a request must
- * not readmit the witness. */
+/* Tests rule 6. A witness that has lost its state may be readmitted as a voter only by a leader whose lease
+ * does not depend on the witness. The old leader sends a request while it has such a lease. The request
+ * arrives after the witness has voted for the other node and has lost its state, so it must not readmit the
+ * witness. */
 static void test_stale_request_cannot_readmit(struct scenario_context *s)
 {
         uint8_t old = world_leader(s->w), next = !old;
@@ -56,15 +57,17 @@ static void test_stale_request_cannot_readmit(struct scenario_context *s)
         world_witness_delay_requests(s->w, old, SPAN_ZERO);
         scenario_run_for(s, span_s(2));
         for (uint8_t g = 0; g < 2; g++)
-                scenario_expect_holder(s, g, NODE_NONE); /* until the nodes are connected again */
+                /* No node may run a group until the nodes are connected again. */
+                scenario_expect_holder(s, g, NODE_NONE);
         world_cut_pair(s->w, 0, 1, false);
         scenario_run_for(s, span_s(5));
         scenario_expect_settles(s, span_s(5));
         scenario_expect_logged(s, world_drain_log(s->w), "the arbiter (quorum tiebreaker) can vote again");
 }
 
-/* Tests rule 20. Both nodes start in a partition, and request a vote for the same term. The first node's
- * requests are delayed, so that the second node asks between the first node's vote and its first renewal. */
+/* Tests rule 20. Both nodes start in a partition, and request the witness's vote for the same term. The first
+ * node's requests are delayed, so that the second node asks after the witness has voted for the first, but
+ * before the first has renewed its lease. */
 static void test_one_vote_per_term(struct scenario_context *s)
 {
         for (uint8_t i = 0; i < 2; i++)
@@ -110,7 +113,8 @@ static void test_slow_witness_disk(struct scenario_context *s)
         scenario_run_for(s, span_s(6));
         for (uint8_t g = 0; g < 2; g++)
                 scenario_expect_holder(s, g, 1);
-        world_witness_set_disk_delay(s->w, span_s(2)); /* plain renewals need no disk write */
+        /* Lease renewals must keep working, because they need no disk write on the witness. */
+        world_witness_set_disk_delay(s->w, span_s(2));
         scenario_run_for(s, span_s(3));
         for (uint8_t g = 0; g < 2; g++)
                 scenario_expect_holder(s, g, 1);

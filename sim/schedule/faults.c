@@ -30,7 +30,9 @@ static void issue_random_command(struct schedule *s, uint8_t by, uint8_t node)
                 if (s->c.fence)
                         schedule_issue_command(s, by, COMMAND_FENCE, group, node, SPAN_ZERO);
                 break;
-        case 8: /* confirm only a node that is really off, as a false confirmation voids the guarantees */
+        /* Issue `haven confirm-off` only for a node that is really off, because a false confirmation can
+         * cause split brain. */
+        case 8:
                 if (!world_is_powered(s->w, node))
                         schedule_issue_command(s, by, COMMAND_CONFIRM_OFF, group, node, SPAN_ZERO);
                 break;
@@ -106,8 +108,8 @@ static void inject_machine_fault(struct schedule *s, uint8_t node)
         }
 }
 
-/* Returns whether the node may lose its state. A second loss, or a loss in a pair without an arbiter, could
- * erase the state of a majority, which only an operator can repair. */
+/* Returns whether the schedule may delete or roll back the node's state file. A second loss, or a loss in a
+ * pair without an arbiter, could erase the state of a majority, which only an operator can repair. */
 static bool may_lose_state(const struct schedule *s, uint8_t node)
 {
         return !s->lost_state && !world_is_powered(s->w, node) && schedule_is_quorum(s, s->c.nodes - 1U) &&

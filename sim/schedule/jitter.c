@@ -4,10 +4,10 @@
 
 #include "schedule/jitter_traces.h"
 
-/* A node's position in the recording. */
+/* A node's position in the recorded scheduling delays that it replays. */
 struct jitter_cursor {
         uint32_t sample;
-        int64_t due; /* true time of the next delay */
+        int64_t due; /* simulation time of the next delay, in microseconds */
 };
 
 static void advance_cursor(const struct jitter_trace *j, struct jitter_cursor *l)

@@ -6,7 +6,7 @@
 #include <stdint.h>
 
 struct jitter_sample {
-        uint16_t after_ms; /* time since the previous row */
+        uint16_t after_ms; /* time since the previous sample */
         uint32_t late_us;
 };
 

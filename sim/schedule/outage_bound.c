@@ -1,4 +1,4 @@
-/* Checks what one disturbance of a healthy cluster costs the clients of each group.
+/* Checks how long one temporary fault (a disturbance) in a healthy cluster interrupts each group.
  *
  * The outage must not exceed the disturbance by more than DISTURBANCE_OUTAGE_MARGIN. If another node can take
  * over, the outage must not exceed an ordinary failover either. The time of the failback counts toward the
@@ -19,10 +19,10 @@ struct disturbance_trial {
         enum disturbance_type type;
         uint64_t nodes;
         span length;
-        span slow_stop; /* added to every stop */
+        span slow_stop; /* additional time that every stop of a group takes */
         span began;
-        span detection; /* as schedule_max_failover_time() */
-        span failback;  /* how long the leader wants a returning node to be stable */
+        span detection; /* Longest time from a node failure until another node begins to start the group. */
+        span failback;  /* How long a returning node must be stable before a group fails back to it. */
         uint8_t holder[WORLD_GROUPS_MAX];
 };
 
@@ -78,8 +78,9 @@ static bool loses_carrier(const struct disturbance_trial *t, uint8_t g)
         return (t->type == DISTURB_CARRIER || t->type == DISTURB_CABLES) && t->nodes >> t->holder[g] & 1;
 }
 
-/* Returns whether the frozen group may be stopped because of `freeze-timeout`. A paused node freezes the
- * group only when it wakes up. A node that needs the paused node's vote is frozen during the pause. */
+/* Returns whether the frozen group may be stopped because of `freeze-timeout`. The length of a pause normally
+ * does not count, because a paused node freezes its group only when it wakes up. It does count on a running
+ * node that loses its quorum without the paused node. */
 static bool may_time_out(const struct schedule *s, const struct disturbance_trial *t, uint8_t g)
 {
         span waits =
@@ -90,26 +91,30 @@ static bool may_time_out(const struct schedule *s, const struct disturbance_tria
         return span_add(frozen, waits).us >= s->c.freeze_timeout.us;
 }
 
-/* Returns how many stops and starts of the group may add to the bound. */
+/* Returns how many restarts of group `g` the disturbance may legitimately cause. Each adds one stop and one
+ * start to the allowed outage. */
 static int allowed_extra_starts(const struct schedule *s, const struct disturbance_trial *t, uint8_t g)
 {
         bool with = s->c.constraints & CONSTRAINT_WITH && g < 2, back = has_auto_failback(s, g);
         bool cancels = !is_replicated(s, g) && !(with && s->c.uses_epoch);
         int waits = 0;
 
-        /* A group that restarts with its provider does so when the provider leaves and when it returns. */
+        /* A group with `restart-with` on group0 restarts twice: when group0 fails over, and when group0 fails
+         * back. */
         if (is_dependent(s, g) && s->c.constraints & CONSTRAINT_RESTART && !with &&
             (t->nodes >> t->holder[0] & 1 || has_failed_over(s, t, 0)))
                 return 2;
-        /* A dependent cannot resume until its provider has started. */
+        /* A group that starts `after` group0 cannot resume until group0 has started. */
         if (is_dependent(s, g) && !with && (allowed_extra_starts(s, t, 0) > 0 || was_taken_over(s, t, 0)))
                 waits = 1;
-        /* The failover cannot be canceled. A group that has lost its carrier is stopped for it at once. */
+        /* The failover of this group cannot be canceled, so allow one start for the failover and one for any
+         * failback. A loss of the carrier stops such a group at once. */
         if (!cancels && (has_failed_over(s, t, 0) || has_failed_over(s, t, g) || loses_carrier(t, g)))
                 return 1 + back;
         if (may_time_out(s, t, g))
                 return waits + 1 + (back && (has_failed_over(s, t, g) || (with && has_failed_over(s, t, 0))));
-        /* The failback restarts a process that has a fencing token. */
+        /* A process that uses the epoch as a fencing token cannot resume under a new epoch, so the failback
+         * restarts it. */
         return waits + (s->c.uses_epoch && back && was_taken_over(s, t, g));
 }
 
@@ -118,7 +123,7 @@ static span max_allowed_outage(const struct schedule *s, const struct disturbanc
         unsigned left = s->c.nodes - (unsigned)__builtin_popcountll(t->nodes);
         span start = max_start_duration(s, g), most = span_add(t->length, DISTURBANCE_OUTAGE_MARGIN);
         span switchover = span_add(SWITCHOVER_TIME, span_add(s->c.stop_max, span_multiply(s->c.save_max, 2)));
-        /* A leader without a network keeps its quorum through the disk. */
+        /* A leader without a network keeps its quorum through the arbiter disk. */
         bool keeps_quorum = s->c.arbiter == &arbiter_disk &&
                             (t->type == DISTURB_BLACKOUT || t->type == DISTURB_CABLES) &&
                             left * 2 <= s->c.nodes;
@@ -138,8 +143,9 @@ static void check_group_outage(struct schedule *s, const struct disturbance_tria
         bool restarted = world_started_at(s->w, t->holder[g], g).us >= t->began.us;
         char text[160];
 
-        /* In strict mode, writes wait until a replica is synchronous again. A restarted primary waits until
-         * its replicas have the unacknowledged writes, of which the simulated clients produce any number. */
+        /* Count stalled database writes as an outage, except in two cases in which the stall has no upper
+         * bound. In strict mode, writes wait until a replica is synchronous again. A restarted primary waits
+         * until its replicas have received an arbitrary number of unacknowledged writes. */
         if (g < s->c.replicated && !s->c.strict && !may_time_out(s, t, g))
                 lost = span_max(lost, world_write_stall_time(s->w, g));
         snprintf(text, sizeof(text),
@@ -179,7 +185,8 @@ static void run_trial(struct schedule *s)
         assert(groups <= WORLD_GROUPS_MAX);
         for (uint8_t g = 0; g < groups; g++)
                 t.holder[g] = world_group_holder(w, g);
-        /* The first nodes run the groups, and the next one is a standby. */
+        /* Disturb either one node or all nodes. The single node is one that runs a group, or the first that
+         * runs none. */
         t.nodes = world_random(w, 4) ? 1ULL << world_random(w, groups + 1U) % s->c.nodes : world_all_nodes(w);
         t.slow_stop = span_ms(world_random(w, 3) || s->c.replicated || s->c.constraints ? 0 : 2000);
         t.detection = schedule_max_failover_time(s);
@@ -194,7 +201,8 @@ static void run_trial(struct schedule *s)
         wait_for_failback(s);
         t.failback = cluster_timing(world_node_cluster(w, 0)).failback_settle;
         set_slow_stop(s, SPAN_ZERO);
-        /* A disturbance does not end by itself for a node that the fence arbiter powers off. */
+        /* Skip the check if fencing was attempted. A fenced node does not recover when the disturbance ends,
+         * so the limit does not apply. */
         for (uint8_t g = 0; g < groups && world_fence_attempt_count(w) == 0; g++)
                 check_group_outage(s, &t, g);
 }

@@ -40,17 +40,17 @@ static uint8_t choose_node_count(const struct schedule_options *o, uint64_t chan
         return (uint8_t)((uint64_t)o->nodes_min + least);
 }
 
-/* Returns whether the cluster can have replicated data. A weak arbiter rules this out, because both sides of
- * a partition would acknowledge writes. */
+/* Returns whether the cluster can have replicated data. A weak arbiter rules this out, because it can give
+ * both sides of a partition a quorum, and both would acknowledge writes. */
 static bool supports_replication(const struct world_config *c)
 {
         return !c->exclusive_data &&
                (c->nodes % 2 || !c->arbiter || c->arbiter->type == CLUSTER_ARBITER_STRONG);
 }
 
-/* Returns the lower limit for automatic tuning of `dead`, by the same rules as config_min_failure_timeout().
- * If the cluster has nothing that requires 500 ms, half of the seeds use 60 ms instead of the default
- * limit. */
+/* Returns the shortest failure timeout that automatic tuning may choose, by the same rules as
+ * config_min_failure_timeout(). Replicated data, fencing, watchdogs and some arbiters require 500 ms. Without
+ * these, half of the seeds use 60 ms instead of the default limit. */
 span schedule_min_tuned_timeout(const struct world_config *c)
 {
         bool slow = c->replicated || c->fence || c->watchdog.us || c->arbiter == &arbiter_disk ||
@@ -61,7 +61,8 @@ span schedule_min_tuned_timeout(const struct world_config *c)
 
 static struct world_config make_config(const struct schedule_options *o, uint64_t seed, FILE *trace)
 {
-        /* scrambled, so that these choices do not correlate with `seed % n` */
+        /* Hash the seed, so that the choices derived from `kind` do not correlate with those derived from
+         * `seed % n`. */
         uint64_t kind = seed * 0x9e3779b97f4a7c15ULL >> 20;
         bool fast = kind % 16 == 3;
         struct world_config c = {
@@ -104,7 +105,7 @@ static struct world_config make_config(const struct schedule_options *o, uint64_
         }
         if (c.arbiter == &arbiter_disk && c.nodes > DISK_NODES_MAX)
                 c.nodes = DISK_NODES_MAX; /* the disk area has no room for more nodes */
-        /* Constraints need at least three nodes, so that two survivors can run all groups. */
+        /* Placement constraints need at least three nodes, so that two survivors can run all groups. */
         if (c.groups == 3 && c.nodes >= 3 && !c.exclusive_data)
                 c.constraints = kind / 7 % 16;
         c.everywhere = c.groups > 1 && !c.constraints && kind / 17 % 3 == 0;
@@ -116,11 +117,13 @@ static struct world_config make_config(const struct schedule_options *o, uint64_
         }
         c.old_release = c.replicated && kind / 29 % 8 == 0 ? kind / 31 : 0;
         if (kind / 37 % 4 == 0 && c.arbiter != &arbiter_fence) {
-                c.tuning_round = span_ms(50); /* short rounds, so that the timing changes often */
+                /* Use short measurement periods, so that the heartbeat timing changes often. */
+                c.tuning_round = span_ms(50);
                 c.tuning_min_dead = schedule_min_tuned_timeout(&c);
                 c.tuning_by_default = kind / 43 % 2;
-                /* Limit the packet loss. The short rounds cannot measure a link's loss rate, and with a weak
-                 * arbiter, a few lost heartbeats would cause split brain. */
+                /* Limit the packet loss. The tuning's measurement periods are too short here to measure a
+                 * link's loss rate, and with a weak arbiter, a few lost heartbeats would cause split
+                 * brain. */
                 if (c.arbiter && c.arbiter->type == CLUSTER_ARBITER_WEAK && c.loss > 0.02)
                         c.loss = 0.02;
         }
@@ -131,14 +134,18 @@ static struct world_config make_config(const struct schedule_options *o, uint64_
                 c.initial_variant = c.replicated && kind / 73 % 2; /* group0 does not fail back */
         }
         c.locks = kind / 41 % 4 == 0;
-        if (c.replicated) /* a capacity or `apart` could bar the only up-to-date node */
+        /* Drop the capacity and `apart` constraints, which could keep the database off the only node with
+         * up-to-date data. */
+        if (c.replicated)
                 c.constraints &= CONSTRAINT_WITH | CONSTRAINT_AFTER;
         if (o->dependents && c.everywhere)
                 c.instances = (uint8_t)(1 + kind / 59 % 2);
         else if (o->dependents && c.groups == 3)
                 c.constraints |= CONSTRAINT_AFTER | CONSTRAINT_RESTART;
         if (c.replicated && c.arbiter && c.arbiter->type == CLUSTER_ARBITER_WEAK)
-                c.arbiter = NULL; /* a weak arbiter would get a vote during a membership change */
+                /* Removing a node could make the number of nodes even. The weak arbiter would then get a
+                 * vote, which is unsafe with replicated data. */
+                c.arbiter = NULL;
         return c;
 }
 
@@ -147,15 +154,16 @@ static bool has_arbiter_vote(const struct schedule *s)
         return s->c.arbiter && (s->c.nodes % 2 == 0 || s->c.arbiter->votes_if_odd);
 }
 
-/* Returns whether a failover may legitimately be blocked. Exclusive data may have to wait for a failed node.
- * With a fence arbiter, every group depends on fence devices that can fail, and a node that starts alone
- * waits for an operator. */
+/* Returns whether a failover may legitimately be blocked. A group with exclusive data waits for proof that
+ * the failed node has stopped it. With a fence arbiter, every group depends on fence devices that can fail,
+ * and a node that starts alone waits for an operator. */
 static bool may_failover_be_blocked(const struct schedule *s)
 {
         return s->c.exclusive_data || s->c.arbiter == &arbiter_fence;
 }
 
-/* Returns the number of groups that have a single owner. They precede the `everywhere` group. */
+/* Returns the number of groups that have a single owner. If a group runs on all nodes (`everywhere`), it has
+ * the last index. */
 static uint8_t single_owner_group_count(const struct schedule *s)
 {
         return (uint8_t)(s->c.groups - s->c.everywhere);
@@ -192,7 +200,9 @@ static void repair_all_faults(struct schedule *s)
                 if (s->changes_members)
                         world_set_node_list(s->w, i, world_all_nodes(s->w));
         }
-        if (s->changes_members) /* the feature level can rise while a node is not a member */
+        /* The cluster may have raised its feature level while a node was not a member, so that node may need
+         * an upgrade. */
+        if (s->changes_members)
                 world_upgrade_outdated_nodes(s->w);
 }
 
@@ -217,7 +227,8 @@ static void retry_rejected_reloads(struct schedule *s)
                 issue_command_and_wait(s, COMMAND_STOP, (uint8_t)(s->c.groups - 1), NODE_NONE);
                 world_run(s->w, span_s(2));
                 world_configure_node(s->w, i, 0, true);
-                if (world_has_pending_config(s->w, i)) /* only a new core can load the file */
+                /* The reload was rejected again, so restart haven-core to load the configuration. */
+                if (world_has_pending_config(s->w, i))
                         world_kill_core(s->w, i, span_ms(20));
         }
 }
@@ -301,9 +312,9 @@ static bool is_database_blocked_anywhere(const struct schedule *s)
         return false;
 }
 
-/* Accepts the loss of writes, as an operator would, in the two cases in which this is legitimate. Either the
- * only up-to-date data was replaced by a backup, or the only record of the synchronous set was lost with a
- * node's state, of which the fence arbiter keeps no copy. */
+/* Accepts the loss of database writes, as an operator would. This is legitimate in two cases. Either the only
+ * up-to-date data was replaced by a backup, or it is no longer known which replicas were synchronous. The
+ * latter can happen with the fence arbiter, which keeps no copy of the replicated state. */
 static void accept_data_loss(struct schedule *s)
 {
         bool lost = s->lost_data || s->c.arbiter == &arbiter_fence;
@@ -387,12 +398,13 @@ static bool is_etcd_unusable(const struct schedule *s)
         return s->c.arbiter == &arbiter_etcd && s->c.loss > 0.1 && count_nodes_up(s) < s->c.nodes;
 }
 
-/* Checks that the nodes that are up take over all groups, while the failed nodes stay off (I2). The check is
- * skipped if the survivors cannot be expected to take over, for example without a quorum. */
+/* Checks that the nodes that are up take over all groups, while the failed nodes stay off (invariant I2). The
+ * check is skipped if the survivors cannot be expected to take over, for example without a quorum. */
 static void check_survivors_recover(struct schedule *s)
 {
         repair_all_faults(s);
-        world_run(s->w, span_ms(s->c.exclusive_data ? 9000 : 2500)); /* pauses and shutdowns end */
+        /* Wait until all injected pauses and shutdowns have ended. */
+        world_run(s->w, span_ms(s->c.exclusive_data ? 9000 : 2500));
         if (!schedule_is_quorum(s, count_nodes_up(s)) || may_failover_be_blocked(s) || is_etcd_unusable(s) ||
             s->lost_state || s->changes_members)
                 return;
@@ -410,9 +422,11 @@ static void check_all_nodes_recover(struct schedule *s)
 {
         power_on_all_nodes(s);
         world_run(s->w, span_ms(2500));
-        power_on_all_nodes(s); /* a node that was told to leave while paused has left by now */
+        /* Power on again, because a node that was told to shut down while paused has done so only now. */
+        power_on_all_nodes(s);
         bool well = try_to_recover(s, 8);
-        if (!well && count_nodes_up(s) < s->c.nodes) { /* a node had to wait for the others before leaving */
+        /* A pending shutdown has completed only now that the other nodes are back. */
+        if (!well && count_nodes_up(s) < s->c.nodes) {
                 power_on_all_nodes(s);
                 well = try_to_recover(s, 8);
         }
@@ -431,8 +445,8 @@ static void check_all_nodes_recover(struct schedule *s)
         }
 }
 
-/* Waits until the synchronous sets are complete. A replica that was off for long catches up slowly while the
- * primary is being written, and a failback may follow. */
+/* Waits until the replicas are synchronous again. A replica that was off for long catches up slowly while the
+ * primary keeps accepting writes, and a failback may follow. */
 static void wait_for_replicas_in_sync(struct schedule *s)
 {
         if (world_replicas_are_in_sync(s->w))
@@ -447,8 +461,9 @@ static void wait_for_replicas_in_sync(struct schedule *s)
 static void check_no_group_moves(struct schedule *s)
 {
         world_run(s->w, span_s(12));
-        power_on_all_nodes(s); /* a node whose shutdown was stuck on a stop has left by now */
-        revert_commands(s);    /* commands that were issued without a leader have been applied by now */
+        /* A node whose shutdown was waiting for a group to stop has powered off by now. */
+        power_on_all_nodes(s);
+        revert_commands(s); /* commands that were issued without a leader have been applied by now */
         world_run(s->w, span_s(40));
         wait_for_replicas_in_sync(s);
         if (!s->c.tuning_round.us && !world_has_timing(s->w, 0))
@@ -474,8 +489,8 @@ span schedule_max_failover_time(const struct schedule *s)
         span dead = chosen ? cluster_timing(world_node_cluster(s->w, leader)).dead : s->c.dead;
         span heartbeat = chosen ? cluster_timing(world_node_cluster(s->w, leader)).heartbeat : SPAN_ZERO;
 
-        /* The bound is `dead` on a slow clock, one heartbeat interval, a leader election and two saved
-         * versions. */
+        /* Add up the failure timeout as measured by a slow clock, one heartbeat interval, and three disk
+         * writes: one for a leader election, and two for changes of the replicated state. */
         return span_us(dead.us * 105 / 100 + span_max(heartbeat, s->c.heartbeat).us + 3 * s->c.save_max.us +
                        span_ms(10).us + (has_arbiter_vote(s) ? s->c.arbiter->failover_overhead.us : 0) +
                        (s->c.slow_databases ? 300000 : 0));
@@ -505,7 +520,8 @@ static int64_t measure_failover(struct schedule *s, uint8_t group)
         return took;
 }
 
-/* Checks that the returning nodes start the `everywhere` group, and that the other nodes keep running it. */
+/* Checks that the returning nodes start the group that runs on all nodes (`everywhere`), and that the other
+ * nodes keep running it. */
 static void check_everywhere_after_rejoin(struct schedule *s, unsigned were_off)
 {
         uint8_t g = single_owner_group_count(s);
@@ -518,8 +534,8 @@ static void check_everywhere_after_rejoin(struct schedule *s, unsigned were_off)
                                  world_move_count(s->w, g), were_off);
 }
 
-/* Checks I4: a returning node disturbs no group. A failback to the node may interrupt a group only for as
- * long as a switchover does. */
+/* Checks invariant I4: a returning node disturbs no group. A failback to the node may interrupt a group only
+ * for as long as a switchover does. */
 static void check_node_rejoin(struct schedule *s)
 {
         unsigned were_off = s->c.nodes - count_nodes_up(s);
@@ -531,7 +547,7 @@ static void check_node_rejoin(struct schedule *s)
         if (s->c.everywhere)
                 check_everywhere_after_rejoin(s, were_off);
         for (uint8_t g = 0; g < single_owner_group_count(s); g++) {
-                bool stays = g % 2; /* failback = manual */
+                bool stays = g % 2; /* odd-numbered groups do not fail back automatically */
                 if (world_move_count(s->w, g) > !stays)
                         report_violation(s, VIOLATION_NEEDLESS_MOVE,
                                          "group%u moved %u times when a node came back", g,
@@ -555,8 +571,8 @@ static void change_maintenance(struct schedule *s)
         world_run(s->w, span_ms(world_random(s->w, 30)));
 }
 
-/* Detaches one node, or restarts havend on all detached nodes. The next fault follows so soon that it can hit
- * any step of the request. */
+/* Detaches one node (havend exits, but its groups keep running), or restarts havend on all detached nodes.
+ * The next fault follows so soon that it can hit any step of that operation. */
 static void detach_or_attach(struct schedule *s)
 {
         uint8_t node = (uint8_t)world_random(s->w, s->c.nodes);
@@ -665,11 +681,13 @@ struct schedule_result schedule_run(const struct schedule_options *o, uint64_t s
                 check_survivors_recover(&s);
                 check_all_nodes_recover(&s);
                 moves = count_moves(&s);
-                /* Skip this phase with placement constraints, because its time limits do not allow for
-                 * them. */
+                /* Run the final fault-free phase. Skip it if there are placement constraints, because its
+                 * time limits do not allow for the delays that they cause. */
                 if (seed % FAULT_FREE_SEED_STEP == 0 && !s.c.constraints) {
                         world_disable_random_faults(s.w);
-                        if (o->freeze) /* the many pauses have raised the timeout, and with it the failback delay */
+                        /* The many pauses have raised the tuned failure timeout, and with it the failback
+                         * delay. Wait for pending failbacks. */
+                        if (o->freeze)
                                 world_run(s.w, span_s(120));
                         check_no_group_moves(&s);
                         schedule_check_disturbance(&s);

@@ -4,8 +4,8 @@
  *
  * A schedule has these phases:
  *
- *  0. With `freeze`, one disturbance hits the healthy cluster, and its cost is checked (outage_bound.c).
- *  1. Many faults occur together. Throughout, no group may have two owners (I1), no term may have two leaders
+ *  0. With `freeze`, one disturbance hits the healthy cluster, and the resulting outage is checked (outage_bound.c).
+ *  1. Many faults occur together. Throughout, no group may have two owners (invariant I1), no term may have two leaders
  *     (I3), and no node may send too many messages.
  *  2. The surviving nodes must recover alone, and then all nodes must recover after a repair (I2).
  *  3. With every eighth seed, a phase without faults follows, in which no group may move. An owner then loses
@@ -20,11 +20,12 @@ struct schedule_options {
         bool every_arbiter;                  /* the seed chooses the arbiter */
         bool data;                           /* the groups have exclusive data */
         bool copies;                         /* group0 has replicated data wherever that is possible */
-        bool replicas;    /* include asynchronous replicas, never-promoted replicas and strict mode */
-        bool dependents;  /* include the settings `restart-with` or `instances` */
-        bool migration;   /* group0 is migrated live frequently */
-        bool detach;      /* operators detach nodes */
-        bool bound_only;  /* with `freeze`: the schedule ends after phase 0 */
+        bool replicas;   /* include asynchronous replicas, never-promoted replicas and strict mode */
+        bool dependents; /* include the settings `restart-with` or `instances` */
+        bool migration;  /* group0 is migrated live frequently */
+        bool detach;     /* operators detach nodes */
+        /* With `freeze`: only check the outage that one disturbance causes, and inject no other faults. */
+        bool bound_only;
         bool freeze;      /* groups are frozen when the lease ends, and short disturbances are frequent */
         bool maintenance; /* operators put single groups and nodes in maintenance */
         bool jitter;      /* no faults, but recorded scheduling delays (jitter_traces.h) */
@@ -46,7 +47,7 @@ struct schedule_result {
         int64_t tolerated_split_us; /* duration of the longest such split brain */
         int64_t failover_us;        /* the measured failover time; -1: not measured */
         uint32_t max_message_rate;
-        uint32_t needless_moves;    /* with --jitter: changes of holder */
+        uint32_t needless_moves;    /* with --jitter: how often a group changed its node */
         int64_t needless_outage_us; /* with --jitter: total time that groups had no holder */
         int64_t dead_us;            /* the failure timeout in effect at the end */
 };

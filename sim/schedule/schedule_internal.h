@@ -1,4 +1,4 @@
-/* The state of a running schedule. Only the files schedule*.c use this header. */
+/* The state of a running schedule. Only the files in sim/schedule use this header. */
 #pragma once
 
 #include "schedule/schedule.h"
@@ -12,17 +12,18 @@ struct schedule {
         bool restore[WORLD_NODES_MAX]; /* the node's state was restored, and needs `haven init --force` */
         uint32_t faults;
         uint32_t flaps;
-        bool maintenance;      /* operators put single groups and nodes in maintenance */
-        bool detach;           /* as in struct schedule_options */
-        bool changes_members;  /* the schedule includes membership changes */
-        uint64_t removed_node; /* bit of the node that some configurations omit; 0: none */
+        bool maintenance;     /* operators put single groups and nodes in maintenance */
+        bool detach;          /* operators detach nodes: havend exits, but the groups keep running */
+        bool changes_members; /* the schedule includes membership changes */
+        /* Bit mask with the node that was removed from some configuration files, or 0 if there is none. */
+        uint64_t removed_node;
 };
 
 /* Returns whether this number of nodes, together with the arbiter, is a majority. */
 bool schedule_is_quorum(const struct schedule *s, unsigned nodes);
 span schedule_min_tuned_timeout(const struct world_config *c);
-/* schedule_jitter_config() sets up a world without faults. schedule_replay_jitter() then replays recorded
- * scheduling delays in it for `length`. */
+/* schedule_jitter_config() configures a simulation without faults. schedule_replay_jitter() then replays
+ * recorded scheduling delays in it for `length`. */
 void schedule_jitter_config(const struct schedule_options *o, struct world_config *c);
 void schedule_replay_jitter(struct schedule *s, span length);
 /* Injects one random fault. */
@@ -33,11 +34,11 @@ void schedule_issue_command(struct schedule *s, uint8_t by, enum cluster_command
 /* Returns the longest time from a power failure until another node begins to start the group. */
 span schedule_max_failover_time(const struct schedule *s);
 
-/* Checks in a new cluster that a disturbance of any length costs no more than docs/disturbances.md
- * promises. */
+/* Injects one temporary fault of random length into a new cluster. Checks that no group's outage is longer
+ * than docs/disturbances.md promises. */
 void schedule_check_outage_bound(struct schedule *s);
 /* Injects one random short disturbance (disturbance.h). */
 void schedule_inject_disturbance(struct schedule *s);
-/* Checks in a healthy cluster that a random disturbance costs at most its length plus
- * DISTURBANCE_OUTAGE_MARGIN. */
+/* Injects one short fault into a healthy cluster. Checks that group0 is not restarted, and that its outage
+ * exceeds the fault by at most DISTURBANCE_OUTAGE_MARGIN. */
 void schedule_check_disturbance(struct schedule *s);

@@ -25,8 +25,9 @@ void schedule_inject_disturbance(struct schedule *s)
         world_run(s->w, span_ms(world_random(s->w, world_random(s->w, 2) ? 200 : 3000)));
 }
 
-/* Returns whether group0 must survive a disturbance of up to 1.2 s without a restart. Its start must take
- * longer than that. A replica is promoted sooner, and the fence arbiter powers a node off. */
+/* Returns whether group0 must survive a fault of up to 1.2 s without a restart. This requires a start that
+ * takes longer than the fault, so that the failover can still be canceled. It does not apply to databases,
+ * whose replicas are promoted sooner, or to the fence arbiter, which powers a node off. */
 static bool must_survive_disturbance(const struct schedule *s)
 {
         return s->c.freeze_timeout.us && s->c.start_min.us && !s->c.exclusive_data && !s->c.replicated &&

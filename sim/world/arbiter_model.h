@@ -29,16 +29,16 @@ struct arbiter_model {
         /* Adjusts a node's settings before they are passed to the state machine. May be NULL. */
         void (*adjust_settings)(const struct world *w, struct cluster_settings *s);
 
-        /* Handles the request in w->output.arbiter_request from the core of `node`. This is the last thing
-         * that is done for a step, so the model may immediately call machine_step() for any node. The first
-         * such call overwrites w->output. */
+        /* Handles the request in w->output.arbiter_request from the core of `node`. All other output of that
+         * node's state machine has already been processed, so the model may immediately call machine_step()
+         * for any node. The first such call overwrites w->output. */
         void (*on_request)(struct world *w, void *self, uint8_t node);
         /* Handles an event that the model has scheduled. If h->incarnation differs from
-         * machine[node].incarnation, the core for which the event was scheduled is gone. h->data is freed
-         * afterwards, unless the model takes ownership and sets it to NULL. */
+         * machine[node].incarnation, the haven-core process for which the event was scheduled has exited.
+         * h->data is freed afterwards, unless the model takes ownership and sets it to NULL. */
         void (*on_event)(struct world *w, void *self, struct sim_event *h);
-        /* Called after every step of a core, once shared memory has been updated. This is for an arbiter that
-         * observes the nodes without being asked. May be NULL. */
+        /* Called after each event that a node's state machine has processed, once shared memory has been
+         * updated. This is for an arbiter that observes the nodes without being asked. May be NULL. */
         void (*on_step)(struct world *w, void *self, uint8_t node);
         /* on_core_start() is called before the first step of a new core. on_core_exit() is called when the
          * node loses power (`power` is true) or its core is killed. Either may be NULL. */
@@ -60,15 +60,17 @@ struct arbiter_model {
         void (*change_state)(struct world *w, void *self, enum arbiter_state_op fate);
 };
 
-extern const struct arbiter_model arbiter_none;     /* weak: votes for every node that asks */
-extern const struct arbiter_model arbiter_ping;     /* weak: votes for a node that reaches the ping targets */
+/* Votes for every node that asks, so it cannot prevent split brain. */
+extern const struct arbiter_model arbiter_none;
+/* Votes for every node that reaches the ping targets, so it cannot prevent split brain. */
+extern const struct arbiter_model arbiter_ping;
 extern const struct arbiter_model arbiter_majority; /* no tiebreaker; it is never asked */
 extern const struct arbiter_model arbiter_witness;
 extern const struct arbiter_model arbiter_etcd;
 
-extern const struct arbiter_model arbiter_disk; /* disk_arbiter.c */
+extern const struct arbiter_model arbiter_disk; /* defined in disk_arbiter.c */
 
-extern const struct arbiter_model arbiter_fence; /* two nodes only, so not in `--arbiter all` */
+extern const struct arbiter_model arbiter_fence; /* Works only with two nodes, so `--arbiter all` omits it. */
 
 /* Returns the model with this name, or NULL. arbiter_model_print_all() prints the names. */
 const struct arbiter_model *arbiter_model_find(const char *name);
@@ -77,7 +79,7 @@ size_t arbiter_model_count(void);
 const struct arbiter_model *arbiter_model_at(size_t i);
 
 /* Schedules a call of the model's on_event() after the delay `in`. `data` is NULL or comes from malloc(), and
- * the agenda takes ownership of it. */
+ * the event queue takes ownership of it. */
 void arbiter_model_schedule(struct world *w, span in, uint8_t node, uint32_t serial, void *data);
 
 /* The network path between the nodes and an arbiter on another machine. It has the same loss and delay as the

@@ -1,5 +1,5 @@
 /* Simulates replicating database engines and haven-data. database_invariants.c checks that no acknowledged
- * write is lost (I6). */
+ * write is lost (invariant I6). */
 #include "world/database.h"
 
 #include "world/database_internal.h"
@@ -10,16 +10,20 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define RESPONSIVE_WINDOW_US 150000 /* a replica counts as responding for this long after a confirmation */
-#define REPORT_INTERVAL_US   200000 /* interval at which an unchanged report is repeated */
-#define JOIN_LAG_MAX         4 /* a joining replica is waited for once it lags by at most this many writes */
+/* A replica counts as responsive for this long after it last confirmed writes to the primary. */
+#define RESPONSIVE_WINDOW_US 150000
+/* haven-data repeats an unchanged status report to haven-core at this interval. */
+#define REPORT_INTERVAL_US 200000
+/* The primary's commits begin to wait for a joining replica once that replica lags by at most this many
+ * writes. */
+#define JOIN_LAG_MAX 4
 
 static struct sim_database *get_database(const struct world *w, uint8_t group, uint8_t node)
 {
         return &w->databases[group].database[node];
 }
 
-/* Iterates over the node's engines: `for (e = NULL; (e = next_database(w, node, e)) != NULL;)`. */
+/* Iterates over the node's databases: `for (e = NULL; (e = next_database(w, node, e)) != NULL;)`. */
 static struct sim_database *next_database(const struct world *w, uint8_t node,
                                           const struct sim_database *before)
 {
@@ -84,8 +88,8 @@ static uint32_t confirmed_position(const struct sim_database *e, uint8_t node)
         return e->heard[node] && timeline_contains(&e->all->history, e->data.position, p) ? p.offset : 0;
 }
 
-/* Updates the replicas for which the primary waits. A replica in `may_join` is added once it has nearly
- * caught up, and stays until the core removes it. */
+/* Updates the replicas that must confirm a write before the primary acknowledges it. A replica in `may_join`
+ * is added once it has nearly caught up, and stays until the core removes it. */
 static void update_awaited_replicas(struct world *w, struct sim_database *e)
 {
         uint64_t nodes = e->applied.wait & ~e->applied.may_join;
@@ -131,7 +135,8 @@ static void write_marker(struct sim_database *e)
         e->recorded_position = e->data.position;
 }
 
-/* Makes the engine the primary. Returns false if the engine cannot be the primary in this epoch. */
+/* Makes this database the primary. Returns false if the epoch has already ended here, or if the data is not
+ * eligible for a promotion. */
 static bool promote_to_primary(struct world *w, struct sim_database *e)
 {
         if (epoch_compare(e->applied_epoch, e->ended_epoch) <= 0 ||
@@ -141,12 +146,14 @@ static bool promote_to_primary(struct world *w, struct sim_database *e)
         if (!e->data.exists && e->applied.initial_data == INITIAL_DATA_EMPTY && e->recorded_marker.exists)
                 return false;
         e->data.exists = true;
-        /* Write the marker before the first write, or a new, empty database could replace this one. */
+        /* Mark the data as belonging to the cluster before accepting any write. Otherwise a new, empty
+         * database could later replace this one. */
         if (e->applied.may_mark)
                 write_marker(e);
         memset(e->heard, 0, sizeof(e->heard));
         e->awaited = 0;
-        update_awaited_replicas(w, e); /* before the first write (K4) */
+        /* Even the first write must wait for the synchronous replicas (replication rule K4). */
+        update_awaited_replicas(w, e);
         e->epoch = e->applied_epoch;
         e->acknowledged = e->data.position.offset;
         sim_db_check_promotion(w, e);
@@ -174,8 +181,9 @@ static void report_group_result(struct world *w, const struct sim_database *e, e
                                                 .result = kind});
 }
 
-/* Promotes the engine, and reports the result as that of the group's start. The group counts as started only
- * when all its resources have started, so the database may accept writes long before that. */
+/* Promotes the database, and reports the outcome to haven-core as the result of starting the group. The group
+ * counts as started only when all its resources have started, so the database may accept writes long before
+ * that. */
 static void try_promotion(struct world *w, struct sim_database *e)
 {
         /* the engine is still the primary under an earlier epoch */
@@ -214,18 +222,19 @@ static void replicate_from_primary(struct world *w, struct sim_database *e, uint
             !is_reachable(w, e->all, e->node, owner) || w->now < e->busy_until)
                 return;
         /* Ignore instructions that are older than those last followed. Returning to an earlier primary would
-         * roll back writes that this replica has confirmed since (K8). */
+         * roll back writes that this replica has confirmed to the newer primary (replication rule K8). */
         if (version_compare(e->applied.version, e->upstream_version) < 0)
                 return;
         e->upstream_version = e->applied.version;
         struct timeline_position both =
                 timeline_common_ancestor(&e->all->history, e->data.position, o->data.position);
-        /* no data yet, or writes that the primary lacks (K8) */
+        /* Initialize a replica that has no data, or roll back the writes that the primary lacks (replication
+         * rule K8). */
         if (!e->data.exists || both.offset < e->data.position.offset) {
                 if (e->data.exists)
                         trace_database(w, e, "takes back what only it has");
-                /* A valid marker stays valid after the rollback, because no acknowledged write is
-                 * discarded. */
+                /* Keep the marker that identifies the data as valid, because the rollback discards no
+                 * acknowledged write. */
                 struct data_marker mark = sim_db_probe_data_state(e) == REPLICA_DATA_MARKED
                                                   ? e->data.marker
                                                   : (struct data_marker){0};
@@ -290,7 +299,9 @@ static void apply_instructions(struct world *w, const struct machine *m, struct 
                 return; /* the previous instructions stay in effect */
         if (e->applied_primary && !e->sent_primary)
                 e->busy_until = w->now + world_random(w, 30000);
-        /* Each attempt to join has its own position, even if the primary never stopped waiting (K1). */
+        /* Record the write position that each joining replica must reach to become synchronous. Every attempt
+         * to join needs a new position, even if the primary was already waiting for that replica (replication
+         * rule K1). */
         for (uint64_t new = e->sent.may_join & ~e->applied.may_join; new; new &= new - 1)
                 e->began[__builtin_ctzll(new)] = e->data.position.offset;
         e->applied = e->sent;
@@ -436,7 +447,8 @@ void sim_db_power_off(struct world *w, struct machine *m)
                 e->session++;
                 e->wants_primary = e->applied_primary = false;
                 e->applied = (struct replication_instructions){.upstream = NODE_NONE};
-                /* a boot takes longer than failure detection */
+                /* Keep the database down for long enough that the primary notices its absence, as with a real
+                 * reboot. */
                 e->busy_until = w->now + RESPONSIVE_WINDOW_US * 2;
         }
 }

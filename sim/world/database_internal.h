@@ -20,7 +20,7 @@ struct database_report {
         struct timeline_position position;
         bool is_primary;
         struct epoch epoch;
-        uint64_t incarnation; /* `incarnation` of the core that receives the report */
+        uint64_t incarnation; /* identifies the haven-core process that is to receive the report */
 };
 
 /* The database files on a node's disk. */
@@ -31,19 +31,23 @@ struct database_files {
 };
 
 struct sim_database {
-        struct sim_database_group *all; /* all engines of the group */
+        struct sim_database_group *all; /* the group's databases on all nodes */
         uint8_t node;
         struct database_files data, backup;
         bool has_backup;
-        /* the marker that the node records separately from the data (K7) */
+        /* A copy of data.marker that the node stores outside the database files. A mismatch shows that the
+         * data was replaced (replication rule K7). */
         struct data_marker recorded_marker;
-        /* The replication position that the node has recorded. It detects a restored backup whose marker is
-         * still current. */
+        /* The replication position that the node has recorded outside the database files. Data that is behind
+         * this position was restored from a backup, even if its marker still matches. */
         struct timeline_position recorded_position;
-        struct version upstream_version; /* newest version by which the replica chose a primary (K8) */
+        /* Version of the replicated state that named this replica's primary. Older versions are ignored
+         * (replication rule K8). */
+        struct version upstream_version;
         /* The state of the database process. */
         bool is_primary;
-        /* `ended_epoch`: the last epoch that ended, which is never resumed (K5) */
+        /* `epoch` is the epoch of the last promotion. `ended_epoch` is the last epoch in which this database
+         * stopped being the primary. It is never promoted in that epoch again (replication rule K5). */
         struct epoch epoch, ended_epoch;
         uint64_t awaited;
         uint32_t began[WORLD_NODES_MAX];
@@ -55,14 +59,15 @@ struct sim_database {
         int64_t probed_at; /* time at which haven-data has first inspected the data */
         uint64_t probe_incarnation;
         int64_t busy_until; /* end of the current startup or rollback */
-        /* The core's instructions: as requested (`wants`), in transit (`sent`), and in effect (`applied`). */
+        /* haven-core's instructions to the database, in three stages: requested (wants_, wanted_), in transit
+         * (sent_), and in effect (applied_). */
         bool wants_primary, sent_primary, applied_primary;
         struct epoch wanted_epoch, sent_epoch, applied_epoch;
         struct replication_instructions sent, applied;
         int64_t arrives_at;
         uint64_t sent_incarnation, applied_incarnation;
         bool start_reported;
-        /* Reports to the core. */
+        /* A ring buffer of the status reports that are in transit to haven-core. */
         struct database_report report[REPORTS_MAX];
         uint32_t report_next;
         int64_t report_at, report_arrives;
@@ -80,25 +85,29 @@ struct sim_database_group {
         struct timeline_tree history;
         bool any_acked;                      /* some write has been acknowledged */
         struct timeline_position last_acked; /* the last acknowledged write */
-        struct epoch newest;                 /* newest epoch in which an engine was the primary */
+        struct epoch newest;                 /* newest epoch in which any node's database was promoted */
         bool loss_accepted;                  /* an operator has accepted a loss of writes */
-        /* ring buffer of the sets in recent versions, from any node */
+        /* A ring buffer of the synchronous sets in recent versions of the replicated state, as seen on any
+         * node. */
         struct sync_set_version set[SYNC_SET_HISTORY_SIZE];
         uint32_t set_count;
-        struct sync_set_version committed_set;      /* the set in the newest committed version */
+        /* The synchronous set in the newest committed version of the replicated state. */
+        struct sync_set_version committed_set;
         bool cut[WORLD_NODES_MAX][WORLD_NODES_MAX]; /* replication between two nodes is cut */
 };
 
-/* database.c */
-/* Returns the state of the engine's data, by comparing the data with the node's records (K7). */
+/* Defined in database.c. */
+/* Returns whether the database files are missing, unmarked, valid or stale. Compares their marker and
+ * position with those that the node has recorded separately (replication rule K7). */
 enum replica_data_state sim_db_probe_data_state(const struct sim_database *e);
 
-/* database_invariants.c */
+/* Defined in database_invariants.c. */
 /* Records a promotion, and checks that the new primary has all acknowledged writes, unless an operator has
  * accepted their loss. */
 void sim_db_check_promotion(struct world *w, const struct sim_database *e);
 /* Checks that every member of the committed synchronous set has all acknowledged writes, so that a failover
- * would be safe at any moment. Data that was restored or replaced is exempt (K7). */
+ * would be safe at any moment. Data that was restored or replaced is exempt (replication rule K7). */
 void sim_db_check_sync_set(struct world *w, const struct sim_database_group *all);
-/* Records that the primary has acknowledged the writes up to offset `at`, and checks I6 for them. */
+/* Records that the primary has acknowledged the writes up to offset `at`, and checks that no failover can
+ * lose them (invariant I6). */
 void sim_db_acknowledge_write(struct world *w, struct sim_database *e, uint32_t at);

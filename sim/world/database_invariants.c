@@ -1,5 +1,5 @@
-/* Checks that the simulated databases (database.c) lose no acknowledged write (I6). The checks run at each
- * promotion, at each acknowledgment, and when a synchronous set is committed. */
+/* Checks that the simulated databases (database.c) lose no acknowledged write (invariant I6). The checks run
+ * at each promotion, at each acknowledgment, and when a synchronous set is committed. */
 #include "world/database_internal.h"
 #include "world/replica_invariants.h"
 
@@ -9,15 +9,16 @@ void sim_db_check_promotion(struct world *w, const struct sim_database *e)
 
         world_check_promotion(w, e->node,
                               all->loss_accepted && e->applied.initial_data == INITIAL_DATA_CHOSEN);
-        /* An engine that hung until a newer primary took over is harmless, as no replica confirms its
-         * writes. */
+        /* Ignore a promotion that was delayed until a newer primary had taken over. No replica confirms the
+         * writes of the outdated primary, so it cannot acknowledge any. */
         if (epoch_compare(e->epoch, all->newest) < 0)
                 return;
         all->newest = e->epoch;
         if (all->loss_accepted && e->applied.initial_data == INITIAL_DATA_CHOSEN) {
                 all->last_acked = e->data.position;
                 all->loss_accepted = false;
-                /* forget the committed set, whose version may rank above later ones */
+                /* Forget the committed synchronous set. Its version may compare as newer than those committed
+                 * from now on, which would then never be recorded. */
                 all->committed_set = (struct sync_set_version){0};
         } else if (all->any_acked && !timeline_contains(&all->history, e->data.position, all->last_acked)) {
                 world_record_node_violation(w, VIOLATION_LOST_WRITE,

@@ -1,4 +1,4 @@
-/* The model of the disk arbiter. Each node runs the real voter (src/quorum/disk/voter.c) on simulated
+/* The model of the disk arbiter. Each node runs the real voting code (src/quorum/disk/voter.c) on simulated
  * sectors. Operations can be slow or fail, and an interrupted write can leave a torn sector.
  *
  * The model assumes two properties that the real I/O code ensures and docs/protocol-arbiters.md states.
@@ -24,8 +24,8 @@ enum io_phase { IO_PHASE_TICK, IO_PHASE_WRITE, IO_PHASE_READ, IO_PHASE_DONE };
 /* The haven-disk process of one node. It performs one operation at a time, even if the core restarts. */
 struct disk_process {
         struct disk_voter voter;
-        uint64_t incarnation; /* `incarnation` of the core that owns the voter */
-        bool busy;            /* an operation is in progress, perhaps from an earlier core */
+        uint64_t incarnation; /* identifies the haven-core process that `voter` belongs to */
+        bool busy; /* A disk operation is in progress. It may have begun before haven-core was restarted. */
         uint32_t operation_id;
         bool writing;      /* the write has not reached the disk yet */
         bool will_persist; /* the write will reach the disk completely */

@@ -11,17 +11,17 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* The number of consecutive renewals after which the leader renews by reading instead of writing (rule 24).
- * The leader reaches this number after a few seconds. */
+/* After this many consecutive lease renewals, the leader renews by reading etcd instead of writing to it
+ * (rule 24). The leader reaches this number after a few seconds. */
 #define QUIET_AFTER_RENEWALS 25
 
 struct sim_etcd_exchange;
 
-/* The etcd client of one node. It performs one exchange at a time. Of the requests that are made in the
- * meantime, only the newest is kept, in `next`. */
+/* The etcd client of one node. It handles one arbiter request at a time, with a read and possibly a
+ * compare-and-swap. Of the requests that are made in the meantime, only the newest is kept, in `next`. */
 struct sim_etcd_client {
         struct cas_arbiter view;
-        uint64_t incarnation; /* `incarnation` of the core that owns this client */
+        uint64_t incarnation; /* identifies the haven-core process that owns this client */
         bool busy;
         struct sim_etcd_exchange *next;
 };
@@ -31,7 +31,9 @@ struct etcd_model {
         struct arbiter_path path;
         struct etcd_store {
                 int64_t revision, key_revision; /* `key_revision` is 0 if the key does not exist */
-                bool quiet;                     /* the value is in the second (quiet) key */
+                /* The value is stored under the second etcd key, which is used while the leader renews its
+                 * lease by reading only. */
+                bool quiet;
                 size_t n;
                 uint8_t bytes[CAS_VALUE_SIZE_MAX];
         } store, backup;
@@ -59,8 +61,8 @@ static void *create_model(struct world *w)
 {
         struct etcd_model *e = calloc(1, sizeof(*e) + w->config.nodes * sizeof(e->client[0]));
 
-        static const uint8_t empty[38] = {'H', 'V', 'R', 'G',
-                                          1}; /* the value after the first readmission: no term yet */
+        /* The encoded state of an arbiter that may vote, but has not voted in any term yet. */
+        static const uint8_t empty[38] = {'H', 'V', 'R', 'G', 1};
 
         assert(e);
         e->up = e->path.is_tcp = true;
@@ -84,7 +86,7 @@ static bool is_request(const struct sim_etcd_exchange *x)
         return x->step == STEP_READ || x->step == STEP_SWAP;
 }
 
-/* Makes the exchange time out after `dead`, without a reply. */
+/* Makes the etcd request fail after one failure timeout, without a reply. */
 static void time_out_exchange(struct world *w, uint8_t node, struct sim_etcd_exchange *x)
 {
         x->step = STEP_FAILED;

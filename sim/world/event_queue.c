@@ -1,5 +1,4 @@
-/* The basic mechanisms of a simulated world: random numbers, node clocks, and the queue of future events (the
- * agenda). */
+/* The basic mechanisms of a simulated world: random numbers, node clocks, and the queue of future events. */
 #include "world/world_internal.h"
 
 #include <assert.h>
@@ -126,10 +125,10 @@ struct sim_event world_pop_event(struct world *w)
 void machine_defer_event(struct world *w, struct machine *m, const struct sim_event *h)
 {
         uint32_t *place = &m->waiting;
-        /* Keep the queue in the order in which the packets would arrive if each were retried every
-         * DELIVERY_RETRY_US. Some queued packets may be retried at the same instants as this one. This packet
-         * goes before them if it was sent before their latest retry, because simultaneous events fire in the
-         * order of scheduling. */
+        /* The queue stands in for retrying each packet every DELIVERY_RETRY_US, and must give the same
+         * delivery order. Retries that fall on the same instant would fire in the order in which they were
+         * scheduled. If this packet was sent more than one retry interval ago, it therefore goes before the
+         * queued packets whose retries coincide with its arrival. */
         bool ahead = (int32_t)(h->scheduled_at - (uint32_t)(h->at - DELIVERY_RETRY_US)) < 0;
         uint32_t slot = allocate_slot(w, h);
 

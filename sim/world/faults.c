@@ -133,7 +133,9 @@ void world_set_disk_fault(struct world *w, uint8_t node, span more, bool fails)
         m->disk_delay = more;
         m->disk_fails = fails;
         if (fails && m->core_up && !m->paused)
-                machine_save_state(w, m); /* the real core also saves an unchanged state periodically */
+                /* Attempt a write, so that the node notices the fault. The real haven-core would notice it at
+                 * its next periodic save. */
+                machine_save_state(w, m);
 }
 
 void world_use_old_release(struct world *w, uint8_t node)

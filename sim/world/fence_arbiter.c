@@ -37,7 +37,7 @@ static void on_request(struct world *w, void *self, uint8_t node)
         const char *text;
         instant now = machine_clock(w, m);
         struct peer_liveness liveness = cluster_get_peer_liveness(m->cluster, !node);
-        f->node[node].dead = cluster_timing(m->cluster).dead; /* the timeout can change at run time */
+        f->node[node].dead = cluster_timing(m->cluster).dead; /* the failure timeout can change at run time */
         bool begin = arbiter_fence_handle_request(&f->node[node], &w->output.arbiter_request, &liveness, now,
                                                   &a, &text);
 

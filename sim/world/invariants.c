@@ -60,7 +60,8 @@ static bool holds_group(const struct world *w, const struct machine *m, uint8_t 
                 return m->guest.runs;
         if (!m->powered || !m->held[g].exclusive)
                 return false;
-        if (g == WORLD_LOCK_INDEX) /* the program checks the lease's end itself */
+        /* The program that holds the lock stops using it when the lease ends, even if haven hangs. */
+        if (g == WORLD_LOCK_INDEX)
                 return instant_before(machine_clock(w, m), m->held[g].lease_gate_end);
         return !(m->supervisor_paused || m->held[g].orphan) || m->held[g].everywhere ||
                w->config.exclusive_data || instant_before(machine_clock(w, m), m->held[g].lease_gate_end);
@@ -79,8 +80,8 @@ int world_count_holders(const struct world *w, uint8_t g, uint8_t *ret_first, ui
         return n;
 }
 
-/* Returns whether every holder started the group as an `everywhere` group. Only then may there be several
- * holders. */
+/* Returns whether every node that runs the group started it with the setting `everywhere`. Only then may the
+ * group run on several nodes at once. */
 static bool all_started_as_everywhere(const struct world *w, uint8_t g)
 {
         for (uint8_t i = 0; i < w->config.nodes; i++)
@@ -89,7 +90,8 @@ static bool all_started_as_everywhere(const struct world *w, uint8_t g)
         return true;
 }
 
-/* Returns for how long the node held the group without a lease, between the last accounting and `until`. */
+/* Returns for how long the node held the group without a lease, between the last call of
+ * world_update_time_stats() and `until`. */
 static int64_t time_held_without_lease(const struct world *w, const struct machine *m, uint8_t g,
                                        int64_t until)
 {
@@ -236,8 +238,8 @@ static bool uses_weak_arbiter(const struct world *w)
 }
 
 /* Returns whether a second holder of the group is tolerated now instead of being a violation. It is tolerated
- * during and just after a partition or a pause, because a weak arbiter cannot tell these from a node failure.
- * It is never tolerated for exclusive data. */
+ * during and just after a partition or a pause, if the cluster has a weak arbiter (`none` or `ping`), which
+ * cannot tell these from a node failure. It is never tolerated for exclusive data. */
 static bool is_split_brain_tolerated(struct world *w, uint8_t g)
 {
         world_record_partition_time(w);
@@ -245,9 +247,9 @@ static bool is_split_brain_tolerated(struct world *w, uint8_t g)
                w->last_partition >= 0 && w->now - w->last_partition <= w->max_dead.us;
 }
 
-/* Checks that the group has only one holder (I1), and counts its moves. `takes` means that a node has just
- * taken the group. A second holder is reported only at that moment, because a split brain that was tolerated
- * when it began may persist while one node cannot stop the group. */
+/* Checks that the group has only one holder (invariant I1), and counts its moves. `takes` means that a node
+ * has just taken the group. A second holder is reported only at that moment, because a split brain that was
+ * tolerated when it began may persist while one node cannot stop the group. */
 static void check_single_holder(struct world *w, uint8_t g, bool takes)
 {
         uint8_t a = NODE_NONE, b = NODE_NONE;
@@ -290,8 +292,8 @@ static bool holds_both_groups(const struct machine *m, uint8_t a, uint8_t b)
         return m->powered && m->held[a].exclusive && m->held[b].exclusive;
 }
 
-/* Checks the `apart` constraint. The check is skipped with a weak arbiter, because one side of a partition
- * does not know what runs on the other. */
+/* Checks the `apart` constraint, which forbids group0 and group2 on the same node. The check is skipped with
+ * a weak arbiter, because one side of a partition does not know what runs on the other. */
 static void check_apart_constraint(struct world *w, const struct machine *m)
 {
         if (w->config.constraints & CONSTRAINT_APART && !uses_weak_arbiter(w) && holds_both_groups(m, 0, 2))
@@ -306,7 +308,8 @@ void world_check_start_order(struct world *w, const struct machine *m, uint8_t g
         for (uint8_t i = 0; i < w->config.nodes; i++)
                 if (w->machine[i].held[0].exclusive && !w->machine[i].held[0].starting)
                         return;
-        /* No node can know whether group0 is still running on a detached node. */
+        /* If group0 is on a detached node, no havend runs there, so no node can know whether the group is
+         * still running. */
         const struct document *d = cluster_document(m->cluster);
         const struct assignment *a = document_find_group_const(d, world_group_id(0));
         if (a && a->owner != NODE_NONE && d->member[a->owner].detached)
@@ -416,8 +419,8 @@ static void check_commit(struct world *w, const struct machine *m)
                 w->committed = is.version;
 }
 
-/* Checks that the node runs no sealed epoch (rule 12). Another node may already have started the group, or
- * may do so on this node's next message. */
+/* Checks that the node runs no group under an epoch that it has already declared ended (`sealed`, rule 12).
+ * Other nodes treat that declaration as permission to start the group. */
 static void check_no_sealed_epoch_runs(struct world *w, const struct machine *m)
 {
         for (uint8_t i = 0; i < m->shared_state.ownership_count; i++) {
@@ -431,8 +434,9 @@ static void check_no_sealed_epoch_runs(struct world *w, const struct machine *m)
         }
 }
 
-/* Checks after each step that no ended epoch runs (I1), that each term has one leader, and that no committed
- * version is lost or changed (I3). */
+/* Checks the invariants after each step of a node's state machine. No group may run under an epoch that has
+ * ended (invariant I1). Each term has at most one leader, and no committed version of the replicated state is
+ * lost or changed (invariant I3). */
 void world_check_invariants(struct world *w, struct machine *m)
 {
         const struct document *d = cluster_document(m->cluster);
@@ -443,10 +447,11 @@ void world_check_invariants(struct world *w, struct machine *m)
         if (!uses_weak_arbiter(w)) {
                 if (elected) {
                         check_single_leader(w, m);
-                        /* A new leader must have the newest committed version, with two exceptions. A fence
-                         * arbiter does not store the replicated state. Also, a candidate whose votes were
-                         * delayed may be elected after a higher term has committed; the first node that hears
-                         * that candidate corrects it. */
+                        /* A new leader must have the newest committed version of the replicated state, with
+                         * two exceptions. A fence arbiter does not store the replicated state. Also, a
+                         * candidate whose votes were delayed may be elected after the leader of a higher term
+                         * has committed a version. That candidate steps down as soon as it learns of the
+                         * higher term. */
                         if (version_compare(m->seen, w->committed) < 0 &&
                             w->committed.term <= m->shared_state.term && w->config.arbiter != &arbiter_fence)
                                 world_record_node_violation(w, VIOLATION_DOCUMENT_FORK,

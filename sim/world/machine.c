@@ -58,7 +58,8 @@ static void make_group_settings(const struct world_config *c, uint32_t file, uin
         }
         for (uint8_t i = 0; i < c->nodes; i++)
                 group->node[i] = (uint8_t)((g + (turned ? c->nodes - i : i)) % c->nodes);
-        if (group->everywhere && file & 2) /* removes the last node from the list */
+        /* This configuration variant removes the last node from the group's node list. */
+        if (group->everywhere && file & 2)
                 for (uint8_t i = 0, n = group->node_count--, to = 0; i < n; i++)
                         if (group->node[i] != c->nodes - 1)
                                 group->node[to++] = group->node[i];
@@ -87,14 +88,15 @@ static void apply_release_settings(uint32_t release, struct cluster_settings *s)
         s->feature_level = (uint8_t)(FEATURE_NEWEST + release);
 }
 
-/* Applies the settings of the first release. That release cannot read a configuration in which a group has
- * replicated data, so it continues with an earlier configuration that lacks the group. */
+/* Applies the settings of the first haven release. That release cannot read a configuration in which a group
+ * has replicated data, so it continues with an earlier configuration that lacks the group. */
 static void apply_first_release_settings(const struct world *w, struct cluster_settings *s)
 {
         struct cluster_group *unknown = &s->group[0];
 
         s->feature_level = 1;
-        s->tuning_min_is_set = true; /* That release ignores restart times. */
+        /* The first release does not consider restart times when it tunes the failure timeout. */
+        s->tuning_min_is_set = true;
         if (s->tuning_by_default) {
                 s->tuning_by_default = false;
                 s->tuning_round = SPAN_ZERO;
@@ -142,7 +144,7 @@ static void make_settings(const struct world *w, const struct machine *m, struct
         s->fenceable = c->fence ? world_all_nodes(w) : 0;
         s->unfencing = c->unfence ? world_all_nodes(w) : 0;
         for (uint8_t i = 0; i < c->nodes; i++)
-                s->fence_delay[i] = span_ms(2000); /* longer than a fence device takes */
+                s->fence_delay[i] = span_ms(2000); /* longer than a fence device needs to power off a node */
         for (uint8_t i = 0; i < c->nodes; i++)
                 if (i < sizeof(names) / sizeof(names[0]))
                         text_copy(s->node_name[i], CLUSTER_NAME_SIZE, names[i]);
@@ -204,7 +206,9 @@ void machine_step(struct world *w, struct machine *m, struct cluster_event *ev)
         ev->now = machine_clock(w, m);
         w->steps++;
         cluster_step(m->cluster, ev, &w->output);
-        if (w->config.tuning_uses_restarts) /* Restart times can raise the tuned timeout. */
+        /* Automatic tuning can raise the failure timeout for groups that restart slowly, so track the
+         * maximum. */
+        if (w->config.tuning_uses_restarts)
                 w->max_dead = span_max(w->max_dead, cluster_document(m->cluster)->timing.dead);
         if (ev->type != CLUSTER_EV_DUPLICATE)
                 process_step_output(w, m);
@@ -327,7 +331,8 @@ void machine_report_eligibility(struct world *w, struct machine *m, uint8_t g)
                                                                       : "all is there"});
 }
 
-/* Carries out an action on the lock, as src/daemon/core/control/lock_ownership.c does. */
+/* Carries out the state machine's action on the cluster-wide lock, as
+ * src/daemon/core/control/lock_ownership.c does. */
 static void run_lock_action(struct world *w, struct machine *m, const struct cluster_action *a)
 {
         struct sim_group_state *h = &m->held[WORLD_LOCK_INDEX];
@@ -357,8 +362,8 @@ static void run_lock_action(struct world *w, struct machine *m, const struct clu
 static void start_group(struct world *w, struct machine *m, const struct cluster_action *a)
 {
         struct sim_group_state *h = &m->held[a->group];
-        /* Where outages are measured (sim/schedule/outage_bound.c), `start_max` covers the warm part too, as
-         * it does in a failover. */
+        /* In runs that measure outages (sim/schedule/outage_bound.c), `start_max` limits the whole start.
+         * Subtract the time already spent on the resources that were started in advance (ACTION_WARM). */
         span longest = span_sub(w->config.start_max, w->config.freeze_timeout.us ? h->warm_time : SPAN_ZERO);
         span took = span_add(world_random_span(w, span_us(100), span_max(longest, span_us(100))),
                              m->faults.start_delay);
@@ -384,8 +389,8 @@ static void start_group(struct world *w, struct machine *m, const struct cluster
         h->everywhere = machine_settings(w, m)->group[a->group].everywhere;
         machine_set_exclusive(w, m, a->group, true);
         h->waiting = m->not_ready[a->group];
-        if (sim_db_is_replicated(w, a->group) &&
-            (h->waiting || !fails)) /* the engine reports the start itself */
+        /* The simulated database reports the result of the start after its promotion. */
+        if (sim_db_is_replicated(w, a->group) && (h->waiting || !fails))
                 sim_db_request_promotion(w, m, a->group, a->epoch);
         else if (!h->waiting)
                 schedule_group_result(w, m, a->group, took,
@@ -411,7 +416,7 @@ static void stop_group(struct world *w, struct machine *m, const struct cluster_
                                                                          : CLUSTER_EV_STOPPED);
 }
 
-/* A database keeps running as the primary while its group is frozen. */
+/* Simulates freezing the group's processes. A database is not frozen, and keeps running as the primary. */
 static void freeze_group(struct world *w, struct machine *m, const struct cluster_action *a)
 {
         struct sim_group_state *h = &m->held[a->group];
@@ -488,7 +493,8 @@ static void write_shared_state(struct world *w, struct machine *m)
         bool lease_moved = deadline.us != m->shared_state.lease_end.us;
 
         if (!instant_before(machine_clock(w, m), m->shared_state.lease_end))
-                world_update_time_stats(w, w->now); /* account for the time without a lease */
+                /* Add the time without a lease to the statistics before the lease is overwritten. */
+                world_update_time_stats(w, w->now);
         memcpy(&m->shared_state, p,
                offsetof(struct cluster_shared_state, ownership) +
                        p->ownership_count * sizeof(p->ownership[0]));
@@ -519,7 +525,8 @@ static void exit_core(struct world *w, struct machine *m)
 
 static void process_step_output(struct world *w, struct machine *m)
 {
-        /* `output` is valid only until the arbiter is called, because the arbiter may run the next step. */
+        /* `output` is valid only until the arbiter model is called. The model may call machine_step(), which
+         * overwrites it. */
         const struct cluster_output *output = &w->output;
         const struct arbiter_model *arbiter = w->config.arbiter;
 
@@ -547,10 +554,10 @@ static void process_step_output(struct world *w, struct machine *m)
 
 /* --- Starting and stopping a node --- */
 
-/* Returns whether a new core may treat a group that is missing from its configuration as stopped, as
- * src/daemon/core/dispatch.c does. It may if the group was never held, or if the supervisor has released it.
- * The supervisor's release does not suffice for exclusive data, whose resources may run outside the processes
- * that the supervisor kills. */
+/* Returns whether a restarted haven-core may treat a group that is missing from its configuration as stopped,
+ * as src/daemon/core/dispatch.c does. It may if the group was never held, or if the supervisor has released
+ * it. The supervisor's release does not suffice for exclusive data, whose resources may run outside the
+ * processes that the supervisor kills. */
 static bool was_group_released(const struct world *w, const struct machine *m, uint8_t g,
                                const struct cluster_ownership *t)
 {
@@ -568,8 +575,9 @@ static bool may_forget_ownership(const struct world *w, const struct machine *m,
         for (uint8_t g = 0; g < w->config.groups; g++)
                 if (t->group == world_group_id(g))
                         return machine_group_index(w, m, g) < 0 && was_group_released(w, m, g, t);
-        /* The first release has a placeholder instead of a group with replicated data. The placeholder has an
-         * empty node list, so no node has ever held it. */
+        /* A node with the first haven release has a placeholder in its settings instead of a group with
+         * replicated data. After an upgrade, the placeholder can be forgotten: its node list was empty, so no
+         * node has ever held it. */
         return !m->old_release;
 }
 
@@ -581,9 +589,9 @@ static void forget_released_groups(const struct world *w, const struct machine *
                         p->ownership[i].state = OWNERSHIP_NONE;
 }
 
-/* Chooses the configuration for a new core. The end of a lease does not stop an `everywhere` group or a group
- * on a detached node. If such a group is running and is missing from the file, the core therefore continues
- * with the previous configuration (src/daemon/core/config/saved_config.c). */
+/* Chooses the configuration for a restarted haven-core. If the file omits a running group, the end of the
+ * lease normally stops that group. This is not true for an `everywhere` group or on a detached node, so the
+ * previous configuration is then kept (src/daemon/core/config/saved_config.c). */
 static void choose_config_variant(const struct world *w, struct machine *m)
 {
         const struct sim_group_state *last = &m->held[w->config.groups - 1];
@@ -624,7 +632,8 @@ void machine_boot_core(struct world *w, struct machine *m, bool first)
         machine_report_lock_request(w, m);
         if (w->config.unfence)
                 world_set_storage_access(w, machine_index(w, m), !m->lacks_storage);
-        if (w->config.watchdog.us) /* the timeout is extended for drift, as in haven-core */
+        /* Add an allowance for clock drift to the watchdog timeout, as haven-core does. */
+        if (w->config.watchdog.us)
                 machine_step(w, m,
                              &(struct cluster_event){.type = CLUSTER_EV_WATCHDOG,
                                                      .wait = timing_add_drift(w->config.watchdog)});

@@ -1,5 +1,5 @@
-/* Simulates an operator's changes to a running cluster: the timing, the list of members, and the haven
- * release on each node. */
+/* Simulates an operator's changes to a running cluster: the heartbeat timing, the list of members, and the
+ * haven release on each node. */
 #include "world/world_internal.h"
 
 struct timing world_variant_timing(const struct world_config *c, uint32_t file)
@@ -8,7 +8,8 @@ struct timing world_variant_timing(const struct world_config *c, uint32_t file)
 
         if (file & VARIANT_LONG_TIMEOUT)
                 dead *= 4;
-        if (file & VARIANT_FAST_TIMING && heartbeat > 50000) { /* no faster than a real machine can manage */
+        /* Do not shorten an interval that is already short, because a real machine could not keep up. */
+        if (file & VARIANT_FAST_TIMING && heartbeat > 50000) {
                 heartbeat = heartbeat * 2 / 5;
                 dead = dead * 2 / 5;
         }

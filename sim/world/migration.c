@@ -1,9 +1,10 @@
-/* The model of a live migration. The agent connects to the target after a delay. From then on, the
- * hypervisors transfer the guest regardless of the agent, of haven and of the links between the nodes. Only a
- * stop of the guest or a loss of power, on either side, aborts the transfer. */
+/* The model of a live migration. The resource agent on the source node connects to the target after a delay.
+ * From then on, the hypervisors transfer the guest regardless of the agent, of haven and of the links between
+ * the nodes. Only a stop of the guest or a loss of power, on either side, aborts the transfer. */
 #include "world/migration.h"
 
-enum { GUEST_EV_CONNECT, GUEST_EV_TRANSFER, GUEST_EV_CHECK }; /* values of `link` in a SIM_EV_GUEST event */
+/* The subtypes of a SIM_EV_GUEST event, which are stored in the event's `link` field. */
+enum { GUEST_EV_CONNECT, GUEST_EV_TRANSFER, GUEST_EV_CHECK };
 
 static void schedule_guest_event(struct world *w, const struct machine *m, span in, uint8_t what,
                                  uint64_t attempt)
@@ -93,7 +94,8 @@ void sim_guest_run_action(struct world *w, struct machine *m, const struct clust
                 guest->agent = guest->attempt = m->held[0].job;
                 guest->target = a->node;
                 guest->connected = false;
-                span slowest = span_ms(world_random(w, 2) ? 200 : 1500); /* can be longer than a lease */
+                /* the delay before the connection may exceed the duration of a lease */
+                span slowest = span_ms(world_random(w, 2) ? 200 : 1500);
                 schedule_guest_event(
                         w, m, span_add(world_random_span(w, span_ms(1), slowest), m->faults.connect_delay),
                         GUEST_EV_CONNECT, guest->attempt);
@@ -140,6 +142,7 @@ void sim_guest_on_event(struct world *w, const struct sim_event *h)
                         w, m, world_random_span(w, span_ms(5), span_ms(world_random(w, 2) ? 50 : 1500)),
                         GUEST_EV_TRANSFER, guest->attempt);
                 if (guest->agent == m->held[0].job && world_random_bool(w, w->config.start_fails))
-                        report_failure(w, m); /* the agent times out */
+                        /* The resource agent times out, but the hypervisors continue the transfer. */
+                        report_failure(w, m);
         }
 }

@@ -6,7 +6,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define WINDOW_LAG_MAX 64 /* as in src/net/heartbeat/replay_window.h */
+/* A packet is rejected if its sequence number is more than this far behind the newest one, as in
+ * src/net/heartbeat/replay_window.h. */
+#define WINDOW_LAG_MAX 64
 
 /* --- Packets --- */
 
@@ -130,7 +132,9 @@ void world_send_message(struct world *w, uint8_t from, uint8_t to, const struct 
         if (p && w->config.keep_for_replay && ++w->packets % 16 == 0)
                 keep_for_replay(w, p);
         world_unref_packet(w, p);
-        if (!leaves && w->machine[to].powered) /* a full buffer separates nodes as a cut does */
+        /* No link could send the message. Record this as a partition, because a full send buffer has the same
+         * effect as a cut link. */
+        if (!leaves && w->machine[to].powered)
                 w->last_partition = w->now;
 } /* the agenda holds references: NOLINT(clang-analyzer-unix.Malloc) */
 

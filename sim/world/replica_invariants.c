@@ -1,10 +1,12 @@
-/* Checks rules K9 to K11 of docs/rules.md for the simulated databases. */
+/* Checks the simulated databases against the rules for asynchronous replicas, never-promoted replicas and
+ * strict mode (replication rules K9 to K11 in docs/rules.md). */
 #include "world/replica_invariants.h"
 
 void world_check_awaited_replicas(struct world *w, uint8_t node, uint64_t waits)
 {
         uint64_t wrong =
-                /* a former primary is exempt, because it leaves the set only gradually (K2) */
+                /* A node that an operator once promoted is exempt. It stays in the synchronous set until its
+                 * removal is committed (replication rule K2). */
                 waits & w->config.asynchronous & ~w->manually_promoted;
 
         if (wrong && !w->was_plain)

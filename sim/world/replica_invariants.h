@@ -4,10 +4,13 @@
 
 #include "world/world_internal.h"
 
-/* Checks K9 when the primary on `node` waits for the nodes in `waits`. */
+/* Checks that commits do not wait for an asynchronous replica (replication rule K9). `waits` is the mask of
+ * the replicas for which the primary on `node` waits. */
 void world_check_awaited_replicas(struct world *w, uint8_t node, uint64_t waits);
-/* Checks K10 when the engine on `node` becomes the primary. `accepted` means that an operator has ordered the
- * promotion. */
+/* Checks that an asynchronous or never-promoted replica becomes the primary only by an operator's command
+ * (replication rule K10). `node` is being promoted, and `accepted` means that an operator has ordered
+ * this. */
 void world_check_promotion(struct world *w, uint8_t node, bool accepted);
-/* Checks K11 when the primary on `node` acknowledges a write that the nodes in `confirmed` have confirmed. */
+/* Checks that in strict mode, no write is acknowledged without a synchronous replica (replication rule K11).
+ * `node` is the primary, and `confirmed` is the mask of the replicas that have the write. */
 void world_check_strict_write(struct world *w, uint8_t node, uint64_t confirmed);

@@ -15,8 +15,8 @@ static bool is_in_shared_state(const struct sim_group_state *h)
  * core. At the end of the lease, the supervisor then removes only the addresses, and only if the group has no
  * exclusive data.
  *
- * The result is false if the node has a watchdog. Its keepalives stop during such a release, and it resets
- * the machine. The simulator models that reset as a release by the supervisor. */
+ * The result is false if the node has a watchdog. The keepalives stop during such a release, so the watchdog
+ * resets the machine. The simulator models that reset as a release by the supervisor. */
 static bool may_core_finish_release(const struct world *w, const struct machine *m,
                                     const struct sim_group_state *h)
 {
@@ -73,7 +73,9 @@ void sim_supervisor_release_groups(struct world *w, struct machine *m)
                 struct cluster_ownership *t = &m->shared_state.ownership[i];
                 if (t->state == OWNERSHIP_NONE || t->state == OWNERSHIP_WARM ||
                     runs_everywhere(w, m, t->group))
-                        continue; /* not held in shared memory; its processes die with the cgroup */
+                        /* This node has no exclusive ownership of the group to end. The group's processes are
+                         * killed with the cgroup. */
+                        continue;
                 t->state = OWNERSHIP_STOPPING;
                 t->sealed = epoch_compare(t->epoch, t->sealed) > 0 ? t->epoch : t->sealed;
         }
@@ -82,7 +84,9 @@ void sim_supervisor_release_groups(struct world *w, struct machine *m)
                         machine_set_exclusive(w, m, g, false);
         sim_guest_kill_agent(m);
         if (w->config.watchdog.us)
-                sim_guest_stop(w, m); /* without a reset, the hypervisor keeps the guest running */
+                /* The watchdog resets the machine, which stops the guest. Without a watchdog, the hypervisor
+                 * keeps the guest running. */
+                sim_guest_stop(w, m);
         m->release_late =
                 world_random_span(w, SPAN_ZERO, span_us(cluster_timing(m->cluster).margin.us * 4 / 10));
         if (m->core_up)

@@ -18,7 +18,7 @@ struct timeline_tree {
 /* Returns the last write that both positions contain. */
 struct timeline_position timeline_common_ancestor(const struct timeline_tree *h, struct timeline_position a,
                                                   struct timeline_position b);
-/* Returns whether a copy at position `all` contains `write`. */
+/* Returns whether a database at the position `all` contains the write at the position `write`. */
 bool timeline_contains(const struct timeline_tree *h, struct timeline_position all,
                        struct timeline_position write);
 /* Returns the position of write number `at` in the history of `p`, or `p` itself if it has no more than `at`

@@ -30,10 +30,14 @@ struct witness_exchange {
         enum exchange_stage stage;
         struct witness_request request;
         struct witness_reply reply;
-        instant requested_at;      /* on the requester's clock */
-        bool repeated;             /* already repeated once, because the witness's `run_id` had changed */
-        uint64_t core_incarnation; /* `run_id` of the requesting core */
-        uint64_t run_id;           /* SAVING_STATE: `run_id` of the witness that is saving */
+        instant requested_at; /* time of the request, on the requesting node's clock */
+        /* The request has already been resent once, because it carried an outdated `run_id` of the
+         * witness. */
+        bool repeated;
+        uint64_t core_incarnation; /* identifies the haven-core process that sent the request */
+        /* In the stage SAVING_STATE: the witness's `run_id` when the save began, to detect a restart in the
+         * meantime. */
+        uint64_t run_id;
         uint8_t bytes[DOCUMENT_BYTES_MAX];
 };
 
@@ -46,7 +50,9 @@ static void boot_witness(struct world *w, struct witness_model *t)
 {
         t->up = true;
         t->saving = false;
-        t->run_id += 2; /* skips a value, because a witness without state adds 1 when its wait ends */
+        /* Add 2 to keep run IDs unique. A witness that has lost its state increments the ID itself when its
+         * waiting period ends. */
+        t->run_id += 2;
         witness_init(&t->witness, &t->disk, t->run_id, witness_clock(w, t));
 }
 
@@ -98,7 +104,9 @@ static void on_request(struct world *w, void *self, uint8_t node)
 
 static void send_reply(struct world *w, struct witness_model *t, uint8_t node, struct witness_exchange *i)
 {
-        if (i->reply.document) /* copy it as a packet would, because the witness's state may change */
+        /* Copy the replicated state into the reply, because the witness's own copy may change while the reply
+         * is in transit. */
+        if (i->reply.document)
                 memcpy(i->bytes, i->reply.document, i->reply.document_size);
         i->stage = REPLY_IN_TRANSIT;
         if (!arbiter_model_transmit(w, &t->path, node, false, i))
@@ -160,7 +168,8 @@ static void on_reply_arrived(struct world *w, struct witness_model *t, uint8_t n
         t->known_run_id[node] = a->run_id;
         if (a->retry && !i->repeated) {
                 i->repeated = true;
-                /* the leader's lease without the witness may have ended since */
+                /* Only a leader whose lease does not depend on the witness may readmit the witness as a
+                 * voter. That lease may have ended since the first attempt. */
                 i->request.may_readmit = false;
                 send_request(w, t, node, i);
                 return;

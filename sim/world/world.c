@@ -131,9 +131,9 @@ static void on_group_result(struct world *w, struct machine *m, const struct sim
 {
         struct sim_group_state *held = &m->held[h->group];
 
+        /* A restarted haven-core never receives the results of actions that the previous process began. */
         if (m->powered && m->faults.reports_late && h->incarnation != held->job &&
-            h->result == CLUSTER_EV_STARTED &&
-            h->serial == (uint32_t)m->incarnation) /* a core never gets its predecessor's results */
+            h->result == CLUSTER_EV_STARTED && h->serial == (uint32_t)m->incarnation)
                 report_late_start(w, m, h);
         if (!m->powered || h->incarnation != held->job)
                 return;
@@ -173,7 +173,7 @@ static void on_group_result(struct world *w, struct machine *m, const struct sim
                                              .yes = h->yes,
                                              .text = "in the simulator"});
         if (h->group == WORLD_LOCK_INDEX &&
-            !m->requests_lock) /* the program withdrew its request in the meantime */
+            !m->requests_lock) /* The program withdrew its lock request while the lock was being granted. */
                 world_release_lock(w, h->node);
 }
 
@@ -228,7 +228,7 @@ static void dispatch_event(struct world *w, struct sim_event *h)
         case SIM_EV_ARBITER:
                 if (w->config.arbiter->on_event)
                         w->config.arbiter->on_event(w, w->arbiter_state, h);
-                free(h->data); /* NULL if the model has taken ownership */
+                free(h->data); /* NULL if the arbiter model has taken ownership */
                 break;
         case SIM_EV_FLAP: world_on_flap(w, h); break;
         case SIM_EV_GUEST: sim_guest_on_event(w, h); break;
@@ -292,8 +292,8 @@ static bool is_in_group_node_list(const struct world *w, const struct machine *m
         return group && memchr(group->node, machine_index(w, m), group->node_count);
 }
 
-/* Returns whether an `everywhere` group runs on every powered node in its list, up to the limit of instances,
- * and on no other node. */
+/* Returns whether a group with the setting `everywhere` runs on every powered node in its list, up to the
+ * limit of instances, and on no other node. */
 static bool is_everywhere_group_settled(const struct world *w, uint8_t g)
 {
         int listed = 0, running = 0, limit = w->config.instances;

@@ -6,7 +6,7 @@
  *
  * The terms of cluster/cluster.h apply. In addition:
  *
- *     true time   the virtual time of the world; each node's clock has its own offset and drift
+ *     true time   simulation time; each node's clock has its own offset and drift
  *     core        the haven-core process of a simulated node
  *     holder      a node that really runs a group, whatever the replicated state says
  *     story       the event log entries of all nodes
@@ -27,7 +27,8 @@
 #define WORLD_NODES_MAX  64
 #define WORLD_GROUPS_MAX 4
 #define WORLD_LINKS_MAX  3
-#define WORLD_LOCK_INDEX WORLD_GROUPS_MAX /* group index that stands for the lock */
+/* Pseudo group index that identifies the simulated cluster-wide lock. */
+#define WORLD_LOCK_INDEX WORLD_GROUPS_MAX
 
 struct arbiter_model;
 
@@ -38,12 +39,15 @@ struct world_config {
         uint8_t links;
         const struct arbiter_model *arbiter; /* see arbiter_model.h; NULL: no arbiter */
         span heartbeat, dead;
-        span tuning_round;    /* round length for automatic tuning of the timing; 0: no tuning */
-        span tuning_min_dead; /* lower limit for `dead` with automatic tuning */
-        /* The timing is tuned only because the configuration sets none. A node with the older release then
-         * uses the default timing instead. */
+        /* Length of a measurement period for the automatic tuning of the heartbeat timing. 0 disables the
+         * tuning. */
+        span tuning_round;
+        span tuning_min_dead; /* shortest failure timeout that automatic tuning may choose */
+        /* Automatic tuning is on only by default, because the configuration sets no heartbeat timing. A node
+         * with the older release then uses the default timing instead. */
         bool tuning_by_default;
-        /* restart times may raise the tuned timeout; false: as with `dead-least` */
+        /* Automatic tuning may raise the failure timeout for groups that restart slowly. If false, it does
+         * not, as when `dead-least` is set. */
         bool tuning_uses_restarts;
         bool buffers;              /* packets for a paused core are queued; false: they are lost */
         span arbiter_dead;         /* the disk arbiter's own, longer failure timeout; 0: none */
@@ -56,25 +60,33 @@ struct world_config {
         span start_max, stop_max; /* longest time to start and to stop a group */
         double start_fails;
         span start_min; /* added to each start, but not to the resumption of a frozen group */
-        span freeze_timeout, failover_delay; /* the settings of all groups with a single owner */
-        bool uses_epoch;                     /* the groups have a process that gets HAVEN_EPOCH */
-        bool remote_start;                   /* a cloud provider moves the addresses of the groups */
-        double drift;                        /* maximum drift of a node's clock, normally 0.01 */
-        double clock[WORLD_NODES_MAX];       /* drift of each node's clock, -0.01 to 0.01; 0: random */
-        bool exclusive_data;                 /* the groups have exclusive data */
+        /* The settings `freeze-timeout` and `failover-delay` of all groups that have a single owner. */
+        span freeze_timeout, failover_delay;
+        bool uses_epoch;   /* Each group has a process that uses HAVEN_EPOCH as a fencing token. */
+        bool remote_start; /* a cloud provider moves the addresses of the groups */
+        double drift;      /* maximum drift of a node's clock, normally 0.01 */
+        double clock[WORLD_NODES_MAX]; /* drift of each node's clock, -0.01 to 0.01; 0: random */
+        /* The groups have data that only one node may use at a time, so a failover needs proof that the owner
+         * has stopped. */
+        bool exclusive_data;
         /* The number of groups, starting with group0, whose data is replicated to every node
          * (database.h). Cannot be combined with `exclusive_data`. */
         uint8_t replicated;
-        uint64_t asynchronous, never_promoted; /* bit i: node i; `asynchronous` implies `never_promoted` */
-        bool strict;                           /* a primary acknowledges no write without a replica */
-        uint64_t old_release; /* bit i: node i starts with the release of world_use_old_release() */
-        bool slow_databases;  /* messages between a core and its engine take up to 120 ms */
-        bool fence;           /* every node has a fence device */
-        bool fence_reboots;   /* a fenced node is powered on again */
-        double fence_fails;   /* probability that a fence device reports a failure */
-        bool unfence;         /* exclusive data requires storage access; see world_set_storage_access() */
+        /* Node masks of the asynchronous replicas, and of the replicas that are never promoted automatically.
+         * Asynchronous replicas count as both. */
+        uint64_t asynchronous, never_promoted;
+        bool strict; /* a primary acknowledges no write without a replica */
+        /* Mask of the nodes that start with an older haven release; see world_use_old_release(). */
+        uint64_t old_release;
+        bool slow_databases; /* messages between haven-core and the database take up to 120 ms */
+        bool fence;          /* every node has a fence device */
+        bool fence_reboots;  /* a fenced node is powered on again */
+        double fence_fails;  /* probability that a fence device reports a failure */
+        /* A node must be unfenced before it starts a group with exclusive data; see
+         * world_set_storage_access(). */
+        bool unfence;
         span watchdog;        /* watchdog timeout of every node; 0: no watchdog */
-        unsigned constraints; /* placement constraints, as a mask of WORDS_* */
+        unsigned constraints; /* placement constraints, as a mask of CONSTRAINT_* */
         bool locks;           /* a program on each node may request the lock */
         /* The last group runs on all nodes. Requires at least two groups, and `constraints` must be 0. */
         bool everywhere;
@@ -98,14 +110,16 @@ struct world_config {
 #define CONSTRAINT_RESTART  16U /* with CONSTRAINT_AFTER: group1 restarts with group0 */
 
 enum violation {
-        VIOLATION_TWO_OWNERS,    /* I1: two nodes hold one group */
-        VIOLATION_NO_OWNER,      /* I2: a group did not recover in time */
-        VIOLATION_NEEDLESS_MOVE, /* I2, I4, I5: a group moved without cause, or too often */
-        VIOLATION_TWO_LEADERS,   /* I3: two leaders in one term */
-        VIOLATION_DOCUMENT_FORK, /* I3: a committed version has two contents, or was lost */
-        VIOLATION_CONSTRAINT,    /* a placement or ordering constraint was broken */
-        VIOLATION_EPOCH_REUSED,  /* I1: an epoch that has ended runs again (rule 12) */
-        VIOLATION_LOST_WRITE,    /* I6: an acknowledged write was lost */
+        VIOLATION_TWO_OWNERS,    /* invariant I1: two nodes hold one group */
+        VIOLATION_NO_OWNER,      /* invariant I2: a group did not recover in time */
+        VIOLATION_NEEDLESS_MOVE, /* invariants I2, I4, I5: a group moved without cause, or too often */
+        VIOLATION_TWO_LEADERS,   /* invariant I3: two leaders in one term */
+        /* Invariant I3: a committed version of the replicated state was lost, or differs between nodes. */
+        VIOLATION_DOCUMENT_FORK,
+        VIOLATION_CONSTRAINT, /* a placement or ordering constraint was broken */
+        /* Invariant I1: a group runs under an epoch that has already ended (rule 12). */
+        VIOLATION_EPOCH_REUSED,
+        VIOLATION_LOST_WRITE,    /* invariant I6: an acknowledged write was lost */
         VIOLATION_MESSAGE_STORM, /* a node sent an excessive number of messages */
         VIOLATION_COUNT
 };
@@ -118,13 +132,13 @@ struct world;
 struct world *world_new(const struct world_config *config);
 void world_free(struct world *w);
 
-/* Runs the simulation for `length` of true time. */
+/* Runs the simulation for `length` of simulation time. */
 void world_run(struct world *w, span length);
-/* Runs the simulation until the cluster has settled, but at most for `most`. In a settled cluster, every
- * group is started on exactly one node, or on all of its nodes if it runs everywhere. Returns false on
- * timeout. */
+/* Runs the simulation until the cluster has settled, or until the timeout `most` expires. In a settled
+ * cluster, every group is started on exactly one node, or on all of its nodes if it runs everywhere. Returns
+ * false on timeout. */
 bool world_run_until_settled(struct world *w, span most);
-/* Returns the true time since the world was created. */
+/* Returns the simulation time since the world was created. */
 span world_now(const struct world *w);
 /* Prints the real state of each node and the groups that it runs, as an aid to reading a trace. */
 void world_print_state(const struct world *w, FILE *out);
@@ -137,13 +151,16 @@ void world_disable_random_faults(struct world *w);
 void world_enable_random_faults(struct world *w, const struct world_config *config);
 
 /* --- Network faults --- */
-void world_cut_link(struct world *w, uint8_t from, uint8_t to, uint8_t link, bool cut); /* in one direction */
-void world_cut_pair(struct world *w, uint8_t a, uint8_t b, bool cut); /* both directions, all links */
+/* Cuts or restores one heartbeat link in one direction. */
+void world_cut_link(struct world *w, uint8_t from, uint8_t to, uint8_t link, bool cut);
+/* Cuts or restores all heartbeat links between two nodes, in both directions. */
+void world_cut_pair(struct world *w, uint8_t a, uint8_t b, bool cut);
 /* Cuts or restores all links between `node` and the other nodes. */
 void world_isolate_node(struct world *w, uint8_t node, bool cut);
 /* Sets the additional delay of all future packets from `from` to `to`. */
 void world_set_link_delay(struct world *w, uint8_t from, uint8_t to, span more);
-/* Sets whether clients cannot reach the node. This affects only world_time_without_service(). */
+/* Makes the node unreachable for clients, or reachable again. This affects only
+ * world_time_without_service(). */
 void world_hide_from_clients(struct world *w, uint8_t node, bool hidden);
 void world_replay_packets(struct world *w); /* delivers some old packets again */
 void world_stop_flapping(struct world *w);
@@ -171,12 +188,15 @@ bool world_restore_state(struct world *w, uint8_t node);
 void world_use_old_release(struct world *w, uint8_t node);
 /* Upgrades a node from the older release while it is running, as `haven restart` does. */
 void world_use_current_release(struct world *w, uint8_t node);
-/* Makes each write of the node's state file take `more` longer, and fail if `fails` is set. */
+/* Delays each write of the node's state file by the duration `more`. If `fails` is set, the writes fail with
+ * ENOSPC. */
 void world_set_disk_fault(struct world *w, uint8_t node, span more, bool fails);
 
 /* --- Service faults --- */
 struct service_faults {
-        double start_fails, stop_fails;           /* probabilities, added to those of the world */
+        /* Probabilities that a start or a stop fails on this node. `start_fails` is added to
+         * world_config.start_fails. */
+        double start_fails, stop_fails;
         span start_delay, stop_delay;             /* additional duration, to simulate an action that hangs */
         span connect_delay;                       /* migrate_to takes this much longer to reach the target */
         enum cluster_action_type migration_fails; /* a migration step that always fails; 0: none */
@@ -193,20 +213,23 @@ void world_set_degraded(struct world *w, uint8_t node, uint8_t group, bool unfit
 /* Sets whether the node lacks a prerequisite of the group: a carrier, an interface or its own address. A
  * start on the node waits for the prerequisite. */
 void world_set_not_ready(struct world *w, uint8_t node, uint8_t group, bool unable);
-/* Sets whether the node's mirror has a backlog. With a backlog, the node does not become ready for a
- * switchover. If world_set_not_ready() is also in effect, the backlog is reported as the reason. */
+/* Sets whether the node has a backlog of mirrored files that it has yet to receive. With a backlog, the node
+ * does not become ready for a switchover. If world_set_not_ready() is also in effect, the backlog is reported
+ * as the reason. */
 void world_set_mirror_backlog(struct world *w, uint8_t node, uint8_t group, bool backlog);
 /* Lowers the node's score for all groups, as a health check with a penalty does. */
 void world_set_penalty(struct world *w, uint8_t node, uint16_t penalty);
 /* Sets whether the node has access to the storage. Initially, all nodes have access. */
 void world_set_storage_access(struct world *w, uint8_t node, bool access);
-/* sets whether an address probe detects another holder */
+/* Sets whether a node that probes a group's virtual IP before a start detects that another node is using
+ * it. */
 void world_set_conflict_detection(struct world *w, bool refuse);
 
 /* --- Programs that take a lock --- */
 /* Sets whether the simulated program on the node requests the lock. */
 void world_request_lock(struct world *w, uint8_t node, bool wants);
-void world_release_lock(struct world *w, uint8_t node); /* releases the lock, but keeps the request */
+/* Makes the node's program release the lock. Its request stays active, so it can get the lock again. */
+void world_release_lock(struct world *w, uint8_t node);
 uint32_t world_lock_id(void);
 
 /* --- Database faults, which apply to group0 if it has replicated data --- */
@@ -239,8 +262,8 @@ void world_issue_command(struct world *w, uint8_t node, struct cluster_command o
  *     2   group0 has another node order, and an `everywhere` group excludes the last node
  *     4   the last group is omitted
  *
- * The FILE_* flags below can be added. With `reload`, the running core reloads the file, but may reject it.
- * Otherwise the file takes effect when the next core starts. */
+ * The VARIANT_* flags below can be added. With `reload`, the running core reloads the file, but may reject
+ * it. Otherwise the file takes effect when the next core starts. */
 void world_configure_node(struct world *w, uint8_t node, uint32_t file, bool reload);
 /* Returns whether the running core still uses an earlier configuration, because a reload was rejected or not
  * requested. */
@@ -253,15 +276,18 @@ void world_add_node(struct world *w, uint8_t node, uint64_t nodes);
 uint64_t world_all_nodes(const struct world *w);
 /* Returns whether every running node in `nodes` has a committed voter list that equals `nodes`. */
 bool world_has_voters(const struct world *w, uint64_t nodes);
-#define VARIANT_LONG_TIMEOUT      8  /* `dead` is four times as long */
-#define VARIANT_FAST_TIMING       16 /* `heartbeat` and `dead` are scaled to two fifths */
-#define VARIANT_PLAIN_REPLICAS    64 /* without `asynchronous`, `never_promoted` and `strict` */
-#define VARIANT_TOGGLE_EVERYWHERE 32 /* inverts the `everywhere` setting of the last group */
+#define VARIANT_LONG_TIMEOUT 8  /* `dead` is four times as long */
+#define VARIANT_FAST_TIMING  16 /* `heartbeat` and `dead` are scaled to two fifths */
+/* Turns off asynchronous replicas, never-promoted replicas and strict mode. */
+#define VARIANT_PLAIN_REPLICAS 64
+/* Switches the last group between running on all nodes (`everywhere`) and having a single owner. */
+#define VARIANT_TOGGLE_EVERYWHERE 32
 #define VARIANT_COUNT             64
 /* The random schedules do not use this flag. */
 #define VARIANT_GROUP_RENAMED 128 /* group0 has another name, but the same resources */
 struct timing world_variant_timing(const struct world_config *c, uint32_t file);
-/* Returns whether the timing of configuration `file` is fully in effect on all running nodes. */
+/* Returns whether the heartbeat timing of the configuration variant `file` is fully in effect on all running
+ * nodes. */
 bool world_has_timing(const struct world *w, uint32_t file);
 /* Returns the lowest feature level in the replicated state of any running node. */
 uint8_t world_feature_level(const struct world *w);
@@ -270,8 +296,8 @@ void world_upgrade_outdated_nodes(struct world *w);
 /* Simulates `haven restart`: a new core of the given release continues from shared memory. Release 0 is the
  * current one, and release N supports N more feature levels. */
 void world_restart_with_release(struct world *w, uint8_t node, uint32_t release);
-/* Sets the release with which the node's next core starts. apply_release_settings() in machine.c defines
- * what each release supports. */
+/* Sets the haven release that the node runs after the next restart of haven-core. apply_release_settings() in
+ * machine.c defines what each release supports. */
 void world_set_next_release(struct world *w, uint8_t node, uint32_t release);
 /* Injects one random fault into the arbiter. */
 void world_inject_arbiter_fault(struct world *w);
@@ -283,38 +309,44 @@ enum arbiter_state_op {
         ARBITER_STATE_DELETE,  /* the state is lost */
         ARBITER_STATE_RELOAD   /* the arbiter restarts and reads its state again */
 };
-void world_change_arbiter_state(struct world *w, enum arbiter_state_op fate); /* witness and etcd only */
+/* Backs up, restores, deletes or reloads the arbiter's persistent state. The arbiter must be a witness or
+ * etcd. */
+void world_change_arbiter_state(struct world *w, enum arbiter_state_op fate);
 /* Cuts or restores the node's connection to the arbiter, which must be a witness, a disk or etcd. */
 void world_cut_arbiter_link(struct world *w, uint8_t node, bool cut);
 
 /* --- Queries about the real state of the world --- */
 bool world_is_powered(const struct world *w, uint8_t node);
-struct version world_arbiter_version(const struct world *w); /* the version that a strong arbiter stores */
-/* Returns the node that really holds the group (or WORLD_LOCK_INDEX), or NODE_NONE. If several nodes hold it,
- * returns the one with the lowest index. */
+/* Returns the version of the replicated state that the witness, etcd or arbiter disk stores. */
+struct version world_arbiter_version(const struct world *w);
+/* Returns the node that really holds the group, or NODE_NONE. Pass WORLD_LOCK_INDEX as `group` for the lock.
+ * If there are several holders, returns the one with the lowest index. */
 uint8_t world_group_holder(const struct world *w, uint8_t group);
 bool world_node_runs_group(const struct world *w, uint8_t node, uint8_t group);
 /* Returns whether the group runs everywhere according to the configuration of every running node. */
 bool world_is_everywhere_group(const struct world *w, uint8_t group);
 uint8_t world_leader(const struct world *w); /* the first running leader with a lease, or NODE_NONE */
-bool world_replicas_are_in_sync(const struct world *w); /* every synchronous set is as large as possible */
+/* Returns whether every database has as many synchronous replicas as the configuration and the powered nodes
+ * allow. */
+bool world_replicas_are_in_sync(const struct world *w);
 /* Returns the node's state machine, or NULL if its core is not running. */
 const struct cluster *world_node_cluster(const struct world *w, uint8_t node);
 uint32_t world_group_id(uint8_t group);
 /* Returns the epoch of the node's latest action on the group, such as its start. */
 struct epoch world_group_epoch(const struct world *w, uint8_t node, uint8_t group);
 span world_time_without_holder(const struct world *w, uint8_t group); /* total time without a holder */
-/* total time in which no holder served clients */
+/* Returns the total time during which no node served the group's clients. */
 span world_time_without_service(const struct world *w, uint8_t group);
-/* Returns the total length of the noticeable gaps between acknowledged writes. Requires replicated data. */
+/* Returns the total length of the gaps of more than 150 ms between acknowledged writes. Requires replicated
+ * data. */
 span world_write_stall_time(const struct world *w, uint8_t group);
-/* Returns when the node last started the group without resuming it. */
+/* Returns when the node last started the group. Resuming a frozen group does not count as a start. */
 span world_started_at(const struct world *w, uint8_t node, uint8_t group);
-/* the nodes that have finished a start */
+/* Returns the mask of the nodes that have finished starting the group since world_reset_stats(). */
 uint64_t world_nodes_that_served(const struct world *w, uint8_t group);
 uint32_t world_fence_attempt_count(const struct world *w); /* attempts to power a node off */
 bool world_is_frozen(const struct world *w, uint8_t node, uint8_t group);
-/* total time that a holder had no lease */
+/* Returns the total time during which a node held the group without a valid lease. */
 span world_time_without_lease(const struct world *w, uint8_t group);
 span world_split_brain_time(const struct world *w, uint8_t group); /* total time with several holders */
 /* longest single period with several holders of any group */
@@ -325,15 +357,16 @@ uint32_t world_move_count(const struct world *w, uint8_t group);
 uint32_t world_start_count(const struct world *w, uint8_t group); /* starts on all nodes together */
 /* Returns the highest rate at which any node has sent messages, per second and per peer. */
 uint32_t world_max_message_rate(const struct world *w);
-uint64_t world_step_count(const struct world *w); /* steps of all state machines */
-/* Resets the per-group times and counters above. */
+/* Returns the number of events that the state machines of all nodes have processed. */
+uint64_t world_step_count(const struct world *w);
+/* Resets the outage times, the split brain times, and the counts of moves, starts and fencing attempts. */
 void world_reset_stats(struct world *w);
 uint32_t world_violation_count(const struct world *w, enum violation v);
 /* Records a violation that the caller has detected. */
 void world_record_violation(struct world *w, enum violation v, const char *what);
 /* Returns how often a group got a second holder in a situation in which a weak arbiter cannot prevent that.
- * Such a situation exists while any node is cut off or paused, and for `dead` afterwards. These cases do not
- * count as violations. */
+ * Such a situation exists while any node is cut off or paused, and for one failure timeout afterwards. These
+ * cases do not count as violations. */
 uint32_t world_tolerated_split_count(const struct world *w);
 const char *world_violation_text(const struct world *w); /* the first violation; "" if none */
 /* Returns the event log entries of all nodes since the last call, one per line, as "NODE kind subject: text".

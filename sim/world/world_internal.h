@@ -1,8 +1,8 @@
-/* The internal data structures of a simulated world. Only the files world*.c use this header; all other code
- * uses world.h.
+/* The internal data structures of a simulated world. Only the files in sim/world use this header; all other
+ * code uses world.h.
  *
  *     world.c                creation, destruction and the event loop
- *     event_queue.c          random numbers, clocks, and the queue of future events (the agenda)
+ *     event_queue.c          random numbers, clocks, and the queue of future events
  *     machine.c              one node: its core, its disk and its groups
  *     supervisor.c           the supervisor, which releases groups when the lease ends
  *     network.c              packets: duplicates, delays, receive windows and replays
@@ -42,28 +42,32 @@ enum sim_event_type {
         SIM_EV_WATCHDOG,
         SIM_EV_BOOT,
         SIM_EV_GUEST,
-        SIM_EV_DB_TICK,    /* periodic work of an engine */
+        SIM_EV_DB_TICK,    /* periodic work of a simulated database */
         SIM_EV_DB_CONFIRM, /* a replica's confirmation reaches the primary */
-        SIM_EV_DB_REPORT,  /* an engine's report reaches the core */
+        SIM_EV_DB_REPORT,  /* a database's status report reaches haven-core */
 };
 
 /* A message in transit. The copies on all links and the copy that is kept for replay share one
  * reference-counted packet. */
 struct packet {
         uint32_t refcount;
-        struct packet *next;    /* link in the free list */
-        struct message message; /* unused parts are uninitialized; truncated if it has no `document` */
+        struct packet *next; /* link in the free list */
+        /* Unused parts are uninitialized. Memory for message.document is allocated only if
+         * message.has_document is set. */
+        struct message message;
 };
 
-/* An event of the simulation, which waits on the agenda until it is due. */
+/* An event of the simulation, which waits in the event queue until it is due. */
 struct sim_event {
-        int64_t at; /* true time */
+        int64_t at; /* simulation time at which the event is due, in microseconds */
         enum sim_event_type type;
         uint8_t node, from, link;
         uint8_t group;
         uint32_t serial;
-        uint32_t scheduled_at; /* low 32 bits of the true time at which the event was scheduled */
-        uint64_t incarnation;  /* `incarnation` of the core for which the event is meant */
+        uint32_t scheduled_at; /* low 32 bits of the simulation time at which the event was scheduled */
+        /* Normally identifies the haven-core process for which the event is meant. Some event types store
+         * another value here. */
+        uint64_t incarnation;
         union {
                 struct packet *packet;
                 void *data; /* private to the arbiter model */
@@ -71,12 +75,14 @@ struct sim_event {
         struct epoch epoch;
         enum cluster_event_type result;
         bool yes;
-        uint32_t next; /* slot + 1 of the next event that is queued for a paused core; 0: none */
+        /* Links the events that are queued for a paused haven-core: the next event's index in world.slot plus
+         * 1, or 0 at the end. */
+        uint32_t next;
 };
 
-/* An entry of the agenda heap. It refers to its event by slot number, so that heap operations do not move the
- * event. Events that are due at the same time fire in the order in which they were scheduled: by
- * `scheduled_at`, then by `sequence`. */
+/* An entry of the event queue, which is a binary heap. It refers to its event by slot number, so that heap
+ * operations do not move the event. Events that are due at the same time fire in the order in which they were
+ * scheduled: by `scheduled_at`, then by `sequence`. */
 struct event_queue_entry {
         int64_t at;
         uint32_t scheduled_at, sequence, slot;
@@ -84,20 +90,26 @@ struct event_queue_entry {
 
 /* The real state of one group on one machine. */
 struct sim_group_state {
-        bool exclusive;  /* the group's exclusive resources are active here */
-        bool everywhere; /* the group was started as an `everywhere` group */
+        /* The resources that may run on only one node at a time are active on this machine. */
+        bool exclusive;
+        bool everywhere; /* the group was started with the setting `everywhere` (all nodes) */
         bool starting, stopping;
         bool frozen;    /* the processes exist, but are frozen */
         bool waiting;   /* the start is waiting for a missing prerequisite */
         bool releasing; /* the core has begun to release the group, and has marked that in shared memory */
         bool orphan;    /* left by a havend that died, and unknown to any supervisor */
         struct epoch epoch;
-        struct epoch first_epoch; /* the epoch of the last start that was not a resumption */
-        int64_t started;          /* true time of the last start that was not a resumption */
-        span warm_time;           /* how long the warm part of the next start has taken */
-        span start_time;          /* how long a waiting start takes once it can proceed */
-        uint64_t job;             /* ID of the newest action; results of older ones are dropped */
-        instant lease_gate_end;   /* when the eBPF lease filter blocks the address, even if haven hangs */
+        /* The epoch under which the processes were started. Resuming a frozen group does not change it. */
+        struct epoch first_epoch;
+        /* Simulation time at which the processes were started. Resuming a frozen group does not change it. */
+        int64_t started;
+        /* Time spent on starting resources in advance (ACTION_WARM) for the next start of the group. */
+        span warm_time;
+        /* Duration of a start that is waiting for a prerequisite, counted from when the prerequisite is
+         * available. */
+        span start_time;
+        uint64_t job;           /* ID of the newest action; results of older ones are dropped */
+        instant lease_gate_end; /* when the eBPF lease filter blocks the address, even if haven hangs */
 };
 
 /* The state of the migrating guest (migration.h) on one machine. */
@@ -106,7 +118,7 @@ struct guest {
         bool complete;  /* the guest was started here, or migrate_from has succeeded */
         bool connected; /* a transfer to `target` is in progress */
         uint8_t target;
-        uint64_t attempt; /* the job of the latest migrate_to */
+        uint64_t attempt; /* action ID (sim_group_state.job) of the latest migrate_to */
         uint64_t agent;   /* equals `attempt` while the agent is running; otherwise 0 */
 };
 
@@ -118,10 +130,11 @@ struct sim_receive_window {
 
 struct machine {
         bool hidden; /* clients cannot reach the machine */
-        /* The event loop reads the first fields before every event, so they are kept together. */
+        /* The event loop reads the following fields before every event, so they are kept together for cache
+         * locality. */
         bool powered, core_up, paused, supervisor_paused;
-        int64_t due; /* true time of the next CLUSTER_EV_TIME */
-        /* true time at which the supervisor releases the groups, unless the lease is renewed */
+        int64_t due; /* simulation time of the next CLUSTER_EV_TIME */
+        /* simulation time at which the supervisor releases the groups, unless the lease is renewed */
         int64_t release_at;
 
         bool detached; /* no havend is running, but its shared memory state is kept */
@@ -135,42 +148,50 @@ struct machine {
         bool state_valid;
         bool saving;
         bool disk_fails;
-        int64_t save_retry_at; /* true time of the next attempt to save */
-        bool old_release;      /* runs the older release, which neither sends nor receives newer fields */
+        int64_t save_retry_at; /* simulation time of the next attempt to write the state file */
+        /* The node runs an older haven release, which does not know the newer message fields. */
+        bool old_release;
         span disk_delay;
         struct cluster_shared_state shared_state;
         struct sim_group_state held[GROUPS_AND_LOCK_MAX];
         struct guest guest;
         bool requests_lock; /* the node's program requests the lock */
-        uint32_t waiting;   /* slot + 1 of the first packet queued for a paused core; 0: none */
+        /* The first packet that is queued while haven-core is paused: its index in world.slot plus 1, or 0 if
+         * there is none. */
+        uint32_t waiting;
         bool degraded[WORLD_GROUPS_MAX], not_ready[WORLD_GROUPS_MAX], backlog[WORLD_GROUPS_MAX];
         bool lacks_storage;
-        span release_late; /* random extra delay of the supervisor's next release */
+        /* Random additional delay before the supervisor next releases the groups of an expired lease. */
+        span release_late;
         struct service_faults faults;
         uint32_t release;          /* the haven release, as for world_set_next_release() */
         uint32_t variant;          /* the configuration on disk, as for world_configure_node() */
         uint32_t loaded_variant;   /* the configuration that the core has loaded */
         uint64_t configured_nodes; /* bit i: the configuration lists node i */
-        uint8_t settings_used;     /* index into the node's two entries of world.settings */
-        uint32_t sent_count;       /* messages sent in the current second of true time */
+        uint8_t settings_used;     /* which of the node's two entries in world.settings is in effect */
+        uint32_t sent_count;       /* messages sent in the current second of simulation time */
         int64_t sent_second;
-        struct version seen, seen_committed; /* versions of the replicated state after the previous step */
+        /* The newest and the committed version of the replicated state, as of the previous invariant
+         * check. */
+        struct version seen, seen_committed;
         bool seen_leading;
         uint32_t seen_term;
         uint64_t backup_boot; /* the boot counter that belongs to `backup` */
 
         /* The large fields come last. */
         struct sim_receive_window window[WORLD_NODES_MAX];
-        struct cluster_state disk, writing, backup; /* `backup` is a backup of `disk` */
+        /* The content of the state file: as stored, as currently being written, and as backed up. */
+        struct cluster_state disk, writing, backup;
 };
 
 /* The packets that wait in the sender's kernel because the destination does not respond. */
 struct send_backlog {
-        int64_t since; /* true time */
+        int64_t since; /* simulation time at which the backlog was last emptied */
         uint32_t packets;
 };
 
-/* A committed version and a digest of its content, to check that one version never has two contents. */
+/* A committed version of the replicated state and a digest of its content, to check that one version never
+ * has two contents. */
 struct commit_record {
         struct version version;
         uint64_t digest;
@@ -179,7 +200,8 @@ struct commit_record {
 
 struct world {
         struct world_config config;
-        struct cluster_settings (*settings)[2]; /* two per node, so that a reload can be rejected */
+        /* Two per node: the settings in effect, and a spare entry for a reload, which may be rejected. */
+        struct cluster_settings (*settings)[2];
         uint64_t random;
         int64_t now;
         uint64_t sequence;
@@ -189,8 +211,8 @@ struct world {
         span delay[WORLD_NODES_MAX][WORLD_NODES_MAX];
         void *arbiter_state;
         struct sim_database_group *databases; /* one per group with replicated data; NULL: no such group */
-        /* Some node has used VARIANT_PLAIN_REPLICAS, which turns off the replica settings. The checks of
-         * replica_invariants.h then do not apply. */
+        /* Some node has used VARIANT_PLAIN_REPLICAS, which turns off asynchronous replicas, never-promoted
+         * replicas and strict mode. The checks of replica_invariants.h then do not apply. */
         bool was_plain;
         uint64_t manually_promoted; /* nodes that an operator has promoted */
         uint32_t flapping;          /* generation number; flap events of earlier generations are ignored */
@@ -213,15 +235,18 @@ struct world {
         int64_t unwritten[WORLD_GROUPS_MAX], written_at[WORLD_GROUPS_MAX];
         uint64_t servers[GROUPS_AND_LOCK_MAX];
         uint32_t fencings;
-        struct epoch served[GROUPS_AND_LOCK_MAX];    /* the highest epoch whose start has finished */
+        /* highest epoch under which each group has finished starting */
+        struct epoch served[GROUPS_AND_LOCK_MAX];
         int64_t started[GROUPS_AND_LOCK_MAX];        /* when each group was last started or restarted */
         int64_t holder_lost_at[GROUPS_AND_LOCK_MAX]; /* when each group last lost a holder */
         uint32_t moves[GROUPS_AND_LOCK_MAX];
         uint8_t last_holder[GROUPS_AND_LOCK_MAX];
         struct commit_record commit[COMMITS_MAX];
         uint32_t commit_count;
-        struct version committed;  /* the newest version that any leader has committed */
-        uint32_t max_message_rate; /* see world_max_message_rate() */
+        /* the newest version of the replicated state that any leader has committed */
+        struct version committed;
+        /* highest number of messages per second and per peer that any node has sent */
+        uint32_t max_message_rate;
         uint32_t violations[VIOLATION_COUNT], tolerated_splits;
         uint64_t steps, packets;
         char violation[256];
@@ -236,17 +261,17 @@ bool world_random_bool(struct world *w, double p);
 span world_random_span(struct world *w, span from, span to);
 /* Returns the current time on the machine's clock. */
 instant machine_clock(const struct world *w, const struct machine *m);
-/* Returns the true time at which the machine's clock will show `t`. */
+/* Returns the simulation time at which the machine's clock will show `t`. */
 int64_t machine_to_world_time(const struct machine *m, instant t);
-/* Schedules `h` after the delay `in`. The agenda takes ownership of the packet reference or the data in
- * `h`. */
+/* Schedules the event `h` after the delay `in`. The event queue takes ownership of the packet reference or
+ * the data in `h`. */
 void world_schedule_event(struct world *w, span in, struct sim_event h);
 struct sim_event world_pop_event(struct world *w); /* removes the earliest event, which must exist */
 /* Queues `h` for a paused core. The event behaves as if its delivery were retried every 200 us until
  * machine_end_pause() is called. */
 void machine_defer_event(struct world *w, struct machine *m, const struct sim_event *h);
-/* Ends the pause of the core. Each queued event is delivered at its first retry at or after the true time
- * `from`. */
+/* Ends the pause of haven-core, and reschedules the events that machine_defer_event() has queued. Each is
+ * delivered at the first of its 200 us retries that is not before the simulation time `from`. */
 void machine_end_pause(struct world *w, struct machine *m, int64_t from);
 
 /* --- Machine --- */
@@ -311,7 +336,7 @@ void world_send_message(struct world *w, uint8_t from, uint8_t to, const struct 
 void world_deliver_packet(struct world *w, const struct sim_event *h);
 void world_unref_packet(struct world *w, struct packet *p); /* drops one reference; `p` may be NULL */
 void world_free_packet_pool(struct world *w);
-bool world_all_links_cut(const struct world *w, uint8_t from, uint8_t to); /* all links are cut */
+bool world_all_links_cut(const struct world *w, uint8_t from, uint8_t to);
 void world_on_flap(struct world *w, const struct sim_event *h);
 
 /* --- Real state and invariants --- */
@@ -321,8 +346,8 @@ void world_record_node_violation(struct world *w, enum violation v, const char *
 /* Returns the number of nodes that hold the group. *ret_first is set to the first holder, if any. *ret_second
  * is set to the last holder if there are several. */
 int world_count_holders(const struct world *w, uint8_t g, uint8_t *ret_first, uint8_t *ret_second);
-/* Updates the time statistics up to the true time `until`. Must be called before any change that affects
- * them. */
+/* Updates the time statistics up to the simulation time `until`. Must be called before any change that
+ * affects them. */
 void world_update_time_stats(struct world *w, int64_t until);
 /* Records the current time in `last_partition` if any node is cut off or paused. Must be called before such a
  * fault ends. */

@@ -20,10 +20,11 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-/* Interval at which a `watch` client is sent the cluster state (a view) even if nothing changes. */
+/* Interval at which subscribers (the request `watch`) are sent the cluster status even if nothing changes.
+ * The same timer checks for idle clients. */
 #define TICK_MS 1000
-/* Delay between an event and the update that `watch` clients are sent, so that a burst of events produces
- * only one update. */
+/* Delay between an event and the status update that is sent to subscribers, so that a burst of events
+ * produces only one update. */
 #define DEBOUNCE_MS 50
 
 struct api {
@@ -37,7 +38,7 @@ struct api {
         char path[sizeof(((struct sockaddr_un *)NULL)->sun_path)];
         struct api_client *client[API_CLIENTS_MAX]; /* NULL marks a free slot. */
         int client_count;
-        struct view view; /* Scratch space; a view is too large for the stack. */
+        struct view view; /* Buffer for building a status snapshot, which is too large for the stack. */
         char text[API_TEXT_SIZE];
 };
 
@@ -57,8 +58,8 @@ static json_t *wrap_in_object(const char *key, json_t *value)
         return json;
 }
 
-/* Zeroes the view, except for the unused entries of `group` and the whole array `problem`. These arrays are
- * large, and pages that are never written occupy no physical memory. */
+/* Zeroes the status snapshot, except for the unused entries of `group` and the whole array `problem`. These
+ * arrays are large, and pages that are never written occupy no physical memory. */
 static void clear_view(struct view *v)
 {
         size_t used = offsetof(struct view, group) + (size_t)v->group_count * sizeof(v->group[0]);
@@ -75,8 +76,8 @@ static json_t *current_view_json(struct api *api)
         return view_to_json(&api->view);
 }
 
-/* Sends the current view to all `watch` clients. A client that has not read the previous view is skipped,
- * because it needs only the latest state. */
+/* Sends the cluster status to all clients that have subscribed with `watch`. A client that has not yet read
+ * the previous status is skipped, because it needs only the latest one. */
 static void broadcast_view(struct api *api)
 {
         char *text = NULL;
@@ -93,7 +94,9 @@ static void broadcast_view(struct api *api)
                         assert(text);
                         json_decref(json);
                         n = strlen(text);
-                        text[n++] = '\n'; /* Overwrites the NUL; the text is sent by length. */
+                        /* Replace the NUL with a newline. No terminator is needed, because the length is
+                         * passed explicitly. */
+                        text[n++] = '\n';
                 }
                 api_client_send_bytes(c, text, n);
         }
@@ -508,7 +511,8 @@ int api_new(uv_loop_t *loop, const char *path, const struct api_hooks *hooks, vo
         uv_timer_init(loop, &api->debounce);
         api->handles = 3;
         api->server.data = api->tick.data = api->debounce.data = api;
-        /* libuv writes with write(2), so a client that has disconnected would otherwise kill the process. */
+        /* libuv writes with write(2), so writing to a client that has disconnected raises SIGPIPE, which
+         * would kill the process. */
         signal(SIGPIPE, SIG_IGN);
         int error = listen_on(api, path);
         if (error) {

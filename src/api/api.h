@@ -36,7 +36,8 @@
 #include <jansson.h>
 #include <uv.h>
 
-#define API_VERSION 1 /* Incremented when a member is renamed or changes its meaning. */
+/* Incremented when a JSON member of the control socket protocol is renamed or changes its meaning. */
+#define API_VERSION 1
 
 /* Maximum length of a request line, and size of a client's input buffer. */
 #define API_REQUEST_SIZE_MAX (64 * 1024)
@@ -54,14 +55,15 @@ struct api_reply;
 enum api_access {
         API_ACCESS_NONE,
         API_ACCESS_READ,
-        /* May also send the routine commands that request_is_routine_command() accepts, even on a read-only
-         * socket. Each such command must name the user who issued it in its member `who`. */
+        /* The client may send queries, and also the routine commands that request_is_routine_command()
+         * accepts, even on a read-only socket. Each such command must name the user who issued it in its
+         * member `who`. */
         API_ACCESS_ROUTINE,
         API_ACCESS_FULL,
 };
 
 struct api_hooks {
-        /* Fills `ret_view` with the current state. The caller has zeroed the view. */
+        /* Fills `ret_view` with a snapshot of the cluster's status. The caller has zeroed the view. */
         void (*view)(void *user, struct view *ret_view);
         /* Explains the placement of `group` in `text`. Returns 0, or a negative errno with the error message
          * in `text`. */
@@ -92,7 +94,7 @@ struct api_hooks {
         enum api_access (*get_access)(void *user, const struct peer_credentials *who);
         /* The socket is read-only: commands are refused even from clients with API_ACCESS_FULL. */
         bool read_only;
-        /* Called before `command` to report which client sent the command. May be NULL. */
+        /* Called before the hook `command` to report which client sent the command. May be NULL. */
         void (*on_command)(void *user, const struct request *c, const struct peer_credentials *by);
 };
 
@@ -120,7 +122,8 @@ void api_reply_mark_unchanged(struct api_reply *reply);
  * code from an errno, this function lets the caller choose the code. */
 void api_reply_error(struct api_reply *reply, enum api_error code, const char *text);
 
-/* Answers a command with `value` as the member `key`, and frees `reply`. Takes over the reference. */
+/* Answers a command with a JSON response that contains `value` under `key`, and frees `reply`. Takes over the
+ * reference to `value`. */
 void api_reply_object(struct api_reply *reply, const char *key, json_t *value);
 
 /* Responds to a request for the events of all nodes, and frees `reply`. `events` is an array of events,
@@ -131,7 +134,8 @@ void api_reply_events(struct api_reply *reply, json_t *events, json_t *silent);
 /* Sends an event to the clients that follow events. The event must already be in the journal. */
 void api_broadcast_event(struct api *api, const struct view_event *e);
 
-/* Returns true if any client has subscribed to the view with `watch`. */
+/* Returns true if any client has subscribed to status updates with the request `watch`. */
 bool api_has_view_subscribers(const struct api *api);
-/* Schedules an update of the view for the clients that have subscribed to it. */
+/* Schedules sending the current cluster status to the clients that have subscribed with the request
+ * `watch`. */
 void api_notify_view_changed(struct api *api);

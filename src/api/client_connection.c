@@ -91,7 +91,8 @@ void api_client_send_bytes(struct api_client *c, const char *bytes, size_t n)
         if (n == 0)
                 return;
         /* Disconnect a client that lets too much output pile up. The limit does not apply if nothing is
-         * queued yet, because a single response can be larger, for example a table of 10 000 servers. */
+         * queued yet, because a single response can be larger, for example a load balancer's table of 10 000
+         * real servers. */
         size_t unread = uv_stream_get_write_queue_size((uv_stream_t *)&c->pipe);
         if (unread > 0 && unread + n > API_UNREAD_BYTES_MAX) {
                 log_warning(
@@ -119,7 +120,9 @@ void api_client_send(struct api_client *c, json_t *json)
 
         assert(text);
         size_t n = strlen(text);
-        text[n] = '\n'; /* Overwrites the NUL; the line is sent by length. */
+        /* Replace the NUL with a newline. No terminator is needed, because the length is passed
+         * explicitly. */
+        text[n] = '\n';
         api_client_send_bytes(c, text, n + 1);
         free(text);
         json_decref(json);
@@ -207,8 +210,8 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buffer)
         }
         if (n < 0 && n != UV_ENOBUFS) {
                 /* Drop the client after a read error. Also drop a client that has subscribed to events or
-                 * views and has sent EOF. Otherwise its slot would stay occupied until the next write to it
-                 * fails. */
+                 * status updates and has sent EOF. Otherwise its slot would stay occupied until the next
+                 * write to it fails. */
                 api_client_close(c);
                 return;
         }

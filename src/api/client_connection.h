@@ -20,7 +20,7 @@ struct api_client {
         /* Idle time: the time since the client last sent or read anything. Time during which the event loop
          * was not running is not counted. */
         span idle_time;
-        bool working;     /* api_client_process_input() is running. */
+        bool working;     /* api_client_process_input() is running. Used to detect a recursive call. */
         bool read_paused; /* Reading is paused, because the input buffer is full of unanswered requests. */
         bool ended;       /* No more requests will arrive. Close once all responses have been sent. */
         bool closing;

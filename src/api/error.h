@@ -31,7 +31,7 @@ enum api_error {
         API_ERROR_LOCK_LOST,
 };
 
-/* Returns the generic code for a negative errno. */
+/* Returns the generic API error code for a negative errno. */
 enum api_error api_error_from_errno(int error);
 /* Returns a new error response: {"ok": false, "error": TEXT, "code": CODE}. */
 json_t *api_error_response(enum api_error code, const char *text);

@@ -15,7 +15,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-/* Largest file that is read back. It allows for one line beyond the size limit. */
+/* Size of the largest event log file that is loaded at startup: the rotation size plus one line. */
 #define FILE_SIZE_MAX    (JOURNAL_SIZE_MAX + JOURNAL_LINE_MAX)
 #define INITIAL_CAPACITY (32 * 1024)
 
@@ -110,7 +110,8 @@ static int load_log_file(struct journal *j, const char *path, char *buffer)
                 return 0;
         ssize_t n = file_read(path, buffer, FILE_SIZE_MAX);
         if (n == -EFBIG)
-                /* The file is too large to be haven's own. Ignore it; the next rotation replaces it. */
+                /* haven never writes an event log this large. Ignore the file; the next rotation replaces
+                 * it. */
                 return 0;
         if (n < 0)
                 return (int)n;

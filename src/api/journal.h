@@ -12,8 +12,11 @@
 
 #include "api/view.h"
 
-#define JOURNAL_SIZE_MAX (1024 * 1024) /* Size of one file, about five thousand events. */
-#define JOURNAL_READ_MAX 1000 /* Events per read, which takes a few milliseconds in the event loop. */
+/* Size in bytes at which the event log file is rotated. This is about five thousand events. */
+#define JOURNAL_SIZE_MAX (1024 * 1024)
+/* Maximum number of events that journal_read() returns. Reading that many blocks the event loop for a few
+ * milliseconds. */
+#define JOURNAL_READ_MAX 1000
 
 struct journal;
 
@@ -22,7 +25,7 @@ int journal_open(const char *path, struct journal **ret_journal);
 /* Frees the journal after waiting at most two seconds for pending writes. */
 void journal_close(struct journal *j);
 
-/* The members of struct view_event that the caller provides. */
+/* The input of journal_append(): the fields of a new event, except for its sequence number. */
 struct journal_entry {
         int64_t wall_us;
         const char *kind, *code, *subject, *text;

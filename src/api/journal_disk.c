@@ -32,7 +32,7 @@ struct journal_disk {
                 /* Reference count. The caller of journal_disk_open() and the worker thread each hold one
                  * reference, because a hung disk can keep the thread running after journal_disk_close(). */
                 refcount;
-        /* The remaining fields belong to the thread. */
+        /* Only the worker thread uses the remaining fields. */
         char path[PATH_MAX];
         char old_path[PATH_MAX];
         int fd;

@@ -11,8 +11,8 @@ struct styled_output {
         bool colour;
 };
 
-/* Returns the colour for a state in a view. An unknown state, such as one from a newer havend, gets
- * STYLE_NONE. */
+/* Returns the colour for a state name, such as "online" or "failed". An unknown state, such as one from a
+ * newer havend, gets STYLE_NONE. */
 enum text_style print_style_for_state(const char *state);
 /* Returns "primary" for the JSON value "leads" and "replica" for "follows". Any other role or state is
  * returned unchanged. */

@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
-/* The members that a request can have, as bit flags in the order of `param_names`. */
+/* The JSON members that a request can have, as bit flags in the order of `param_names`. */
 enum request_param {
         PARAM_GROUP = 1U << 0,
         PARAM_NODE = 1U << 1,
@@ -89,7 +89,7 @@ static int find_param(const char *name)
 }
 
 /* Validates `value` as a name, and copies it to `name`. Returns NULL on success, or a description of the
- * expected value for the error message. Most of the take_*() functions below report errors in the same
+ * expected value for the error message. Most of the parse_*() functions below report errors in the same
  * way. */
 static const char *parse_name(const json_t *value, char name[NAME_SIZE])
 {

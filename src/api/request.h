@@ -39,12 +39,12 @@ enum request_type {
         REQUEST_SILENCE,
         REQUEST_DISABLE,
         REQUEST_ENABLE,
-        REQUEST_CHECKS, /* Read-only, despite its position in this list. */
+        REQUEST_CHECKS, /* A query that changes nothing, although it is listed among the commands. */
         REQUEST_DRAIN,
         REQUEST_UNDRAIN,
         REQUEST_DRILL,
         REQUEST_UNLOCK,   /* `group` holds the name of a lock. */
-        REQUEST_SIMULATE, /* Read-only, despite its position in this list. */
+        REQUEST_SIMULATE, /* A query that changes nothing, although it is listed among the commands. */
         REQUEST_DATABASE, /* Read-only if `operation` is "status". */
         REQUEST_ADMIN,    /* Sent by haven-admin. */
         REQUEST_DETACH,
@@ -57,15 +57,16 @@ struct request {
         char group[NAME_SIZE];
         char node[NAME_SIZE];
         char resource[96];
-        /* The member "for": how long the command stays in effect; 0 means until it is undone. For reload, the
-         * time within which the new configuration must be confirmed. */
+        /* The JSON member "for": how long the command stays in effect; 0 means until it is undone. For
+         * reload, the time within which the new configuration must be confirmed. */
         span duration;
         char text[64];
-        /* The monitored object, as in "web" (a watch), "web:http" (a service), "web:http@10.1.0.1" or
-         * "@10.1.0.1" (a host). */
+        /* The monitored object that the command applies to: "web" (a `watch` section of the configuration),
+         * "web:http" (one of its services), "web:http@10.1.0.1" (that service on one host) or "@10.1.0.1" (a
+         * host). */
         char about[160];
         char who[32];
-        char operation[NAME_SIZE]; /* For database and admin: the name of the subcommand. */
+        char operation[NAME_SIZE]; /* For the requests `database` and `admin`: the name of the subcommand. */
         char server[64]; /* For drain and undrain: the real server's address, with or without a port. */
         bool on;         /* For maintenance: whether to turn it on or off. */
         bool follow;     /* For events: keep sending new events. */
@@ -73,8 +74,9 @@ struct request {
         /* For move: use the target node's copy of the data, and accept the loss of any writes that this copy
          * lacks. */
         bool accept_loss;
-        int count;      /* For events: the maximum number to return. */
-        uint64_t after; /* For events: return only those with a higher number. */
+        int count; /* For the request `events`: the maximum number of events to return. */
+        /* For the request `events`: return only events whose sequence number is higher than this. */
+        uint64_t after;
 };
 
 #define REQUEST_EVENTS_DEFAULT 20

@@ -1,4 +1,4 @@
-/* Looks up nodes and groups in a view by name. */
+/* Looks up nodes and groups in a snapshot of the cluster status (struct view) by name. */
 #include "api/view.h"
 
 #include <string.h>

@@ -13,8 +13,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define VIEW_CODE_SIZE                                                                                       \
-        32 /* Buffer size for a machine-readable reason code: a name from cluster/reason_code.h, or "". */
+/* Buffer size for a machine-readable reason code: a name from cluster/reason_code.h, or "". */
+#define VIEW_CODE_SIZE 32
 
 struct view_link {
         char name[64]; /* For example "eth0 10.0.0.2", or only the address. */
@@ -61,8 +61,10 @@ struct view_check {
 /* The state, on one node, of a group that runs on all of its nodes at once (`everywhere = yes`). */
 struct view_group_instance {
         char node[NAME_SIZE];
-        char state[16];           /* As in struct view_group. */
-        int64_t since_us, age_us; /* As in struct view_group. */
+        char state[16]; /* The group's state on this node, with the same values as view_group.state. */
+        /* The UTC time at which the group started on this node (0 if unknown), and the time since then (-1 if
+         * unknown). */
+        int64_t since_us, age_us;
 };
 
 /* The result of the last failover drill (a test failover that an operator started) of a group. */
@@ -95,7 +97,8 @@ struct view_replica {
         bool asynchronous, never_promoted;
         int64_t delay_us;  /* The configured replication delay; 0 if there is none. */
         uint64_t position; /* Replication position, which grows with each write; 0 if unknown. */
-        int64_t behind;    /* Lag behind the primary in the group's `copies_unit`; -1 if unknown. */
+        /* Replication lag in bytes or transactions, as given by view_group.copies_unit; -1 if unknown. */
+        int64_t behind;
         /* Lag in seconds, which only the node that runs the group knows; -1 if unknown. */
         int64_t behind_seconds;
         /* Upper bound on how stale a read from this replica can be; -1 if unknown or if the copy is on
@@ -118,7 +121,7 @@ struct view_failover_forecast {
                 SURVIVES_UNKNOWN,
                 SURVIVES_YES,
                 SURVIVES_NO
-        } answer;                     /* SURVIVES_UNKNOWN also if the group is not running. */
+        } answer;                     /* The answer is also SURVIVES_UNKNOWN if the group is not running. */
         char node[NAME_SIZE];         /* The node that would take over, or "". */
         char text[PROBLEM_TEXT_SIZE]; /* Why the answer is not SURVIVES_YES, or "". */
         /* Conditions that the failover depends on but that haven cannot test in advance, separated by "; ".
@@ -126,7 +129,8 @@ struct view_failover_forecast {
         char unverified[VIEW_UNVERIFIED_TEXT_SIZE];
 };
 
-/* A prediction of whether a short disturbance would freeze the group on its active node, or restart it. */
+/* A prediction of what a short pause or network outage would do to the group on its active node. Its
+ * processes are either frozen and later resumed, or stopped and restarted. */
 struct view_freezing {
         bool configured; /* The group's own settings and resource types allow freezing. */
         bool possible;
@@ -138,7 +142,7 @@ struct view_group {
         char state[16]; /* started, starting, stopping, stopped, failed or blocked. */
         char code[VIEW_CODE_SIZE];
         char text[352]; /* The reason why the group is not started, and the command that fixes it; or "". */
-        char node[NAME_SIZE]; /* The owner, or "". */
+        char node[NAME_SIZE]; /* The node to which the group is assigned, or "". */
         char epoch[24]; /* Identifies the current assignment of the group to its owner: "TERM.N", or "". */
         /* UTC time at which the group started on its owner; 0 if it is not started or the time is unknown. */
         int64_t since_us;
@@ -167,7 +171,7 @@ struct view_group {
                 resource[RESOURCES_MAX];
         int check_count;
         struct view_check check[CHECKS_MAX];
-        char copies_unit[16]; /* "bytes" or "transactions". */
+        char copies_unit[16]; /* The unit of the replication lag: "bytes" or "transactions". */
         int replica_count;    /* 0 if the group has no replicated data. */
         struct view_replica replica[NODES_MAX];
 };
@@ -204,15 +208,17 @@ struct view_timing {
         int64_t heartbeat_us, dead_us;
         int64_t held_us;  /* Longest event loop iteration since haven-core started. */
         bool chosen;      /* The timing is auto-tuned. The remaining fields are valid only in that case. */
-        int64_t least_us; /* Lower bound of the timeout. */
-        int64_t could_us; /* The value to which the timeout will fall if delays do not get worse. */
-        /* The value to which the timeout would fall if the delay described in `cause` had not occurred. */
+        int64_t least_us; /* The shortest failure timeout that automatic tuning may choose. */
+        int64_t could_us; /* The value to which the failure timeout will fall if delays do not get worse. */
+        /* The value to which the failure timeout would fall if the delay described in `cause` had not
+         * occurred. */
         int64_t without_us;
         char cause[200]; /* Description of the longest recent delay; "" if there was none. */
         int64_t late_us;
-        int64_t wall_us; /* Time of that delay (CLOCK_REALTIME). */
-        /* The lower bound of the timeout that follows from the restart time of a group that cannot be frozen,
-         * and a description of its cause; 0 and "" if there is no such bound. */
+        int64_t wall_us; /* Time of the delay that `cause` describes (CLOCK_REALTIME). */
+        /* If a group restarts slowly and cannot be frozen, a false failover is costly, so automatic tuning
+         * keeps the failure timeout at or above this value. `restart_cause` describes the reason. The fields
+         * are 0 and "" if there is no such group. */
         int64_t restart_least_us;
         char restart_cause[200];
 };
@@ -221,7 +227,7 @@ struct view_timing {
 
 /* A protection or feature that this node lacks the privileges for. */
 struct view_unavailable_feature {
-        char name[24]; /* From protection_name(). */
+        char name[24]; /* The name of the feature, from protection_name(). */
         char text[PROTECTION_TEXT_SIZE];
 };
 
@@ -243,9 +249,9 @@ struct view {
         char quorum_code[VIEW_CODE_SIZE];
         char arbiter_code[VIEW_CODE_SIZE];
         char arbiter[16];       /* Type of the arbiter, such as none or ping. */
-        char strength[8];       /* weak or strong. */
+        char strength[8];       /* "strong" if the quorum setup prevents split brain, otherwise "weak". */
         char arbiter_text[256]; /* A description of the arbiter's last response. */
-        int64_t arbiter_age_us; /* Time since that response; -1 if there has been none. */
+        int64_t arbiter_age_us; /* Time since the arbiter's last response; -1 if there has been none. */
         int votes, votes_needed;
         char survives[320]; /* For example "can tolerate 1 more node failure". */
         /* Names a group that one node failure would stop even though the cluster keeps its quorum, as in "if
@@ -253,8 +259,10 @@ struct view {
         char stops[160];
         /* A sentence for the operator that says whether split brain is possible with this quorum setup. */
         char promise[160];
-        char gate[16];       /* This node's eBPF lease filter: in-force, incomplete, impossible or off. */
-        char gate_text[200]; /* The interfaces that the filter covers, or why it is not active. */
+        /* The state of the eBPF filter that blocks this node's virtual IPs when its lease expires: in-force,
+         * incomplete, impossible or off. */
+        char gate[16];
+        char gate_text[200]; /* The interfaces that the eBPF lease filter covers, or why it is not active. */
         /* A description of the heartbeat timing in effect, and of the configured timing if that differs. */
         char timing[200];
         bool timing_pending; /* The configured timing is not in effect yet. */
@@ -272,7 +280,7 @@ struct view {
         int watch_count;
         struct view_watch watch[WATCHES_MAX];
         int alerts_waiting;    /* Number of undelivered notifications. */
-        char alerts_text[420]; /* The reason why they are undelivered, or "". */
+        char alerts_text[420]; /* The reason why notifications are undelivered, or "". */
         int refusal_count;
         struct view_rejected_packets refusal[VIEW_REJECT_REASONS_MAX];
         int unavailable_count;
@@ -282,9 +290,9 @@ struct view {
         char health[12];
         int problem_count, problems_omitted;
         struct problem
-                /* The confirmed problems come first, sorted by severity, and then the unconfirmed ones. This
-                 * array must be the last member, because clear_view() in api.c skips everything from here
-                 * on. */
+                /* The confirmed problems (those that have persisted long enough to count) come first, sorted
+                 * by severity, and then the unconfirmed ones. This array must be the last member, because
+                 * clear_view() in api.c skips everything from here on. */
                 problem[VIEW_PROBLEMS_MAX];
 };
 

@@ -1,4 +1,5 @@
-/* Compares two views and prints one line for each difference, for the command-line tool. */
+/* Compares two snapshots of the cluster status (struct view) and prints one line for each difference, for the
+ * command-line tool. */
 #include "api/view_text.h"
 
 #include "api/print.h"
@@ -63,8 +64,9 @@ static bool has_confirmed_problem(const struct view *v, const struct problem *p)
         return false;
 }
 
-/* Prints the problems that are confirmed in `v` but not in `other`. They are printed as new problems if
- * `are_new` is set, and otherwise as gone. Returns the number of lines. */
+/* Prints the confirmed problems that the status snapshot `v` has and the snapshot `other` lacks. If `are_new`
+ * is set, they are printed with their cause, and otherwise as no longer listed. Returns the number of
+ * lines. */
 static int print_problem_changes(const struct view *v, const struct view *other, bool are_new, FILE *to)
 {
         char place[PROBLEM_SUBJECT_SIZE],

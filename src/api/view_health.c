@@ -12,7 +12,8 @@ static const char *const severity_labels[] = {[SEVERITY_WARNING] = "warning",
                                               [SEVERITY_REDUNDANCY_LOST] = "redundancy lost",
                                               [SEVERITY_SERVICE_DOWN] = "service down"};
 
-/* Counts the confirmed problems, which are at the beginning of the list. */
+/* Counts the problems that have persisted long enough to be confirmed. They are at the beginning of the
+ * list. */
 static int count_confirmed(const struct view *v)
 {
         int n = 0;

@@ -8,8 +8,8 @@ enum view_health { HEALTH_OK, HEALTH_WARNING, HEALTH_CRITICAL, HEALTH_UNKNOWN };
 
 /* Returns the overall health. A value of `health` that this release does not know yields HEALTH_UNKNOWN. */
 enum view_health view_get_health(const struct view *v);
-/* Prints a summary line, followed by all problems, including the unconfirmed ones. `now_us` is the current
- * UTC time. */
+/* Prints a summary line, followed by all problems, including those that are too recent to be confirmed.
+ * `now_us` is the current UTC time. */
 void view_print_health(const struct view *v, int64_t now_us, bool colour, FILE *to);
 /* Prints a heading, the confirmed problems and an empty line. Prints nothing if there are no confirmed
  * problems. */

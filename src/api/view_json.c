@@ -1,4 +1,5 @@
-/* Encodes views and events as JSON in haven-core, and decodes them in its clients. */
+/* Encodes status snapshots (struct view) and events as JSON in haven-core, and decodes them in its
+ * clients. */
 #include "api/view_json.h"
 
 #include "api/view_problems.h"

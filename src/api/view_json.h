@@ -1,4 +1,5 @@
-/* Converts views and events to and from JSON, the only form in which they leave haven-core.
+/* Converts status snapshots (views) and events to and from JSON, the only form in which they leave
+ * haven-core.
  *
  * The member names are a public interface that scripts, the dashboard and haven(8) rely on. Members may be
  * added, but never renamed. A string may contain invalid UTF-8, for example when it quotes the response of a

@@ -1,4 +1,5 @@
-/* Converts the list of problems in a view to and from JSON. Called by view_json.c. */
+/* Converts the list of problems in a status snapshot (struct view) to and from JSON. Called by
+ * view_json.c. */
 #include "api/view_problems.h"
 
 #include "api/view_json.h"

@@ -1,4 +1,4 @@
-/* The list of problems as part of the JSON form of a view. Used by view_json.c. */
+/* Converts the list of problems in a status snapshot (struct view) to and from JSON. Used by view_json.c. */
 #pragma once
 
 #include "api/view.h"

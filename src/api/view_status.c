@@ -1,5 +1,5 @@
-/* Prints the output of 'haven status': the problems, the cluster, and its nodes, groups, locks and
- * watches. */
+/* Prints the output of 'haven status': the problems, the cluster, and its nodes, groups, locks and monitored
+ * services (watches). */
 #include "api/print.h"
 
 #include "api/view_health.h"
@@ -45,7 +45,8 @@ static void print_time(const struct styled_output *p, int64_t wall_us)
         fputs(text, p->to);
 }
 
-/* Ends the timing line with the restart time that determines the failure timeout. */
+/* Completes the "timing" line of the status. Explains that the failure timeout cannot be shorter because a
+ * group takes long to restart. */
 static void print_timeout_floor(const struct styled_output *p, const struct view_timing *s)
 {
         char limit[SPAN_TEXT_SIZE];
@@ -117,8 +118,8 @@ static void print_lease_gate(const struct styled_output *p, const struct view *v
         fputc('\n', p->to);
 }
 
-/* Prints only the names of the unavailable features. The log and the JSON output have the cause and the
- * remedy of each. */
+/* Prints only the names of the features for which havend lacks the privileges. The log and the JSON output
+ * have the cause and the remedy of each. */
 static void print_unavailable_features(const struct styled_output *p, const struct view *v)
 {
         if (v->unavailable_count == 0)
@@ -180,8 +181,9 @@ static void print_cluster(const struct styled_output *p, const struct view *v)
                 print_label(p, "tolerance");
                 print_styled(p, v->votes > v->votes_needed && !v->stops[0] ? STYLE_NONE : STYLE_WARN,
                              v->survives);
-                /* Append `stops` unless the message already contains it. An empty `stops` is skipped too,
-                 * because strstr() always finds the empty string. */
+                /* Append `stops`, which names a group that one node failure would stop, unless the message
+                 * already contains it. An empty `stops` is skipped too, because strstr() always finds the
+                 * empty string. */
                 if (!strstr(v->survives, v->stops)) {
                         print_styled(p, STYLE_WARN, "; but ");
                         print_styled(p, STYLE_WARN, v->stops);
@@ -199,7 +201,7 @@ static void print_cluster(const struct styled_output *p, const struct view *v)
         /* Earlier releases of havend do not report the timing values. */
         if (v->speed.chosen || (v->speed.dead_us > 0 && !v->timing_pending))
                 print_timing(p, &v->speed);
-        if (v->gate[0]) /* Earlier releases of havend do not report the filter. */
+        if (v->gate[0]) /* Earlier releases of havend do not report the state of the eBPF lease filter. */
                 print_lease_gate(p, v);
         print_unavailable_features(p, v);
         if (v->maintenance) {
@@ -313,7 +315,7 @@ static void print_resources(const struct styled_output *p, const struct view_gro
         for (int i = 0; i < g->resource_count; i++) {
                 const struct view_resource *r = &g->resource[i];
                 if (!quiet && is_state(r->state, "unknown") && !r->text[0])
-                        continue; /* Only the owner knows this resource's state. */
+                        continue; /* Only the node that runs the group knows this resource's state. */
                 if (quiet) {
                         print_spaces(p, i == 0 ? indent : 0);
                         fputs(i == 0 ? "" : ", ", p->to);
@@ -451,8 +453,8 @@ static void print_failover_forecast(const struct styled_output *p, const struct 
         fputc('\n', p->to);
 }
 
-/* Prints only an obstacle that the group's own section of the configuration does not reveal. `haven explain`
- * shows all obstacles. */
+/* Prints why the group cannot be frozen during a short fault, but only if its own settings would allow
+ * freezing. `haven explain` shows the reason in all cases. */
 static void print_freeze_obstacle(const struct styled_output *p, const struct view_freezing *f, int indent)
 {
         if (!f->configured || f->possible)

@@ -1,4 +1,4 @@
-/* Prints views and events as text for operators. Used by the command-line tool.
+/* Prints status snapshots (views) and events as text for operators. Used by the command-line tool.
  *
  * These functions have no effect other than their output. Control characters in text from other sources are
  * replaced, so that the response of a checked server cannot manipulate the terminal. No line ends in spaces.

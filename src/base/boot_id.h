@@ -8,6 +8,6 @@
 #define BOOT_ID_SIZE   40
 
 /* Stores the boot ID in `id` as a string, including the kernel's trailing newline. The newline must stay,
- * because it is part of the mirror's manifest and of haven-web's session file. Returns the length of the
- * string, or a negative errno, in which case `id` is empty. Does not wait for a disk. */
+ * because the ID is stored in that form in haven-mirror's manifest and in haven-web's session file. Returns
+ * the length of the string, or a negative errno, in which case `id` is empty. Does not wait for a disk. */
 ssize_t boot_id_read(char id[static BOOT_ID_SIZE]);

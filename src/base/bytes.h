@@ -49,6 +49,6 @@ const uint8_t *reader_get_bytes(struct reader *r, size_t n);
  * bytes with its terminator. The string is sanitized with text_sanitize(), because it can come from another
  * machine or an older release. */
 void reader_get_text(struct reader *r, char *text, size_t size);
-/* Initializes `ret_content` as a separate reader for the content of the next part. That reader is empty if
- * the part is truncated. */
+/* Consumes the next part, which is a 16-bit length followed by that many bytes. Initializes `ret_content` as
+ * a separate reader for those bytes. That reader is empty if the part is truncated. */
 void reader_get_part(struct reader *r, struct reader *ret_content);

@@ -1,6 +1,6 @@
 /* Syncs the parent directory of a file to disk, for code that creates, renames or removes files. */
 
-/* Syncs a directory, so that changes to its entries survive a power failure. */
+/* Calls fsync() on the parent directory, so that changes to its entries survive a power failure. */
 #include "base/directory.h"
 
 #include <errno.h>

@@ -68,11 +68,12 @@ static void disable_copy_on_write(int fd)
         if (ioctl(fd, FS_IOC_GETFLAGS, &flags) == -1 || flags & FS_NOCOW_FL)
                 return;
         flags |= FS_NOCOW_FL;
-        (void)ioctl(fd, FS_IOC_SETFLAGS, &flags); /* Other file systems neither support nor need the flag. */
+        /* Ignore errors. File systems without copy-on-write neither support nor need the flag. */
+        (void)ioctl(fd, FS_IOC_SETFLAGS, &flags);
 }
 
-/* Opens the spare file and, if there is space, reserves blocks for `capacity` bytes. Returns the descriptor
- * or a negative errno. */
+/* Opens PATH.spare, which receives the next content of the file, and reserves blocks for `capacity` bytes if
+ * the disk has space. Returns the descriptor or a negative errno. */
 static int open_spare_file(const char *spare, size_t capacity, mode_t mode)
 {
         int fd = open(spare, O_WRONLY | O_CREAT | O_CLOEXEC, mode);
@@ -123,8 +124,9 @@ int file_replace_preallocated(const char *path, const void *bytes, size_t n, siz
                 return -errno;
         error = directory_sync_parent(path);
         if (error) {
-                /* On disk, `path` might still refer to the old file, which is now the spare. Remove the spare
-                 * so that the next call does not overwrite that file. */
+                /* The exchange of the names might not have reached the disk. After a power failure, `path`
+                 * could then refer to the file that is now the spare. Unlink the spare, so that the next call
+                 * does not overwrite that file in place. */
                 unlink(spare);
                 return error;
         }

@@ -9,8 +9,8 @@
 ssize_t file_read(const char *path, void *buffer, size_t size);
 
 /* Replaces `path` atomically, so that after a power failure the file has either the old or the new content.
- * Writes PATH.new, syncs it, renames it, and syncs the directory. Returns 0 or a negative errno. After an
- * error, `path` is unchanged, unless only the final sync of the directory failed. */
+ * Writes PATH.new, flushes it with fsync(), renames it, and flushes the directory. Returns 0 or a negative
+ * errno. After an error, `path` is unchanged, unless only the final fsync() of the directory failed. */
 int file_replace(const char *path, const void *bytes, size_t n, mode_t mode);
 
 /* Replaces `path` like file_replace(), but also works on a full disk. A second file, PATH.spare, reserves

@@ -10,7 +10,8 @@
 
 #include <uv.h>
 
-/* A callback for uv_close() that frees a handle which was allocated by itself. */
+/* A callback for uv_close() that frees a handle with its own heap allocation, one that is not embedded in a
+ * struct. */
 void loop_free_handle(uv_handle_t *handle);
 /* A callback for uv_close() that frees `handle->data`, the struct in which the handle is embedded. */
 void loop_free_data(uv_handle_t *handle);
@@ -20,7 +21,7 @@ typedef void loop_timer_fn(void *user);
 
 /* Creates a timer that is not set yet. Returns NULL if memory runs out. */
 struct loop_timer *loop_timer_new(uv_loop_t *loop, loop_timer_fn *on_time, void *user);
-/* Makes the timer fire once after `in`, replacing any earlier setting. */
+/* Makes the timer fire once after the delay `in`, replacing any earlier setting. */
 void loop_timer_set(struct loop_timer *t, span in);
 /* Makes the timer fire in a later iteration of the event loop, at most a millisecond from now. Use this
  * function to continue long work without blocking the loop.

@@ -18,8 +18,9 @@ typedef struct {
         int64_t us;
 } span;
 
-#define INSTANT_NEVER    ((instant){INT64_MAX}) /* Later than every other instant. */
-#define INSTANT_LONG_AGO ((instant){0}) /* The time of boot; used for events that have not happened yet. */
+#define INSTANT_NEVER ((instant){INT64_MAX}) /* Later than every other instant. */
+/* The time of boot. Used as the "last time" of something that has never happened. */
+#define INSTANT_LONG_AGO ((instant){0})
 #define SPAN_ZERO        ((span){0})
 /* Longer than any uptime, but safe to add without overflow. */
 #define SPAN_FOREVER ((span){INT64_MAX / 4})

@@ -114,7 +114,8 @@ static void buffer_line(enum log_level level, const char *line)
         sink.n += n + 2;
 }
 
-/* Writes the buffered messages in order. Returns false if the receiver cannot accept another message. */
+/* Writes the buffered messages in order. Returns false if syslog or standard error cannot accept another
+ * message. */
 static bool write_buffered_lines(void)
 {
         char *at = sink.buffer, *end = sink.buffer + sink.n;

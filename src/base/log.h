@@ -17,7 +17,7 @@ enum log_level { LOG_LEVEL_ERROR, LOG_LEVEL_WARNING, LOG_LEVEL_INFO, LOG_LEVEL_D
  * After this call, logging does not wait for the receiver. A message that cannot be written immediately is
  * buffered and written before the next one. If the buffer is full, the message is dropped. */
 void log_open(const char *name, bool to_stderr, enum log_level most);
-/* Writes buffered messages if the receiver accepts data again. */
+/* Writes the buffered log messages, as far as syslog or standard error accepts them without blocking. */
 void log_flush(void);
 void log_line(enum log_level level, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void log_line_va(enum log_level level, const char *format, va_list args)

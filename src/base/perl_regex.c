@@ -50,7 +50,7 @@ struct perl_regex *perl_regex_compile(const char *expect, char *why, size_t why_
                 return NULL;
         }
         pcre2_set_newline(context, PCRE2_NEWLINE_LF);
-        /* With these options, invalid UTF-8 in the subject matches nothing, but the rest of the subject is
+        /* With these options, invalid UTF-8 in the searched text matches nothing, but the rest of the text is
          * still searched. */
         const uint32_t letters = PCRE2_UTF | PCRE2_UCP | PCRE2_MATCH_INVALID_UTF;
         pcre2_code *code =

@@ -1,7 +1,7 @@
 /* Keeps the list of secrets that this process knows, and replaces them in text before the text is logged or
  * shown. */
 
-/* The process-wide table of secrets, and their replacement in text. */
+/* One entry in the process-wide table of strings that redact_secrets() replaces. */
 #include "base/redact.h"
 
 #include <pthread.h>
@@ -14,8 +14,8 @@ struct secret {
         char text[];
 };
 
-/* The secrets, in one list for each first byte. Longer secrets come first, because one secret can be a prefix
- * of another. */
+/* Linked lists of the secrets, indexed by the first byte of the secret. Longer secrets come first, because
+ * one secret can be a prefix of another. */
 static struct secret *secrets[256];
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 

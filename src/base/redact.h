@@ -13,7 +13,6 @@
  * in ordinary text. */
 #define REDACT_LENGTH_MIN 6
 
-/* Adds a copy of `secret` to the table. */
 /* Adds a copy of the secret, which has `length` bytes, to the list of strings that redact_secrets()
  * replaces. */
 void redact_add_secret(const char *secret, size_t length);

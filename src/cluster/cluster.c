@@ -122,15 +122,16 @@ void cluster_log(struct cluster *c, enum log_event_type kind, enum reason_code c
         va_list args;
 
         if (output->log_count == CLUSTER_LOG_ENTRIES_MAX)
-                /* Drop further log entries. The first entries of a step are the ones that name the cause. */
+                /* The log buffer of this step is full. Drop the new entry and keep the earlier ones, because
+                 * they name the cause. */
                 return;
         struct cluster_log_entry *n = &output->log[output->log_count++];
         n->type = kind;
         n->code = code;
         n->epoch = (struct epoch){0};
         text_copy(n->subject, sizeof(n->subject), subject);
-        /* Lock events are only traced, because locks change hands often and haven-core logs their holders
-         * itself. */
+        /* Downgrade lock events to trace messages, because locks change hands often and haven-core logs their
+         * holders itself. */
         if (subject[0] == LOCK_NAME_PREFIX)
                 n->type = EVENT_TRACE;
         va_start(args, format);
@@ -187,7 +188,8 @@ const struct cluster_shared_state *cluster_get_shared_state(const struct cluster
         return &c->shared;
 }
 
-/* Updates the values for shared memory, including the epochs that this node holds and has sealed. */
+/* Updates the values for shared memory, including each group's current epoch and the highest epoch that has
+ * ended on this node. */
 static void update_shared_state(struct cluster *c)
 {
         struct cluster_shared_state *p = &c->shared;
@@ -325,8 +327,8 @@ void cluster_init(struct cluster *c, const struct cluster_settings *settings,
         c->leader_heard = start->now;
         c->shared = start->shared;
         if (start->shared.is_leader)
-                /* The previous haven-core was the leader until an unknown time, so assume the latest possible
-                 * one (rule 5). */
+                /* The previous haven-core was the leader and may have granted leases until it exited. That
+                 * time is unknown, so assume that it was just now (rule 5). */
                 c->shared.last_ack = start->now;
         c->next_command_id = 1;
         memset(c->sent, 0, settings->node_count * sizeof(c->sent[0]));
@@ -344,7 +346,9 @@ void cluster_init(struct cluster *c, const struct cluster_settings *settings,
          * leadership. A restart of haven-core is no reason to change the leader. */
         if (start->shared.is_leader && c->valid && start->shared.term == c->state.term)
                 c->campaign_due = start->now;
-        else /* Stagger by node index, or nodes that start together would all be candidates at once. */
+        else
+                /* Stagger the first election timeout by node index, or nodes that start together would all be
+                 * candidates at once. */
                 c->campaign_due =
                         instant_add(start->now, span_add(c->timing.election,
                                                          span_multiply(c->timing.stagger, settings->self)));
@@ -372,8 +376,9 @@ static void detect_own_pause(struct cluster *c)
          * that this node was not listening, so the gap does not count as silence of the peers. */
         span missed = gap.us > 2 * c->timing.heartbeat.us ? gap : SPAN_ZERO;
         if (timing_uses_retransmission(&c->timing) && c->tuning.stalled_at.us == c->now.us)
-                /* With retransmission enabled, `dead` may be shorter than two heartbeat intervals. Also
-                 * discount a shorter pause that tuning_measure_wakeup_delay() has just measured. */
+                /* With retransmission enabled, the failure timeout may be shorter than two heartbeat
+                 * intervals. Even a shorter pause of this node, as measured by tuning_measure_wakeup_delay(),
+                 * must then not count as silence of the peers. */
                 missed = span_max(missed, c->tuning.stall);
         if (missed.us)
                 for (uint8_t i = 0; i < c->settings->node_count; i++)
@@ -394,8 +399,8 @@ void cluster_step(struct cluster *c, const struct cluster_event *event, struct c
         tuning_measure_wakeup_delay(c);
         restart_cost_record_pause(c);
         if (event->type == CLUSTER_EV_DUPLICATE) {
-                /* A duplicate shows only that its link works. That requires no action before the next
-                 * deadline, so the rest of the step is skipped. */
+                /* A duplicate of a message shows only that its link works. That requires no action before the
+                 * next deadline, so the rest of the step is skipped. */
                 cluster_receive_duplicate(c, event->from, event->link);
                 return;
         }
@@ -496,7 +501,8 @@ bool cluster_is_group_parked(const struct cluster *c, uint8_t group)
         return is_parked(c, group);
 }
 
-/* Moves what the peers have reported about each group to the group's new index. */
+/* A reload can change the indices of groups. Moves the peers' reports on each group to that group's index in
+ * `next`. */
 static void renumber_peer_reports(struct cluster *c, const struct cluster_settings *next)
 {
         struct peer_group_status was[CLUSTER_GROUPS_MAX] = {0};

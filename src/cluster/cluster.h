@@ -53,7 +53,7 @@ enum cluster_on_failure {
         CLUSTER_ON_FAILURE_STANDBY,
 };
 
-/* The state in which the leader first records a group. */
+/* The state in which a newly configured group begins (setting `initial-state`). */
 enum cluster_initial_state { CLUSTER_INITIAL_STARTED, CLUSTER_INITIAL_STOPPED, CLUSTER_INITIAL_MAINTENANCE };
 
 /* The configuration of one group. */
@@ -61,24 +61,36 @@ struct cluster_group {
         char name[CLUSTER_NAME_SIZE];
         uint32_t id; /* text_hash(name) */
         uint8_t node_count;
-        uint8_t node[CLUSTER_NODES_MAX];        /* node indices, in order of preference */
-        uint16_t preference[CLUSTER_NODES_MAX]; /* score of each entry in `node`, before penalties */
+        uint8_t node[CLUSTER_NODES_MAX]; /* node indices, in order of preference */
+        /* Preference score of each entry in `node`, before the penalties of failing health checks are
+         * subtracted. */
+        uint16_t preference[CLUSTER_NODES_MAX];
         enum cluster_failback failback;
         span failback_after; /* delay for FAILBACK_DELAYED */
-        span forgive_after;  /* how long a failure record lasts; 0: until `haven clear` */
-        /* how long the group may stay frozen (freeze/freeze.h); 0: it is stopped instead */
+        /* How long the group stays marked as failed on a node; 0 means until `haven clear`. */
+        span forgive_after;
+        /* How long the group's processes may stay frozen after a loss of the lease or the network
+         * (freeze/freeze.h). With 0, the group is stopped instead of frozen. */
         span freeze_timeout;
         span failover_delay; /* how long after the owner's last heartbeat a failover may begin */
         bool mirrors;        /* the group replicates directories */
-        bool uses_epoch;     /* a process gets HAVEN_EPOCH, so it must not resume under another epoch */
-        bool remote_start;   /* a start sends requests that cannot be recalled, so a failback waits for it */
-        bool exclusive_data; /* the group has exclusive data, so rules 14 and 15 apply */
-        bool accept_split;   /* setting `accept-split`: the operator accepts the risk of split brain */
-        bool everywhere;     /* runs on all of its nodes at once, without a lease (groups/everywhere.c) */
-        /* The group's `with` setting names another group. That group's node list and failback setting apply
-         * to both. */
+        /* A process of the group receives the epoch in HAVEN_EPOCH as a fencing token. If frozen, the group
+         * therefore cannot resume under another epoch. */
+        bool uses_epoch;
+        /* Starting the group sends requests that cannot be canceled, such as those to a cloud provider. A
+         * failback therefore waits until the start has finished. */
+        bool remote_start;
+        /* Only one node may use the group's data at a time. A failover therefore needs proof that the former
+         * owner has stopped (rules 14 and 15). */
+        bool exclusive_data;
+        bool accept_split; /* setting `accept-split`: the operator accepts the risk of split brain */
+        bool everywhere;   /* runs on all of its nodes at once, without a lease (groups/everywhere.c) */
+        /* This group is colocated with another group through its `with` setting, and uses that group's node
+         * list and failback setting. */
         bool inherits_placement;
-        bool lock;        /* a lock, which is in no configuration file (groups/lock.c) */
+        /* This entry is a cluster-wide lock that a program has requested, not a configured group
+         * (groups/lock.c). */
+        bool lock;
         uint16_t load;    /* how much of a node's capacity the group uses */
         int16_t priority; /* groups with a higher priority are placed first */
         /* Each of the group's nodes has a copy of its data (replication/replication.c). Such a group cannot
@@ -86,22 +98,29 @@ struct cluster_group {
         bool replicated;
         uint8_t sync_replicas_max; /* maximum number of synchronous replicas; 0: no limit */
         char position_unit[16];    /* unit of replication positions, such as "bytes"; may be empty */
-        uint64_t asynchronous;     /* bit i: the primary never waits for node i (K9) */
-        uint64_t never_promoted; /* bit i: only an operator promotes node i (K10); includes `asynchronous` */
-        bool strict;             /* no write is acknowledged without a replica (K11) */
+        /* Mask of the asynchronous replicas, for which the primary's commits never wait (replication rule
+         * K9). */
+        uint64_t asynchronous;
+        /* Mask of the replicas that only an operator may promote (replication rule K10). Includes the
+         * asynchronous replicas. */
+        uint64_t never_promoted;
+        /* The primary acknowledges no write while it has no synchronous replica (replication rule K11). */
+        bool strict;
         enum cluster_initial_state initial;
         enum cluster_on_failure on_failure;
         bool migrates; /* a switchover is a live migration, if possible (groups/migration.c) */
         bool fences_after_stop_failure;
-        uint8_t instances; /* with `everywhere`: maximum number of nodes (groups/instances.c); 0: no limit */
+        /* For a group with `everywhere`: the maximum number of nodes that run it at once
+         * (groups/instances.c); 0 means no limit. */
+        uint8_t instances;
         /* The remaining fields are masks of group indices. `with` and `apart` are symmetric. */
         /* Groups that must run on the same node as this group. The mask may include this group, but never
          * includes a group that runs everywhere. */
         uint64_t with;
         uint64_t apart; /* groups that never run on the same node as this group */
         uint64_t after; /* groups that start before this group and stop after it */
-        /* Groups that run everywhere and that this group needs. This group avoids the nodes on which any of
-         * them has failed. */
+        /* The groups that run on all nodes (`everywhere`) and that this group needs on its own node. This
+         * group avoids the nodes on which any of them has failed. */
         uint64_t with_everywhere;
         /* A subset of `after`. This group is restarted when one of these groups restarts or moves
          * (groups/restart_with.c). */
@@ -116,20 +135,24 @@ struct cluster_settings {
         uint8_t self;
         uint8_t node_count;
         char node_name[CLUSTER_NODES_MAX][CLUSTER_NAME_SIZE];
-        uint32_t node_id[CLUSTER_NODES_MAX];  /* text_hash(node_name) */
-        uint32_t capacity[CLUSTER_NODES_MAX]; /* 0: no limit */
-        uint64_t initial_standby; /* bit i: node i is in standby when the leader first records it */
+        uint32_t node_id[CLUSTER_NODES_MAX]; /* text_hash(node_name) */
+        /* maximum total `load` of the groups on each node; 0: no limit */
+        uint32_t capacity[CLUSTER_NODES_MAX];
+        /* Mask of the nodes that begin in standby when they first join the cluster. */
+        uint64_t initial_standby;
         uint8_t link_count;
         struct timing timing;
-        /* Length of one measurement round for the automatic tuning of `heartbeat` and `dead`
-         * (timing/delay_stats.h), normally TUNING_ROUND_LENGTH. With tuning, `timing` holds only the initial
-         * values. 0 turns the tuning off, so that `timing` applies unchanged. */
+        /* Length of one measurement period for the automatic tuning of the heartbeat interval and the failure
+         * timeout (timing/delay_stats.h), normally TUNING_ROUND_LENGTH. With tuning, `timing` holds only the
+         * initial values. 0 turns the tuning off, so that `timing` applies unchanged. */
         span tuning_round;
-        span tuning_min_dead;   /* lower limit for `dead` with automatic tuning */
-        bool tuning_min_is_set; /* the user has chosen that limit, so restart times do not raise it */
-        /* Set if the configuration file says nothing about the timing. The timing is then tuned automatically
-         * only under two conditions: the cluster was created with such a file, and all voters run a release
-         * that supports the tuning. */
+        span tuning_min_dead; /* shortest failure timeout that automatic tuning may choose */
+        /* The user has configured `tuning_min_dead`. The tuning then does not raise that minimum for groups
+         * that restart slowly. */
+        bool tuning_min_is_set;
+        /* Set if the configuration file says nothing about the heartbeat timing. The timing is then tuned
+         * automatically only under two conditions: the cluster was created with such a file, and all voters
+         * run a release that supports the tuning. */
         bool tuning_by_default;
         span warn; /* a link that is silent for this long is reported as late */
         /* How long after the end of its lease a former owner might still answer for a virtual IP, if it has
@@ -145,23 +168,28 @@ struct cluster_settings {
         uint8_t feature_level;
         /* The type of the arbiter, which has a vote only while the number of voters is even. */
         enum cluster_arbiter_type arbiter;
-        bool arbiter_stateless; /* a strong arbiter that does not store the replicated state (fence) */
-        uint32_t arbiter_id;    /* digest that identifies the arbiter */
-        span arbiter_dead;      /* a strong arbiter's own, longer failure timeout (disk); 0: none */
-        uint64_t vacant;        /* bit i: index i belongs to no node in the configuration file */
-        uint64_t fenceable;     /* bit i: a fence device can power off node i */
-        uint64_t unfencing;     /* bit i: node i must be unfenced before it uses exclusive data */
-        /* For each node, the unit of the delay before it is fenced. With a weak arbiter, the nodes wait for
-         * different multiples of this delay, so that they do not power each other off at the same time. */
+        /* The arbiter is strong, but does not store the replicated state. This is the case for the fence
+         * arbiter. */
+        bool arbiter_stateless;
+        uint32_t arbiter_id; /* digest that identifies the arbiter */
+        /* A longer failure timeout that applies only to the arbiter, such as a slow disk; 0 if there is
+         * none. */
+        span arbiter_dead;
+        uint64_t vacant;    /* bit i: index i belongs to no node in the configuration file */
+        uint64_t fenceable; /* bit i: a fence device can power off node i */
+        uint64_t unfencing; /* bit i: node i must be unfenced before it uses exclusive data */
+        /* For each node, the base delay before it is fenced. With a weak arbiter, both sides of a partition
+         * try to fence. They wait for different multiples of this delay, so that they do not power each other
+         * off at the same time. */
         span fence_delay[CLUSTER_NODES_MAX];
         uint8_t group_count;
         struct cluster_group group[CLUSTER_GROUPS_MAX];
 };
 
-/* What the primary's node has requested from the leader, and which replicas it has told the engine to wait
- * for (K6). */
+/* The synchronous set that the primary's node has requested from the leader, and the replicas that its
+ * database must wait for. Both survive a restart of haven-core (replication rule K6). */
 struct sync_set_request {
-        uint64_t requested; /* the requested synchronous set, as in struct replica_report */
+        uint64_t requested; /* mask of the nodes that should form the synchronous set */
         uint64_t wait;      /* replicas that must confirm each write before it is acknowledged */
         uint32_t serial;
 };
@@ -172,13 +200,14 @@ struct cluster_ownership {
         enum ownership_state state;
         struct epoch epoch;
         struct epoch sealed;
-        /* The owner's replication state in `epoch`. All zero for a group without replicated data. */
+        /* The owner's request to change the synchronous set, made under `epoch`. All zero for a group without
+         * replicated data. */
         struct sync_set_request sync_request;
         /* Set if `state` is OWNERSHIP_STARTING only because a new haven-core is adopting the group, which had
          * already started under the previous haven-core. */
         bool was_started;
-        /* The group is frozen. From the beginning of the freezing, `state` is OWNERSHIP_STOPPING, so that a
-         * restarted haven-core stops the group. */
+        /* The group's processes are frozen. As soon as freezing begins, `state` is recorded as
+         * OWNERSHIP_STOPPING, so that a restarted haven-core stops the group instead of adopting it. */
         bool frozen;
         char lock[CLUSTER_NAME_SIZE]; /* the lock's name, with LOCK_NAME_PREFIX; "" for a group */
 };
@@ -190,10 +219,11 @@ struct cluster_shared_state {
         instant last_ack; /* when this node last acknowledged a leader, was the leader, or started */
         bool is_leader;
         instant lease_end;
-        bool detached;  /* the node's groups need no lease (rule 39) */
+        /* The node is detached (`haven detach`), so its groups keep running without a lease (rule 39). */
+        bool detached;
         uint64_t heard; /* bit i: a message from node i has arrived since the supervisor started */
-        /* This node knows that its replicated state is the newest: no other node can have continued without
-         * it (K3). */
+        /* This node knows that its replicated state is the newest: the other nodes cannot have committed
+         * changes in this node's absence (replication rule K3). */
         bool has_newest_state;
         uint8_t ownership_count;
         struct cluster_ownership ownership[CLUSTER_GROUPS_MAX];
@@ -207,12 +237,16 @@ static inline instant cluster_release_deadline(const struct cluster_shared_state
 
 /* The persistent state, which the caller keeps in the state file. */
 struct cluster_state {
-        bool voter; /* false while a node that has lost its state waits to be readmitted (rule 6) */
+        /* Whether this node may vote. It is false from the loss of the state file until the leader readmits
+         * the node (rule 6). */
+        bool voter;
         uint32_t term;
         uint8_t voted_for; /* the vote in `term`; NODE_NONE: not cast */
         struct document document;
         struct version committed;
-        struct arbiter_watermark arbiter_watermark; /* what a strong arbiter has reported as stored */
+        /* The highest term and version that the arbiter has reported. Used to detect an arbiter that was
+         * restored from a backup. */
+        struct arbiter_watermark arbiter_watermark;
 };
 
 /* Copies the state, skipping the unused parts of the replicated state as document_copy() does. */
@@ -220,9 +254,13 @@ void cluster_state_copy(struct cluster_state *to, const struct cluster_state *fr
 
 struct cluster_start_params {
         struct incarnation incarnation;
-        bool state_valid;           /* false: the node has no vote until it is readmitted (rule 6) */
+        /* Whether the state file was valid. If not, the node cannot vote until the leader readmits it (rule
+         * 6). */
+        bool state_valid;
         struct cluster_state state; /* empty unless `state_valid` */
-        bool first_core; /* first haven-core of this supervisor, so nothing has been promised or started */
+        /* This is the first haven-core since havend started, so there are no leases or running groups to
+         * inherit from a previous one. */
+        bool first_core;
         /* Read from shared memory. For the first haven-core, `last_ack` is the start time of the
          * supervisor. */
         struct cluster_shared_state shared;
@@ -239,24 +277,29 @@ enum cluster_event_type {
          * belong. */
         CLUSTER_EV_WARMED,
         CLUSTER_EV_STARTED,
-        CLUSTER_EV_START_FAILED, /* all resources of the group have been stopped again */
+        /* The start has failed, and all resources of the group have been stopped again. */
+        CLUSTER_EV_START_FAILED,
         CLUSTER_EV_ADDRESS_CONFLICT, /* not started, because another host uses the group's address; nothing runs */
-        CLUSTER_EV_RELEASED,         /* the exclusive part has stopped; the warm part may still be stopping */
+        /* The resources that may run on only one node have stopped. The group's other resources may still be
+         * stopping. */
+        CLUSTER_EV_RELEASED,
         CLUSTER_EV_STOPPED,
         CLUSTER_EV_STOP_FAILED,
         CLUSTER_EV_FAILED, /* the running group has failed and cannot be recovered on this node */
-        /* The result of ACTION_FREEZE. Without `yes`, the group cannot be frozen, or can no longer be
-         * resumed. */
+        /* The result of ACTION_FREEZE. If the event's `yes` is false, the group cannot be frozen, or can no
+         * longer be resumed. */
         CLUSTER_EV_FROZEN,
         /* Reports this node's eligibility for the group. If `yes` is set, the node is eligible. Otherwise
          * `not_ready` decides: if it is set, the node cannot run the group at all; if not, the node is only
          * degraded, and other nodes are preferred. */
         CLUSTER_EV_ELIGIBILITY,
-        CLUSTER_EV_RESTARTING, /* `yes`: this node is restarting resources of the started group */
+        /* This node has begun (`yes` is true) or finished a local restart of resources of a running group. */
+        CLUSTER_EV_RESTARTING,
         /* An ACTION_MIGRATE_* has ended, and `yes` means success. After a failure on the source, the resource
          * is still running there. */
         CLUSTER_EV_MIGRATED,
-        /* On the source of a live migration: the resource may be gone, and must not be restarted here. */
+        /* Reported on the source of a live migration. The resource may have moved to the target, so it must
+         * not be restarted here. */
         CLUSTER_EV_MIGRATION_LOST,
         CLUSTER_EV_ARBITER, /* the reply to output.arbiter_request */
         CLUSTER_EV_COMMAND, /* a command from an operator on this node */
@@ -269,15 +312,18 @@ enum cluster_event_type {
         /* `wait` is the time after the end of a lease within which the watchdog resets this node; 0: the
          * watchdog is not armed. */
         CLUSTER_EV_WATCHDOG,
-        CLUSTER_EV_STORAGE, /* `yes`: this node has access to the storage that fencing protects */
+        /* Reports in `yes` whether this node has access to the shared storage from which fencing can cut it
+         * off. */
+        CLUSTER_EV_STORAGE,
         /* The next three events concern groups with replicated data. */
-        CLUSTER_EV_REPLICA_STATE, /* `replica_state`, `position`: the state of this node's copy of the data */
-        /* `primary_report`, `epoch`: a report from the primary on this node, sent after each change and once
-         * a second. */
+        /* Reports the state of this node's copy of the data, in the fields `replica_state` and `position`. */
+        CLUSTER_EV_REPLICA_STATE,
+        /* The database primary on this node reports the state of its replicas, in the fields `primary_report`
+         * and `epoch`. Sent after each change and once a second. */
         CLUSTER_EV_PRIMARY_REPORT,
-        /* The primary of `epoch` has exited, or could not be promoted. The group is stopped as after
-         * CLUSTER_EV_FAILED, but no failure is recorded, so `haven clear` is not needed (K5). For a lock: the
-         * program has released it. */
+        /* The database primary that ran under `epoch` has exited, or could not be promoted. The group is
+         * stopped as after CLUSTER_EV_FAILED, but no failure is recorded, so `haven clear` is not needed
+         * (replication rule K5). For a lock: the program has released it. */
         CLUSTER_EV_EPOCH_ENDED,
         /* `text` is the name of a lock, with LOCK_NAME_PREFIX. `yes`: a program on this node requests or
          * holds the lock. */
@@ -287,10 +333,10 @@ enum cluster_event_type {
 /* The state of the replicas, as reported by the primary on this node. The masks have one bit per node, and
  * never include this node. */
 struct primary_report {
-        /* The `revision` of the instructions (struct replication_instructions) that the engine had applied
+        /* The `revision` of the instructions (struct replication_instructions) that the database had applied
          * when it made this report. */
         uint32_t revision;
-        uint64_t awaited; /* replicas that had to confirm each write at that time */
+        uint64_t awaited; /* replicas that had to confirm each write when the report was made */
         /* The replicas in `awaited` that have confirmed everything that the primary had when it began to wait
          * for them. */
         uint64_t caught_up;
@@ -298,38 +344,44 @@ struct primary_report {
         uint64_t responsive;
 };
 
-/* An input for cluster_step(). In the comments below, a name in capitals is an event type (CLUSTER_EV_*) that
- * uses the field. */
+/* An input for cluster_step(). Most fields are used only by certain event types. */
 struct cluster_event {
         enum cluster_event_type type;
         instant now; /* read from the clock after the reported event happened (rule 19) */
         const struct message *message;
-        uint8_t from; /* DUPLICATE */
-        uint8_t link; /* MESSAGE, DUPLICATE */
+        uint8_t from; /* CLUSTER_EV_DUPLICATE: the node that sent the message */
+        /* CLUSTER_EV_MESSAGE, CLUSTER_EV_DUPLICATE: the heartbeat link on which the message arrived */
+        uint8_t link;
         uint32_t serial;
-        uint8_t error; /* SAVE_FAILED: errno */
+        uint8_t error; /* CLUSTER_EV_SAVE_FAILED: the errno of the failed write */
         uint8_t group; /* index into settings.group */
         /* If the event concerns a lock, this is text_hash() of the lock's name, including LOCK_NAME_PREFIX,
          * and `group` is ignored. Otherwise 0. */
         uint32_t lock;
         struct epoch epoch;
-        bool yes; /* ELIGIBILITY, FENCED, ARBITER (weak), and others as described above */
-        /* ELIGIBILITY without `yes`: a carrier, an interface or the node's own address is missing */
+        /* The event's boolean result, such as eligible, fenced, or vote granted by a weak arbiter. See enum
+         * cluster_event_type. */
+        bool yes;
+        /* For CLUSTER_EV_ELIGIBILITY with `yes` false: the node cannot run the group, because a carrier, an
+         * interface or its own address is missing. */
         bool not_ready;
-        bool files_missing; /* ELIGIBILITY without `yes`: the node lacks files that it needs first */
-        /* ARBITER: the time of the request, read from the clock before any part of the request was sent
-         * (rules 21 and 24). */
+        /* For CLUSTER_EV_ELIGIBILITY with `yes` false: the node lacks files that it needs before it can run
+         * the group. */
+        bool files_missing;
+        /* For CLUSTER_EV_ARBITER: the time of the request, read from the clock before any part of the request
+         * was sent (rules 21 and 24). */
         instant requested_at;
-        /* ARBITER (strong): the reply, or NULL if none arrived, in which case `text` gives the reason. */
+        /* For CLUSTER_EV_ARBITER: the reply of a strong arbiter, or NULL if none arrived, in which case
+         * `text` gives the reason. */
         const struct arbiter_reply *arbiter;
         struct cluster_command command;
-        uint8_t node;                          /* FENCED */
-        uint16_t penalty;                      /* PENALTY */
-        span wait;                             /* WATCHDOG */
-        enum replica_data_state replica_state; /* REPLICA_STATE */
-        uint64_t position;                     /* REPLICA_STATE; 0: unknown */
-        struct primary_report primary_report;  /* PRIMARY_REPORT */
-        const char *text;                      /* explanation for operators; may be NULL */
+        uint8_t node;     /* CLUSTER_EV_FENCED: the node that was to be powered off */
+        uint16_t penalty; /* CLUSTER_EV_PENALTY: the reduction of this node's preference score */
+        span wait;        /* CLUSTER_EV_WATCHDOG: longest time from the end of a lease to the reset */
+        enum replica_data_state replica_state; /* for CLUSTER_EV_REPLICA_STATE */
+        uint64_t position; /* CLUSTER_EV_REPLICA_STATE: the replication position; 0 if unknown */
+        struct primary_report primary_report; /* for CLUSTER_EV_PRIMARY_REPORT */
+        const char *text;                     /* explanation for operators; may be NULL */
 };
 
 enum cluster_action_type {
@@ -348,8 +400,8 @@ enum cluster_action_type {
         ACTION_MIGRATE_FROM,
         /* Mark the group as being released, but stop none of its resources until ACTION_STOP follows. */
         ACTION_STOP_LATER,
-        /* Remove the virtual IPs and freeze the processes. ACTION_START resumes the group if it has the same
-         * epoch, or has `parked` set. */
+        /* Remove the virtual IPs and freeze the processes. A later ACTION_START resumes the processes if that
+         * action has the same epoch, or has `parked` set. */
         ACTION_FREEZE,
         ACTION_FENCE /* power off `node` and verify it; the result is CLUSTER_EV_FENCED */
 };
@@ -357,18 +409,22 @@ enum cluster_action_type {
 struct cluster_action {
         enum cluster_action_type type;
         uint8_t group;
-        uint8_t node;  /* FENCE, MIGRATE_* */
+        uint8_t node;  /* the node to fence, or the other node of a live migration */
         uint32_t lock; /* the lock's ID if the group is a lock; otherwise 0 */
         struct epoch epoch;
-        bool probe;  /* START: the old owner has not confirmed its stop, so probe the addresses first */
-        bool parked; /* START: resume the group, which was frozen under an earlier epoch (rule 43) */
-        /* STOP: remove the addresses and report the release before stopping the rest (rule 45) */
+        /* For ACTION_START: the old owner has not confirmed its stop, so first probe whether the virtual IPs
+         * are still in use. */
+        bool probe;
+        /* For ACTION_START: resume the group, which was frozen under an earlier epoch (rule 43) */
+        bool parked;
+        /* For ACTION_STOP: remove the virtual IPs and report CLUSTER_EV_RELEASED before stopping the other
+         * resources (rule 45). */
         bool release_early;
 };
 
 /* The types of logged events. Each type has a stable name that scripts may rely on. */
 enum log_event_type {
-        EVENT_TRACE, /* log only */
+        EVENT_TRACE, /* written only to the log, not recorded as an event */
         EVENT_NODE_UP,
         EVENT_NODE_DOWN,
         EVENT_LINK,
@@ -389,7 +445,7 @@ enum log_event_type {
         EVENT_FENCE,
         EVENT_DISK_DOWN, /* a node cannot write its state */
         EVENT_DISK_UP,
-        EVENT_REPLICATION, /* which nodes have up-to-date data for a group */
+        EVENT_REPLICATION, /* the set of nodes with up-to-date data for a group has changed */
         EVENT_TIMING,      /* automatic tuning has changed `heartbeat` and `dead` */
 };
 const char *cluster_log_event_type_name(enum log_event_type kind);
@@ -398,7 +454,7 @@ const char *cluster_log_event_type_name(enum log_event_type kind);
 struct cluster_log_entry {
         enum log_event_type type;
         enum reason_code code;
-        struct epoch epoch;              /* EVENT_GROUP_STARTED only */
+        struct epoch epoch; /* for EVENT_GROUP_STARTED: the epoch under which the group started */
         char subject[CLUSTER_NAME_SIZE]; /* node or group; may be empty */
         char text[CLUSTER_TEXT_SIZE];
 };
@@ -428,12 +484,12 @@ struct completed_command {
         enum command_error error;
 };
 
-/* The output of one step: what the caller must do. The top of this file gives the order. */
+/* The output of cluster_step(): what the caller must do. The top of this file gives the order. */
 struct cluster_output {
         uint64_t send_to; /* bit i: a message must be sent to node i now */
         bool save;        /* the persistent state has changed; see cluster_state_to_save() */
         bool exit;        /* this node has left the cluster: exit after sending the messages */
-        /* The replicated state on disk numbers the nodes differently than the settings, or has more nodes.
+        /* The replicated state on disk assigns other node indices than the settings do, or has more nodes.
          * haven-core must be restarted with settings that use this numbering. */
         bool renumber;
         /* The request to send to the arbiter after shared memory has been updated; ARBITER_NO_REQUEST: none.
@@ -455,7 +511,7 @@ size_t cluster_size(void);
  * memory state requires: adopting the groups that are running, and completing the stops that had begun. */
 void cluster_init(struct cluster *c, const struct cluster_settings *settings,
                   const struct cluster_start_params *start, struct cluster_output *output);
-/* Processes one event, and overwrites *ret_todo with what the caller must do. */
+/* Processes one event, and overwrites *ret_output with what the caller must do. */
 void cluster_step(struct cluster *c, const struct cluster_event *event, struct cluster_output *ret_output);
 
 /* Returns the latest time at which the caller must deliver CLUSTER_EV_TIME. */
@@ -481,7 +537,8 @@ void cluster_state_to_save(struct cluster *c, struct cluster_state *ret_state, u
 int cluster_reconfigure(struct cluster *c, const struct cluster_settings *settings);
 /* Returns whether any part of the group with this ID (not index) may be running on this node. */
 bool cluster_holds_group(const struct cluster *c, uint32_t group);
-/* Returns whether this node only keeps the frozen processes of the group with this index, for a failback. */
+/* Returns whether the group with this index is parked: this node has released it, but keeps its frozen
+ * processes so that a failback can resume them. */
 bool cluster_is_group_parked(const struct cluster *c, uint8_t group);
 
 /* --- Queries for `haven status` and `haven explain` --- */
@@ -495,7 +552,7 @@ enum group_state {
         GROUP_STOPPED,
         GROUP_FAILED,
         GROUP_BLOCKED,
-        GROUP_UNKNOWN /* the group might be running on a detached node */
+        GROUP_UNKNOWN /* The group might be running on a detached node, where no havend reports its state. */
 };
 const char *cluster_node_state_name(enum node_state s);
 const char *cluster_link_state_name(enum link_state s);
@@ -530,43 +587,51 @@ enum group_state cluster_group_state(const struct cluster *c, uint8_t group, ins
 /* Returns the state on `node` of a group that runs everywhere. */
 enum group_state cluster_group_state_on_node(const struct cluster *c, uint8_t group, uint8_t node,
                                              instant now);
-/* Returns whether a group with the setting `instances` has enough instances without this idle node. */
+/* Returns whether the idle node `node` is not needed for the group, because as many nodes as the setting
+ * `instances` demands already run the group. */
 bool cluster_is_spare(const struct cluster *c, uint8_t group, uint8_t node);
 /* Returns whether a live migration may have taken the resource to another node, so that this node must not
  * restart it. */
 bool cluster_may_run_elsewhere(const struct cluster *c, uint8_t group);
-/* Returns the value of the last CLUSTER_EV_RESTARTING for the group. */
+/* Returns whether this node is restarting resources of the group, as last reported by
+ * CLUSTER_EV_RESTARTING. */
 bool cluster_is_group_restarting(const struct cluster *c, uint8_t group);
-/* The instructions for the engine of a group with replicated data on this node, whether it is the primary or
- * a replica. The caller reads them after each step, and passes the whole structure to the engine if it has
+/* The instructions for the database (the engine) of one group on this node, which may be the primary or a
+ * replica. The caller reads them after each step, and passes the whole structure to the engine if it has
  * changed. */
 struct replication_instructions {
         uint32_t revision; /* increases with every change; 0: no instructions yet */
         /* The committed synchronous set; 0: none yet. Together with `epoch` and `serial`, it forms the marker
-         * that is stored with the data. */
+         * that is stored with the data so that haven can detect restored or replaced data. */
         uint64_t sync_set;
         struct epoch epoch;
         uint32_t serial;
-        /* The version of the replicated state in which these instructions first applied. A replica that has
-         * chosen its primary by one version ignores older versions, even if the node's state was restored
-         * from a backup (K8). */
+        /* The version of the replicated state in which these instructions first applied. A replica ignores
+         * instructions with an older version than those it last followed. It thus never returns to a former
+         * primary, even if the node's state was restored from a backup (replication rule K8). */
         struct version version;
-        bool may_mark; /* this node is in the synchronous set, and its data may receive the marker (K7) */
-        /* Which data the first primary starts with, if it runs on this node. */
+        /* This node is in the synchronous set, so the marker that identifies up-to-date data may be written
+         * to its copy (replication rule K7). */
+        bool may_mark;
+        /* Which data this node may be promoted with. A new group has no marked data yet; see enum
+         * initial_data. */
         enum initial_data initial_data;
         /* The node to replicate from. NODE_NONE: none, as is always the case while this node holds the
          * group. */
         uint8_t upstream;
         /* These two masks apply to a primary on this node. From its first write on, the primary acknowledges
-         * a write only after every node in `wait` has confirmed it (K4).
+         * a write only after every node in `wait` has confirmed it (replication rule K4).
          *
          * `may_join` is the subset of `wait` that is still catching up. The primary begins to wait for such a
          * node only when the node has nearly caught up. Once the primary waits for a node, it keeps waiting
-         * until the node is removed from `wait`. It never drops a replica on its own (K1, K2). */
+         * until the node is removed from `wait`. It never drops a replica on its own (replication rules K1
+         * and K2). */
         uint64_t wait;
         uint64_t may_join;
-        bool strict; /* without a synchronous replica, the primary acknowledges nothing (K11) */
-        /* Nodes that are configured as asynchronous replicas and are not in `sync_set` (K9). */
+        /* Without a synchronous replica, the primary acknowledges no write (replication rule K11). */
+        bool strict;
+        /* Nodes that are configured as asynchronous replicas and are not in `sync_set` (replication rule
+         * K9). */
         uint64_t asynchronous;
 };
 struct replication_instructions cluster_replication_instructions(const struct cluster *c, uint8_t group);
@@ -578,7 +643,7 @@ struct replica_report cluster_replica_report(const struct cluster *c, uint8_t gr
 uint8_t cluster_group_count(const struct cluster *c);
 struct cluster_lock_info {
         char name[CLUSTER_NAME_SIZE]; /* without LOCK_NAME_PREFIX */
-        uint8_t owner;                /* NODE_NONE: none */
+        uint8_t owner;                /* the node to which the lock is assigned, or NODE_NONE */
         bool held; /* the owner holds or is releasing the lock; false: it has not acquired it yet */
         struct epoch epoch;
         uint64_t waiting; /* bit i: a program on node i requests the lock */
@@ -589,28 +654,32 @@ bool cluster_get_lock_info(const struct cluster *c, uint8_t group, struct cluste
 /* Returns true, with the reason in `text`, if a lock with this name (including LOCK_NAME_PREFIX) cannot be
  * granted now. */
 bool cluster_is_lock_refused(const struct cluster *c, const char *name, char *text, size_t size);
-struct timing cluster_timing(const struct cluster *c); /* in effect; may differ from the settings */
-/* The measurements on which the automatic tuning of `dead` is based. */
+/* Returns the heartbeat timing in effect, which may differ from the configured one. */
+struct timing cluster_timing(const struct cluster *c);
+/* The measurements on which the automatic tuning of the failure timeout is based. */
 struct cluster_tuning_status {
         bool active; /* false: the timing is not tuned, and the other fields are meaningless */
         span min_dead;
-        span required_dead;      /* the shortest `dead` that the measured delays and restart times allow */
+        /* The shortest failure timeout that the measured delays and the groups' restart times allow. */
+        span required_dead;
         span dead_without_worst; /* the same as `required_dead`, if the worst source of delay were removed */
         uint8_t measured_by;     /* the node that measured the worst delay */
         struct delay_summary worst;
 };
 struct cluster_tuning_status cluster_get_tuning_status(const struct cluster *c);
 const struct document *cluster_document(const struct cluster *c);
-/* the newest version known to be committed */
+/* Returns the newest version of the replicated state that is known to be committed. */
 struct version cluster_committed_version(const struct cluster *c);
-uint8_t cluster_leader(const struct cluster *c); /* NODE_NONE: no leader is known */
+/* Returns the leader's node index, or NODE_NONE if no leader is known. */
+uint8_t cluster_leader(const struct cluster *c);
 uint32_t cluster_term(const struct cluster *c);
 bool cluster_has_lease(const struct cluster *c, instant now);
 struct incarnation cluster_incarnation(const struct cluster *c, uint8_t node);
 /* What the fence arbiter needs to know about the peer. */
 struct peer_liveness {
-        bool ever_heard;     /* a message from the peer has arrived since this node's supervisor started */
-        instant heard;       /* when this haven-core last received a message from it; LONG_AGO: never */
+        bool ever_heard; /* a message from the peer has arrived since this node's supervisor started */
+        /* When this haven-core last received a message from the peer; INSTANT_LONG_AGO if never. */
+        instant heard;
         instant silent_from; /* start of the peer's silence, not counting pauses of this node */
         /* The peer has left the cluster cleanly, or reports that its state is invalid or cannot be written.
          * It can neither vote nor be elected, so the arbiter treats it as if it were off. */
@@ -636,17 +705,19 @@ const char *cluster_disk_error_remedy(uint8_t error);
 /* How many more failures the quorum can tolerate, as seen from this node. */
 struct quorum_status {
         uint8_t votes; /* votes of nodes and of the arbiter that are available now */
-        /* `votes`, plus nodes that cannot write their state but can still renew leases */
+        /* The votes that can renew a lease: `votes`, plus the nodes that cannot vote in elections because
+         * they cannot write their state file. */
         uint8_t lease_votes;
-        uint8_t needed;              /* votes required for a quorum */
-        bool arbiter_strong;         /* a strong arbiter is in use */
+        uint8_t needed; /* votes required for a quorum */
+        /* an arbiter that prevents split brain is in use (witness, disk, etcd or fence) */
+        bool arbiter_strong;
         bool arbiter_present;        /* the strong arbiter's vote is available */
         bool arbiter_lost;           /* the strong arbiter has lost its state */
         bool arbiter_outdated;       /* the strong arbiter's state was restored from an old copy */
         instant arbiter_answered;    /* time of the strong arbiter's last reply; LONG_AGO: none yet */
         const char *unwritable_node; /* a node that cannot write its state; NULL: all can */
-        uint8_t disk_error;          /* the errno value of that node's write error */
-        char offline_names[3 * CLUSTER_NAME_SIZE]; /* names of the first voters that are offline */
+        uint8_t disk_error;          /* the errno of the write error on `unwritable_node` */
+        char offline_names[3 * CLUSTER_NAME_SIZE]; /* names of the offline voters, as many as fit */
 };
 struct quorum_status cluster_quorum_status(const struct cluster *c, instant now);
 enum reason_code quorum_status_code(const struct quorum_status *s);

@@ -1,7 +1,8 @@
 /* The internal state and functions of the cluster state machine, for use in src/cluster only.
  *
  * A step first updates the list of locks and stops the groups whose lease has expired. It then applies one
- * event, and runs a fixed sequence of passes (see settle() in cluster.c). cluster.h defines the terms. */
+ * event, and runs a fixed sequence of passes (see run_update_passes() in cluster.c). cluster.h defines the
+ * terms. */
 #pragma once
 
 #include "cluster/cluster.h"
@@ -13,68 +14,93 @@
 
 enum election_role { ROLE_FOLLOWER, ROLE_CANDIDATE, ROLE_LEADER };
 
-/* Digests of the groups that a group restarts with, and of the epochs in which they run. */
+/* Hashes of the groups named in a group's `restart-with` setting, and of their current epochs. A change of
+ * the epochs shows that one of those groups has restarted or moved. */
 struct provider_digests {
         uint64_t groups, epochs;
 };
 
 /* This node's state for freezing one group (freeze/freeze.h). */
 struct group_freeze_state {
-        enum freeze_phase phase;    /* never FREEZE_YIELDED */
-        bool resuming;              /* the start in progress resumes the frozen group */
-        instant since;              /* when the freezing began */
-        instant resumed;            /* when the group was last resumed */
-        instant ready_since;        /* since when only the leader's decision is missing */
-        instant disconnected_until; /* a move before this time is attributed to a loss of the network */
-        struct epoch unserved;      /* an epoch of this node that has certainly not finished its start */
-        struct epoch parked; /* the ended epoch whose frozen processes are kept (freeze/park.h), or none */
+        enum freeze_phase phase; /* Never FREEZE_YIELDED, which occurs only in status reports. */
+        bool resuming;           /* the start in progress resumes the frozen group */
+        instant since;           /* when the freezing began */
+        instant resumed;         /* when the group was last resumed */
+        /* Since when the frozen group has been ready to resume and has been waiting only for the leader's
+         * permission. */
+        instant ready_since;
+        /* If the group is moved away before this time, the cause is assumed to be this node's recent loss of
+         * the network. The group is then frozen instead of stopped. */
+        instant disconnected_until;
+        /* An epoch that was assigned to this node, but whose start has not finished. No client was served
+         * under it, so that failover can still be canceled. */
+        struct epoch unserved;
+        /* If the group's processes are kept frozen for a failback (freeze/park.h), the ended epoch under
+         * which they ran. Otherwise none. */
+        struct epoch parked;
 };
 
-/* The leader's state for handing one group back to a frozen owner. */
+/* The leader's state for a handback, which cancels a failover and returns the group to the former owner that
+ * has kept it frozen. */
 struct handback_state {
-        struct epoch former, successor; /* no epoch between these two can have started */
-        uint8_t count;                  /* recent handbacks */
+        /* The epochs of the former owner and of the failover target. The group cannot have started under any
+         * epoch between them. */
+        struct epoch former, successor;
+        uint8_t count; /* number of recently canceled failovers of this group */
         instant last;
 };
 
 /* The measurement of one group's start and stop times (timing/restart_cost.c). */
 struct restart_measurement {
         struct restart_times times;
-        bool unfreezable; /* see cluster_set_unfreezable() */
-        bool running;     /* a start or stop is being measured */
-        bool warm;        /* the warm part was started beforehand */
-        instant since;    /* when the group entered its present state */
+        /* This node cannot freeze the group, because of its kernel, its systemd or a systemd unit. */
+        bool unfreezable;
+        bool running; /* a start or stop is being measured */
+        /* Some resources were started in advance (OWNERSHIP_WARM), so the measurement covers only part of a
+         * full start. */
+        bool warm;
+        instant since; /* when the group entered its present state */
 };
 
-/* This node's state for deriving the failure timeout from restart times (timing/restart_cost.c). */
+/* This node's state for deriving the failure timeout from the groups' restart times
+ * (timing/restart_cost.c). */
 struct restart_cost_state {
         struct restart_report own;
-        instant due; /* when `own` is computed again */
+        instant due; /* when this node's report, `own`, is next recomputed */
         struct pause_history pauses;
 };
 
 /* The state of one group on this node. */
 struct group_ownership {
         enum ownership_state state;
-        struct epoch epoch;  /* the epoch that is starting, running or stopping */
-        struct epoch sealed; /* this epoch and all earlier ones are never started again */
+        struct epoch epoch; /* the epoch that is starting, running or stopping */
+        /* The highest ended epoch. This node never starts the group under this epoch or an earlier one. */
+        struct epoch sealed;
         bool warm_ready;
-        bool released;     /* STOPPING: the exclusive part has stopped */
-        bool stop_pending; /* STOPPING: ACTION_STOP has not been issued yet */
+        bool released; /* In OWNERSHIP_STOPPING: the resources that may run on only one node have stopped. */
+        bool stop_pending; /* in OWNERSHIP_STOPPING: ACTION_STOP has not been issued yet */
         bool start_failed, refused;
-        bool primary_exited;      /* the epoch `sealed` ended because the database primary exited */
-        bool degraded, not_ready; /* this node is degraded for the group; it cannot run the group at all */
-        bool adopted;             /* STARTING: an earlier haven-core began the start */
-        bool was_started;         /* with `adopted`: the group had already finished starting */
-        instant stop_retry_due;   /* STUCK: when the stop is tried again */
-        const char *stop_reason;  /* STOPPING: the reason; NULL for a cleanup */
-        /* for the status: the last start attempt, on any node, found an address in use */
+        bool primary_exited; /* The last ended epoch (`sealed`) ended because the database primary exited. */
+        /* `degraded`: other nodes are preferred for the group. `not_ready`: this node cannot run the group at
+         * all. */
+        bool degraded, not_ready;
+        bool adopted; /* in OWNERSHIP_STARTING: an earlier haven-core began the start */
+        /* If `adopted` is set: the group had finished starting before haven-core restarted. */
+        bool was_started;
+        instant stop_retry_due; /* in OWNERSHIP_STOP_FAILED: when the stop is tried again */
+        /* In OWNERSHIP_STOPPING: why the group is being stopped, or NULL if only leftover resources are being
+         * cleaned up. */
+        const char *stop_reason;
+        /* The last start attempt, on any node, found that another host uses the group's address. Used only
+         * for status output. */
         bool address_conflict;
         char failure[CLUSTER_TEXT_SIZE]; /* the cause of the last failure */
         char degraded_reason[160]; /* with `degraded`: why this node is degraded or cannot run the group */
-        bool files_missing;        /* with `degraded`: files are missing */
-        bool restarting;           /* the value of the last CLUSTER_EV_RESTARTING */
-        bool announces_restart;    /* the restart is being reported to the other nodes */
+        /* If `degraded` is set: the cause is that files of the group are missing on this node. */
+        bool files_missing;
+        /* Resources of the group are being restarted on this node (CLUSTER_EV_RESTARTING). */
+        bool restarting;
+        bool announces_restart; /* a local restart of the group is being reported to the other nodes */
         struct provider_digests providers; /* epochs of the `restart-with` groups when this group started */
         bool unmanaged_on_disk;            /* the state file still says that haven never managed the group */
         struct restart_measurement restart;
@@ -86,80 +112,102 @@ struct group_ownership {
 struct group_replication {
         enum replica_data_state state;
         uint64_t position;
-        /* this node was seen outside the synchronous set; its data may be marked on rejoining */
+        /* This node has seen itself outside the synchronous set. If it is in the set later, it must have
+         * joined with its present data, which may then be marked as up to date. */
         bool was_out_of_sync;
         uint8_t former_owner; /* the other node that last reported holding the group */
         struct epoch epoch;   /* this node's epoch, to which the following fields belong */
         struct sync_set_request request;
-        uint64_t joining;             /* replicas that the primary may begin to wait for */
+        /* Replicas that are catching up to become synchronous. The primary's commits may begin to wait for
+         * them. */
+        uint64_t joining;
         struct primary_report report; /* the primary's last report */
         bool primary_reported;        /* the primary has sent a report in this epoch */
         struct replication_instructions instructions;
         instant responded_at[CLUSTER_NODES_MAX]; /* when each replica last responded */
-        instant marked_at[CLUSTER_NODES_MAX];    /* when each replica was last believed to have the marker */
-        /* the revision of `instructions` in which each replica began to join */
+        /* When each replica's data was last believed to be marked as valid (REPLICA_DATA_MARKED). */
+        instant marked_at[CLUSTER_NODES_MAX];
+        /* the revision of `instructions` in which each replica began to join the synchronous set */
         uint32_t join_revision[CLUSTER_NODES_MAX];
 };
 
-/* Local state about one group that is not replicated. It is mostly used by the leader. */
+/* Bookkeeping for one group that is kept only in this node's memory, outside the replicated state. It is
+ * mostly used by the leader. */
 struct group_tracking {
-        instant failure_expiry[CLUSTER_NODES_MAX]; /* when the failure record for each node expires */
+        /* when the group stops being marked as failed on each node */
+        instant failure_expiry[CLUSTER_NODES_MAX];
         uint8_t refused_node;
         instant refused_until;
-        /* When the first node became ready for a group that was waiting for one. INSTANT_NEVER: the group is
-         * still waiting. INSTANT_LONG_AGO: it did not have to wait. */
+        /* If no node was ready to run the group, the time at which the first node became ready.
+         * INSTANT_NEVER: the group is still waiting. INSTANT_LONG_AGO: it did not have to wait. */
         instant ready_since;
         uint8_t refusals;
         bool blocked_logged;
-        struct epoch ungated_wait_epoch; /* the epoch whose start waits for `ungated-wait` (rule 29) */
-        instant ungated_wait_since;      /* when that wait began */
-        struct epoch early_probe_epoch;  /* the silent owner's epoch for which early probing was considered */
+        /* The epoch whose start is delayed by `ungated-wait`, because the former owner might still answer for
+         * the virtual IP (rule 29). */
+        struct epoch ungated_wait_epoch;
+        instant ungated_wait_since; /* when the `ungated-wait` delay began */
+        /* The epoch of the unresponsive owner for which this node has already decided whether to probe the
+         * virtual IPs ahead of a failover. */
+        struct epoch early_probe_epoch;
         /* the group would fail over to this node, and ACTION_PROBE_ADDRESSES was issued */
         bool probe_started;
-        struct epoch exit_epoch;       /* newest epoch that ended because the primary exited */
-        uint8_t exit_node;             /* the node of that primary, or the node that a lock was taken from */
-        instant exited_at;             /* when the leader learned of the exit */
-        uint8_t exit_count;            /* consecutive exits on that node */
-        instant maintenance_since;     /* when the countdown of maintenance.left began; LONG_AGO: not yet */
-        struct epoch failed_migration; /* epoch of a failed migration; the next move is not live */
-        instant idle_since;            /* since when a lock has been unused; LONG_AGO: it is in use */
+        struct epoch exit_epoch; /* newest epoch that ended because the database primary exited */
+        /* The node on which the primary exited. For a lock, the node from which it was revoked. */
+        uint8_t exit_node;
+        instant exited_at;  /* when the leader learned of the primary's exit */
+        uint8_t exit_count; /* consecutive exits of the primary on `exit_node` */
+        /* When the countdown of maintenance.remaining began; INSTANT_LONG_AGO if it has not begun. */
+        instant maintenance_since;
+        /* The epoch of a failed live migration. The next move stops and starts the group instead. */
+        struct epoch failed_migration;
+        instant idle_since; /* since when a lock has been unused; LONG_AGO: it is in use */
         struct handback_state handback;
 };
 
-/* Whether a node cannot write its state, as last logged. */
+/* What the log last said about a node's ability to write its state file. */
 struct logged_disk_state {
         bool failed;
-        instant since; /* since when `failed` is outdated but not logged; LONG_AGO: it is not outdated */
+        /* Since when the node's real state has differed from `failed` without being logged; INSTANT_LONG_AGO
+         * if they agree. */
+        instant since;
 };
 
-/* State of the automatic tuning of `heartbeat` and `dead` (timing/tuning.c). */
+/* State of the automatic tuning of the heartbeat interval and the failure timeout (timing/tuning.c). */
 struct tuning_state {
         struct delay_stats stats;
         struct delay_summary own_summary; /* result of the last evaluation of `stats` */
         bool summary_stale;               /* `stats` must be evaluated again */
-        instant stalled_at;               /* when this node last ran late */
-        span stall;                       /* how late it ran */
-        span heartbeat;                   /* the interval in effect at the last step */
-        span old_interval; /* the previous, longer interval, which peers may use until `old_interval_until` */
+        instant stalled_at;               /* when this node last woke up later than scheduled */
+        span stall;                       /* length of the delay at `stalled_at` */
+        span heartbeat;                   /* the heartbeat interval in effect at the last step */
+        /* the previous, longer heartbeat interval, which peers may use until `old_interval_until` */
+        span old_interval;
         instant old_interval_until;
-        span logged_dead; /* the value of `dead` that was last logged */
-        span dead;        /* leader: the chosen failure timeout */
-        instant changed;  /* leader: when it was chosen, or last kept because a group was starting */
+        span logged_dead; /* the failure timeout that was last logged */
+        span dead;        /* on the leader: the failure timeout that the tuning has chosen */
+        /* On the leader: when the failure timeout was last chosen, or was last left unchanged because a group
+         * was starting. */
+        instant changed;
 };
 
 struct cluster {
-        /* points to `own_settings`: the caller's settings, plus the locks */
+        /* Points to `own_settings`, a copy of the caller's settings in which the existing locks are appended
+         * as groups. */
         const struct cluster_settings *settings;
         struct cluster_settings own_settings;
-        struct epoch locks_sealed; /* highest sealed epoch of all removed locks */
-        struct timing timing;      /* in effect; taken from the replicated state */
+        struct epoch locks_sealed; /* highest ended epoch among all locks that have been removed */
+        struct timing timing;      /* the heartbeat timing in effect, taken from the replicated state */
         struct incarnation self;
         instant now; /* time of this step */
         instant started;
         instant last_step; /* time of the previous step */
         bool first_core;
-        bool ever_heard;       /* a proven message from any peer has arrived since the start */
-        uint64_t heard_before; /* bit i: an earlier haven-core of this boot had heard node i */
+        /* Since haven-core started, a message from some peer has shown that communication works in both
+         * directions. */
+        bool ever_heard;
+        /* Mask of the nodes from which an earlier haven-core under this supervisor had received messages. */
+        uint64_t heard_before;
 
         struct cluster_state state; /* the persistent state, which may not be on disk yet */
         struct document committed;
@@ -168,7 +216,7 @@ struct cluster {
         uint32_t saved_term;
         uint8_t saved_vote;
         struct version saved_version;
-        struct { /* the values that the write in progress saves */
+        struct { /* the values that are currently being written to the state file */
                 uint32_t serial, term;
                 uint8_t vote;
                 struct version version;
@@ -177,7 +225,8 @@ struct cluster {
                 uint8_t error; /* errno of the last attempt to save the state; 0: it succeeded */
                 /* this node is a candidate to replace a leader that cannot write its state */
                 bool replacing_leader;
-                instant replace_leader_due; /* earliest time of the next such candidacy */
+                /* earliest time of the next attempt to replace a leader that cannot write */
+                instant replace_leader_due;
                 struct logged_disk_state logged[CLUSTER_NODES_MAX];
         } persistence;
 
@@ -189,43 +238,57 @@ struct cluster {
         instant campaign_began;
         enum ballot_type campaign;
         uint8_t tries;
-        bool prevoted, voted;   /* this node's own pre-vote and vote */
-        instant failover_after; /* rule 1: no group is taken from a silent node before this time */
+        bool prevoted, voted; /* this node's own pre-vote and vote */
+        /* No failover begins before this time, because leases from earlier leaders may still be valid (rule
+         * 1). */
+        instant failover_after;
         /* If this leader inherited a failover that may be uncommitted, it does not commit that failover
          * before this time, by which the leases of earlier leaders have expired (rule 1). */
         instant commit_after;
         instant elected;
-        bool weakly_elected; /* elected with a weak arbiter's vote, so the replicated state may be outdated */
+        /* This leader was elected with the vote of a weak arbiter (ping or none). Such an arbiter stores
+         * nothing, so the leader's replicated state may be outdated. */
+        bool weakly_elected;
         instant leader_lease_end; /* end of the lease that a quorum has given in this term */
         instant lease_missed_since;
         instant lease_lost_at; /* when this node's lease ended; LONG_AGO: it has one, or never had one */
-        /* until then, the leader waits for owners to return (placement/failover_delay.c) */
+        /* After regaining its lease, the leader delays failovers until this time, so that the other nodes can
+         * reconnect (placement/failover_delay.c). */
         instant reconnect_until;
-        struct version weak_commit; /* newest version committed with a weak arbiter in place of a voter */
+        /* The newest version of the replicated state that was committed with a weak arbiter's vote in place
+         * of a node's. */
+        struct version weak_commit;
         bool resigned, leaving, left, quorum_logged;
         instant resigned_at;
         struct detach_progress detach;
 
         instant arbiter_needed_until;
         instant arbiter_due;
-        instant arbiter_granted; /* weak arbiter: send time of the last granted request; LONG_AGO: none */
-        instant arbiter_denied;  /* weak arbiter: time of the last refusal */
-        instant listen_until;    /* weak arbiter: the end of the wait that arbiter_listen() begins */
+        /* Send time of the last request that a weak arbiter granted; INSTANT_LONG_AGO if there is none. */
+        instant arbiter_granted;
+        instant arbiter_denied; /* when a weak arbiter last refused its vote */
+        /* Until this time, the node waits for its peers' heartbeats instead of relying on a weak arbiter; see
+         * arbiter_listen(). */
+        instant listen_until;
         bool arbiter_refused;
-        span arbiter_age; /* weak arbiter: time since another node may last have been leader (rule 1) */
-        struct {          /* state of a strong arbiter */
-                bool prevoted, voted; /* it supports this node's candidacy */
+        /* As of a weak arbiter's last vote, the time since another node could last have been the leader. It
+         * determines how long failovers must wait (rule 1). */
+        span arbiter_age;
+        struct {                      /* state of a strong arbiter */
+                bool prevoted, voted; /* the arbiter has granted this node its pre-vote and its vote */
                 instant renewed;      /* send time of the last request that renewed the lease in this term */
-                instant answered;     /* time of its last reply; LONG_AGO: never */
-                /* `vote_logged`, `outage_logged`: the vote or the outage has been logged. `state_lost`: the
-                 * arbiter reports that it has no state. */
+                instant answered;     /* time of the arbiter's last reply; INSTANT_LONG_AGO: never */
+                /* The first two flags are set once the arbiter's vote or its outage has been logged.
+                 * `state_lost` means that the arbiter reports having no persistent state. */
                 bool vote_logged, outage_logged, state_lost;
-                /* the arbiter is `state_lost` because it was restored from an old copy */
+                /* `state_lost` is set because the arbiter was restored from an outdated backup. */
                 bool state_outdated;
-                struct version stored; /* the version that the arbiter last reported as stored */
+                /* the version of the replicated state that the arbiter last reported as stored */
+                struct version stored;
                 enum arbiter_request_type request_type; /* type of the last request */
                 uint32_t request_term;                  /* term of the last request */
-                struct version request_version;         /* the version that the last request carried */
+                /* version of the replicated state in the last request to the arbiter */
+                struct version request_version;
         } arbiter;
 
         struct tuning_state tuning;
@@ -233,7 +296,7 @@ struct cluster {
         uint16_t penalty;           /* how much failing health checks lower this node's preference score */
         instant penalty_lowered_at; /* when the penalty last decreased */
         span watchdog;    /* how soon after a lease ends the watchdog resets this node; 0: not armed */
-        bool has_storage; /* this node has been unfenced, and has not lost its access since */
+        bool has_storage; /* This node has been unfenced, and still has access to the shared storage. */
 
         struct cluster_shared_state shared;
         struct peer peer[CLUSTER_NODES_MAX];
@@ -244,24 +307,33 @@ struct cluster {
         struct cluster_command command[CLUSTER_COMMANDS_MAX];
         instant command_deadline[CLUSTER_COMMANDS_MAX];
         uint8_t command_count;
-        bool command_applied;                     /* as the leader, this node has applied order[0] */
-        struct version command_version;           /* order[0] is complete once this version is committed */
-        instant standby_since[CLUSTER_NODES_MAX]; /* leader: when each `standby_left` began to run */
+        bool command_applied; /* as the leader, this node has applied command[0] */
+        /* command[0] is complete once this version of the replicated state is committed. */
+        struct version command_version;
+        /* On the leader: when the countdown of each node's standby period (`standby_left`) began. */
+        instant standby_since[CLUSTER_NODES_MAX];
         instant maintenance_since;
         instant node_maintenance_since[CLUSTER_NODES_MAX];
 
         uint8_t unsupported_level; /* the unsupported feature level that was last logged */
-        /* leader: its first version, or the last one that changed the timing */
+        /* On the leader: the last version of the replicated state that changed the heartbeat timing, or else
+         * this leader's first version. */
         struct version timing_version;
-        uint64_t timing_known;  /* bit i: node i has `timing_version` committed and on disk */
-        instant timing_common;  /* since when all voters have had `timing_version`; INSTANT_NEVER: not yet */
-        instant deferred_since; /* since when a timing or voter change is deferred; LONG_AGO: none is */
-        instant renumber_due;   /* when to restart haven-core to renumber nodes; LONG_AGO: not needed */
-        const char *deferral_reason; /* the reason for the deferral that was last logged */
-        uint8_t deferral_node;       /* the node that caused the deferral */
-        bool has_newest_state;       /* this node knows that no node can have a newer replicated state (K3) */
-        bool edited;                 /* this step has created a new version of the replicated state */
-        bool changed;                /* this step has changed something that all peers must learn at once */
+        uint64_t timing_known; /* bit i: node i has `timing_version` committed and on disk */
+        instant timing_common; /* since when all voters have had `timing_version`; INSTANT_NEVER: not yet */
+        /* Since when a change of the heartbeat timing or of the voters has been postponed; INSTANT_LONG_AGO
+         * if none is. */
+        instant deferred_since;
+        /* When to restart haven-core so that it uses the node indices of the replicated state;
+         * INSTANT_LONG_AGO if that is not needed. */
+        instant renumber_due;
+        /* last logged reason for postponing a change of the timing or the voters */
+        const char *deferral_reason;
+        uint8_t deferral_node; /* the node that holds up the change of the timing or the voters */
+        /* this node knows that no node can have a newer replicated state (replication rule K3) */
+        bool has_newest_state;
+        bool edited;  /* this step has created a new version of the replicated state */
+        bool changed; /* this step has changed something that all peers must learn at once */
         struct cluster_output *output;
 
         /* These arrays are large. Unused entries are not initialized, so most of their memory is never
@@ -269,7 +341,8 @@ struct cluster {
         struct group_ownership ownership[CLUSTER_GROUPS_MAX];
         struct group_tracking tracking[CLUSTER_GROUPS_MAX];
         struct group_replication replication[CLUSTER_GROUPS_MAX];
-        struct peer_group_status facts[CLUSTER_GROUPS_MAX][CLUSTER_NODES_MAX]; /* by group and node */
+        /* What is known about each group on each peer, indexed by group and then by node. */
+        struct peer_group_status facts[CLUSTER_GROUPS_MAX][CLUSTER_NODES_MAX];
         /* groups that are no longer in the settings */
         struct cluster_ownership unconfigured[CLUSTER_GROUPS_MAX];
         struct sent_message sent[CLUSTER_NODES_MAX][SENT_HISTORY_SIZE];
@@ -294,15 +367,16 @@ static inline bool is_parked(const struct cluster *c, uint8_t g)
 }
 const char *cluster_node_name(const struct cluster *c, uint8_t node);
 int cluster_group_index(const struct cluster *c, uint32_t id);
-/* Returns the digest of the founding nodes and the arbiter. Votes and state from a peer count only if its
- * messages carry the same digest. */
+/* Returns a hash of the cluster's original node list and of its arbiter. Votes and state from a peer count
+ * only if its messages carry the same hash. */
 uint32_t cluster_membership_digest(const struct cluster *c);
 /* Returns whether the settings number the nodes in the same way as the replicated state. */
 bool cluster_numbering_matches(const struct cluster *c);
-/* Returns whether a proven message (consensus/receive.c) arrived within `silence`, and the peer has not
- * left. */
+/* Returns whether the peer has not left the cluster, and a message from it arrived less than `silence` ago.
+ * Only messages that prove communication in both directions count (consensus/receive.c). */
 bool peer_heard_within(const struct cluster *c, uint8_t node, span silence);
-/* Returns whether the peer's votes and acknowledgments count. */
+/* Returns whether the peer's votes and acknowledgments count toward a quorum. The peer must belong to this
+ * cluster and have a valid, current state file. */
 bool peer_is_valid_voter(const struct cluster *c, uint8_t node);
 bool cluster_is_leader_with_lease(const struct cluster *c);
 /* Returns the highest feature level that this node supports (rule 27). */
@@ -312,7 +386,8 @@ void cluster_log(struct cluster *c, enum log_event_type kind, enum reason_code c
                  const char *format, ...) __attribute__((format(printf, 5, 6), cold));
 /* Logs that the group has started, as cluster_log() does, and records the epoch in the event. */
 void cluster_log_group_started(struct cluster *c, uint8_t group, struct epoch epoch);
-/* Requests an action, and returns it so that the caller can set further fields. */
+/* Appends an action to the output of this step, and returns the action so that the caller can set further
+ * fields. */
 struct cluster_action *cluster_add_action(struct cluster *c, enum cluster_action_type kind, uint8_t group,
                                           struct epoch epoch, bool probe);
 void cluster_add_node_action(struct cluster *c, enum cluster_action_type kind, uint8_t node);
@@ -321,10 +396,12 @@ void cluster_request_save(struct cluster *c);
 /* consensus/voters.c */
 struct voter_sets {
         uint64_t set[2];
-        uint8_t count; /* 2 during a membership change: the new set, then the old one */
+        /* Number of voter sets. It is normally 1. During a membership change it is 2: set[0] has the new
+         * voters, and set[1] the old ones. */
+        uint8_t count;
 };
 struct voter_sets voters_current_sets(const struct cluster *c);
-/* Returns the union of both sets. */
+/* Returns the mask of all voters. During a membership change, it includes both the old and the new voters. */
 uint64_t voters_all(const struct cluster *c);
 /* Returns the nodes that this node's configuration file lists. */
 uint64_t voters_configured(const struct cluster *c);
@@ -333,48 +410,56 @@ static inline bool is_voter(const struct cluster *c, uint8_t node)
         return voters_all(c) & 1ULL << node;
 }
 uint8_t voters_quorum_size(const struct cluster *c, uint64_t set);
-/* Returns whether `nodes`, plus the strong arbiter if `strong` is set, form a quorum of each set. */
+/* Returns whether `nodes`, plus the strong arbiter if `strong` is set, form a quorum. During a membership
+ * change, a quorum of both the old and the new voters is required. */
 bool voters_have_quorum(const struct cluster *c, uint64_t nodes, bool strong);
 /* As voters_have_quorum(), but counts a weak arbiter's granted vote where arbiter_weak_vote_counts() allows
  * it. */
 bool voters_have_weak_quorum(const struct cluster *c, uint64_t nodes, span silence);
-/* Returns the time until which a quorum of each set supports this leader, or LONG_AGO if a set has no quorum.
- * Each acknowledgment counts for one lease duration from when its request was sent. */
+/* Returns the time until which a quorum supports this leader, or INSTANT_LONG_AGO if there is no quorum.
+ * During a membership change, both the old and the new voters need a quorum. Each acknowledgment counts for
+ * one lease duration from when its request was sent. */
 instant voters_quorum_lease_end(const struct cluster *c, bool with_arbiter);
-/* Returns the type of the arbiter, or CLUSTER_ARBITER_ABSENT if it has a vote in neither set. */
+/* Returns the type of the arbiter, or CLUSTER_ARBITER_ABSENT if the arbiter has no vote. It votes only if the
+ * number of voters is even, before or after any membership change in progress. */
 enum cluster_arbiter_type arbiter_active_type(const struct cluster *c);
 
 /* consensus/receive.c */
 void cluster_receive_message(struct cluster *c, const struct message *m, uint8_t link);
 void cluster_receive_duplicate(struct cluster *c, uint8_t from, uint8_t link);
 void peers_update_status(struct cluster *c);
-/* Returns the record of message `seq` to the peer, or NULL if it is no longer remembered. */
+/* Looks up the sequence number `seq` in the history of messages sent to the peer. Returns NULL if the entry
+ * has been overwritten. */
 const struct sent_message *peer_find_sent_message(const struct peer *p, uint32_t seq);
 
 /* timing/tuning.c */
-/* Measures how late this step runs. Must be called before anything else in the step. */
+/* Measures how long after its deadline the state machine was called. Must be called before anything else in
+ * the step. */
 void tuning_measure_wakeup_delay(struct cluster *c);
 void tuning_on_message(struct cluster *c, const struct message *m, uint8_t link);
 void tuning_on_duplicate(struct cluster *c, uint8_t node, uint8_t link);
 void tuning_on_arbiter_reply(struct cluster *c, instant asked);
-/* Discards the measurements for a peer whose haven-core has restarted. */
+/* Discards the delay measurements for a peer whose haven-core has restarted. */
 void tuning_reset_peer(struct peer *p);
 void tuning_fill_report(struct cluster *c, instant now, uint8_t to, struct delay_report *w);
 void tuning_update(struct cluster *c);
 /* Returns whether `heartbeat` and `dead` are tuned automatically, rather than configured. */
 bool tuning_is_active(const struct cluster *c);
-/* On the leader: tuning_start() starts the tuning, and tuning_update_as_leader() chooses `dead`. */
+/* The leader's part of the automatic tuning. tuning_start() initializes it, and tuning_update_as_leader()
+ * chooses the failure timeout. */
 void tuning_start(struct cluster *c);
 void tuning_update_as_leader(struct cluster *c);
-/* Returns the timing that should take effect: the configured or the tuned one. */
+/* Returns the heartbeat timing that should take effect: the configured or the tuned one. */
 struct timing tuning_desired_timing(const struct cluster *c);
 
 /* timing/restart_cost.c */
-/* Measures starts and stops. Must be called before the group's state changes to `next`. */
+/* Measures how long the group takes to start and to stop. Must be called before the group's state changes to
+ * `next`. */
 void restart_cost_track(struct cluster *c, uint8_t g, enum ownership_state next);
 /* Records a pause of this node. Must be called at the beginning of the step. */
 void restart_cost_record_pause(struct cluster *c);
-/* Must be called before the peer's `last_received` is updated. */
+/* Stores the peer's report on restart times, and records any long gap since its previous message. Must be
+ * called before the peer's `last_received` is updated. */
 void restart_cost_on_message(struct cluster *c, const struct message *m);
 void restart_cost_reset_peer(struct peer *p);
 void restart_cost_fill_report(struct cluster *c, instant now, uint8_t to, struct restart_report *ret_report);
@@ -383,14 +468,17 @@ void restart_cost_update(struct cluster *c);
 /* arbiter/arbiter.c */
 void arbiter_check_if_needed(struct cluster *c);
 void arbiter_on_reply(struct cluster *c, const struct cluster_event *event);
-/* Postpones the next request to the arbiter, which has just granted a renewal that was sent at `asked`. */
+/* Postpones the next request to the arbiter after a successful lease renewal. `asked` is the time at which
+ * that renewal was requested. */
 void arbiter_postpone_request(struct cluster *c, instant asked);
 /* Makes this node wait for the heartbeats of its peers before it relies on a weak arbiter (rule 47). */
 void arbiter_listen(struct cluster *c);
-/* Returns whether another node may be running groups with the vote of its own weak arbiter. */
+/* Returns whether a split brain is possible now: the arbiter is weak (ping or none) and a voter is offline.
+ * That voter might be running groups on the other side of a partition. */
 bool arbiter_may_be_split(const struct cluster *c);
-/* Returns whether a weak arbiter's vote counts in `set` now. It replaces only voters that have been silent
- * for `silence`. If `votes` is set (for elections and commits), it also replaces voters that cannot write. */
+/* Returns whether a weak arbiter's vote currently counts toward a quorum of the voters in `set`. The arbiter
+ * stands in only for voters that have been silent for the duration `silence`. If `votes` is set (for
+ * elections and commits), it also stands in for voters that cannot write their state file. */
 bool arbiter_weak_vote_counts(const struct cluster *c, uint64_t set, span silence, bool votes);
 
 /* arbiter/strong_arbiter.c */
@@ -411,9 +499,11 @@ void election_on_message(struct cluster *c, uint8_t from, const struct message *
 void election_step_down(struct cluster *c, const char *why);
 void election_restart(struct cluster *c, const char *why);
 void election_raise_term(struct cluster *c, uint32_t term);
-/* Delays failovers until all leases have expired that a voter supported `age` ago or earlier (rule 1). */
+/* Delays failovers until the leases of earlier leaders have expired (rule 1). `age` is the time since a voter
+ * last supported such a leader. */
 void election_wait_for_old_leases(struct cluster *c, span age);
-/* Delays failovers by `left` plus the clock drift, for earlier leases that last at most `left` longer. */
+/* Delays failovers by the duration `left`, plus an allowance for clock drift. `left` is the longest time for
+ * which an earlier lease may remain valid. */
 void election_delay_failovers(struct cluster *c, span left);
 instant election_deadline(const struct cluster *c);
 
@@ -428,16 +518,19 @@ instant leader_node_lease_expiry(const struct cluster *c, uint8_t node);
 span leader_grant_duration(const struct cluster *c, instant now);
 /* Returns when this leader's lease would end if only the acknowledgments of nodes counted. */
 instant leader_lease_end_without_arbiter(const struct cluster *c);
-/* After a change of voters, cuts the leader's lease to the time for which the new voters support it. */
+/* After a change of voters, shortens the leader's lease to what the acknowledgments of the new voters
+ * justify. */
 void leader_on_voters_changed(struct cluster *c);
 
 /* groups/reports.c */
 uint64_t cluster_node_boot_count(const struct cluster *c, uint8_t node);
 bool group_report_is_released(const struct group_report *h, struct epoch epoch);
-#define BOOT_ANY 0 /* for peer_has_released(): the boot is unknown, so only a sealed epoch counts */
+/* Pass this to peer_has_released() if the owner's boot count is unknown. A reboot then proves nothing, and
+ * only the peer's report that the epoch has ended counts. */
+#define BOOT_ANY 0
 bool peer_has_released(const struct cluster *c, uint8_t node, uint8_t group, uint64_t boot,
                        struct epoch epoch);
-/* Returns whether `node` is online and reports that it holds exactly this epoch. */
+/* Returns whether `node` is online and reports that it holds the group under exactly this epoch. */
 bool peer_holds_epoch(const struct cluster *c, uint8_t node, uint8_t group, struct epoch epoch);
 const struct group_report *peer_group_report(const struct cluster *c, uint8_t node, uint8_t group);
 /* Returns what the node reports about the group. Unlike peer_group_report(), this also works for this
@@ -450,7 +543,8 @@ uint64_t leader_groups_on_node(const struct cluster *c, uint8_t node);
 /* Begins a new version of the replicated state, at most once per step, and returns it. */
 struct document *document_edit(struct cluster *c);
 struct epoch leader_next_epoch(struct cluster *c);
-/* Assigns a lock to `to` (or NODE_NONE). A move waits for the holder's release or the end of its lease. */
+/* Assigns a lock to `to` (or NODE_NONE). The new holder gets the lock only after the previous holder has
+ * released it or has lost its lease. */
 void leader_assign_lock(struct cluster *c, uint8_t g, uint8_t to, enum placement_reason why);
 /* consensus/member_state.c */
 void leader_update_members(struct cluster *c);
@@ -461,7 +555,8 @@ struct group_report ownership_build_report(const struct cluster *c, uint8_t grou
 /* Returns the group's entry in the replicated state, adding it if necessary, or NULL if it cannot be
  * added. */
 const struct assignment *leader_find_or_add_group(struct cluster *c, uint8_t g);
-/* Updates the group's debts, failures and moves. Returns false if it must not be placed in this step. */
+/* Updates the group's unconfirmed stops, failure records and pending moves from the nodes' reports. Returns
+ * false if the group must not be assigned to a node in this step. */
 bool leader_reconcile_group(struct cluster *c, uint8_t g, const struct assignment *a);
 /* Begins a switchover of the group, which must have an owner. */
 void leader_begin_switchover(struct cluster *c, uint8_t g, uint8_t to, enum placement_reason why);
@@ -475,14 +570,14 @@ static inline bool is_replicated(const struct cluster *c, uint8_t group)
 }
 /* Sets up the synchronous set when this node becomes the primary under its current epoch. */
 void replication_init_primary(struct cluster *c, uint8_t g);
-/* Restores the request that the previous haven-core saved in shared memory. */
+/* Restores the request to change the synchronous set that the previous haven-core saved in shared memory. */
 void replication_restore_request(struct cluster *c, uint8_t g, const struct sync_set_request *promise);
 void replication_update_groups(struct cluster *c);
 void replication_update_instructions(struct cluster *c);
 void replication_handle_event(struct cluster *c, const struct cluster_event *event);
-/* Returns this node's report on its copy of the data, including its request as the owner. */
+/* Returns this node's report on its copy of the data, including any request to change the synchronous set. */
 struct replica_report replication_build_report(const struct cluster *c, uint8_t g);
-/* Returns the report of `node`, which may be this node. */
+/* Returns what `node`, which may be this node, reports about its copy of the group's data. */
 struct replica_report replication_node_report(const struct cluster *c, uint8_t node, uint8_t g);
 instant replication_deadline(const struct cluster *c);
 
@@ -501,7 +596,8 @@ bool replication_is_restart_delayed(const struct cluster *c, uint8_t g, const st
 enum command_error replication_accept_data_loss(struct cluster *c, uint8_t g, uint8_t node);
 
 /* replication/status_text.c */
-/* Returns true, with the reason and the remedy, if a group without an owner is blocked by its data. */
+/* Returns true, with the reason and the remedy, if a group without an owner cannot start because no node has
+ * data that may be promoted. */
 bool replication_explain_if_blocked(const struct cluster *c, uint8_t g, const struct assignment *a,
                                     struct state_reason *ret_reason);
 void replication_explain(const struct cluster *c, uint8_t g, const struct assignment *a, char *text,
@@ -521,7 +617,8 @@ bool locks_copy_to_settings(const struct cluster *c, struct cluster_settings *ne
 /* Restores a lock from shared memory. Returns false if the previous haven-core did not hold it. */
 bool lock_restore(struct cluster *c, const struct cluster_ownership *was);
 void lock_set_requested(struct cluster *c, const char *name, bool wanted);
-/* Runs for a lock before ownership_update() handles it like any other group. */
+/* Does the lock-specific part of ownership_update(), such as giving up a lock that no local program requests
+ * anymore. The lock is then handled like any other group. */
 void lock_update_local_state(struct cluster *c, uint8_t g);
 void lock_add_request_to_message(const struct cluster *c, struct message *m);
 void lock_on_peer_request(struct cluster *c, const char *name);
@@ -538,27 +635,32 @@ bool peer_is_online(const struct cluster *c, uint8_t node);
 void placement_build_query(const struct cluster *c, struct placement_query *ret_query);
 
 /* placement/flapping.c */
-/* Records whether the node is `disturbed`, so that it cannot run the group, and whether it `holds` the
- * group. */
+/* Counts the repeated faults of a node, so that a failback to it can be delayed. `disturbed` means that the
+ * node currently cannot run the group, and `holds` means that it holds the group. */
 void flapping_track(struct cluster *c, uint8_t g, uint8_t node, bool disturbed, bool holds);
 bool flapping_delays_failback(const struct cluster *c, uint8_t g, uint8_t node);
 
 /* groups/start_order.c */
 /* Returns a group that must start before group `g` and has not started yet, or NULL. */
 const struct cluster_group *start_order_pending_dependency(const struct cluster *c, uint8_t g);
-/* Returns whether a dependent of `g` is still held on this node or, unless `here`, on any online node. */
+/* Returns whether a group that depends on group `g` is still active. If `here` is set, only this node is
+ * checked, and otherwise all online nodes. */
 bool start_order_has_active_dependent(const struct cluster *c, uint8_t g, bool here);
 
-/* Returns whether dependents on this node need the local instance of the `everywhere` group `g`. */
+/* Returns whether other groups on this node depend on the local instance of group `g`, which runs on all
+ * nodes (`everywhere`). */
 bool start_order_needs_local_instance(const struct cluster *c, uint8_t g);
 
 /* groups/everywhere.c */
-/* Returns whether the group has no owner, and no former owner that might still hold it. */
+/* Returns whether the group may run on all nodes. If it was a single-owner group, it must have no owner, and
+ * no former owner that might still hold it. */
 bool everywhere_may_begin(const struct assignment *a);
 void everywhere_update_as_leader(struct cluster *c, uint8_t g);
-/* Takes one step in changing the group from `everywhere` to a single owner. Call it until that is done. */
+/* Advances the change of a group from running on all nodes (`everywhere`) to having a single owner. Must be
+ * called in each step until the change is complete. */
 void everywhere_switch_to_one_owner(struct cluster *c, uint8_t g);
-/* Returns a node that may still run a group that is changing to a single owner, or NODE_NONE. */
+/* For a group that is changing from `everywhere` to a single owner, returns a node that may still be running
+ * it, or NODE_NONE. */
 uint8_t everywhere_find_running_node(const struct cluster *c, uint8_t g);
 /* Issues a new epoch, so that nodes that have stopped the group may start it again. */
 void everywhere_renew_epoch(struct cluster *c, uint8_t g);
@@ -570,35 +672,41 @@ void fencing_update(struct cluster *c);
 bool fencing_awaits_unfencing(const struct cluster *c, uint8_t g);
 void fencing_suspect_silent_nodes(struct cluster *c);
 void fencing_suspect_former_voters(struct cluster *c, uint64_t nodes);
-/* Records debts for silent nodes after this leader has committed a version with a weak arbiter's vote. */
+/* Records that unreachable nodes might be running groups, after this leader has committed a version with a
+ * weak arbiter's vote. Such a node has missed the commit, and could assign a group to itself. */
 void fencing_suspect_after_commit(struct cluster *c);
-/* Returns whether a voter that missed the last commit might also start this group's exclusive data. */
+/* Returns whether another node might also start this group, which has exclusive data. This is possible if a
+ * weak arbiter replaced that node's vote in the last commit. */
 bool fencing_has_split_brain_risk(const struct cluster *c, uint8_t g);
 void fencing_on_result(struct cluster *c, const struct cluster_event *event);
 enum command_error fencing_apply_command(struct cluster *c, const struct cluster_command *o);
-/* Returns whether the node is confirmed to be off, and no later boot of it is known. */
+/* Returns whether the node is confirmed to be off, and is not known to have booted again. */
 bool fencing_is_node_off(const struct cluster *c, uint8_t node);
 /* Returns a phrase that says why the former owner has certainly stopped (fencing or watchdog), or NULL. */
 const char *fencing_proof_of_stop(const struct cluster *c, const struct unconfirmed_stop *d);
 /* Advice for a node that is online but cannot confirm a stop, because it does not know the group. */
 #define UNCONFIGURED_GROUP_ADVICE "add the group to that node's configuration and run 'haven reload' there"
-/* Describes how the debt will be cleared, and what an operator can do. */
+/* Describes what will prove that the former owner in `d` has stopped the group, and what an operator can
+ * do. */
 void fencing_unconfirmed_stop_advice(const struct cluster *c, uint8_t group, const struct unconfirmed_stop *d,
                                      char *text, size_t size);
 
 /* consensus/membership.c */
-/* Applies the timing from the replicated state. Must be called whenever that timing may have changed. */
+/* Applies the heartbeat timing from the replicated state. Must be called whenever that timing may have
+ * changed. */
 void membership_apply_timing(struct cluster *c);
-/* Initializes the timing in the first version of a new leader. */
+/* Initializes the heartbeat timing in the first version of the replicated state that a new leader creates. */
 void membership_init_timing(struct cluster *c);
-/* On the leader: takes one step from the voters and timing in effect toward the configured ones. */
+/* On the leader: if the configured voters or heartbeat timing differ from those in effect, carries out the
+ * next stage of the change. */
 void membership_update_as_leader(struct cluster *c);
-/* Records the members in the first version of a new leader. */
+/* Records the cluster's nodes in the first version of the replicated state that a new leader creates. */
 void membership_record_members(struct cluster *c);
-/* Adopts `d` if it lists this node. For a node that has no replicated state yet. */
+/* Joins a cluster by adopting its replicated state `d`, provided that `d` lists this node. Used by a node
+ * that has no replicated state yet. */
 void membership_join(struct cluster *c, const struct document *d, uint8_t from);
-/* Returns whether `d` lists this node under any index. membership_own_index_matches() also requires the right
- * index. */
+/* Returns whether the replicated state `d` lists this node under any index. membership_own_index_matches()
+ * also requires the right index. */
 bool membership_includes_self(const struct cluster *c, const struct document *d);
 bool membership_own_index_matches(const struct cluster *c, const struct document *d);
 void membership_check_renumbering(struct cluster *c);
@@ -606,8 +714,9 @@ void membership_check_renumbering(struct cluster *c);
 /* consensus/persistence.c */
 /* Returns whether the node is reachable and reports that it cannot write its state. */
 bool persistence_has_write_error(const struct cluster *c, uint8_t node);
-/* Returns whether the peer cannot write its state and has no newer version than this node has saved. The peer
- * would then vote for this node if it could, so an arbiter may vote in its place. */
+/* Returns whether the peer cannot write its state file, and its replicated state is not newer than the one
+ * that this node has saved. The peer would then vote for this node if it could, so an arbiter may vote in its
+ * place. */
 bool persistence_peer_forfeits_vote(const struct cluster *c, uint8_t node);
 void persistence_on_saved(struct cluster *c, uint32_t serial);
 void persistence_on_save_failed(struct cluster *c, uint8_t error);
@@ -632,43 +741,47 @@ void ownership_set_state(struct cluster *c, uint8_t g, enum ownership_state hold
 const char *ownership_start_obstacle(struct cluster *c, uint8_t g, const struct assignment *a);
 void ownership_start_group(struct cluster *c, uint8_t g, struct epoch epoch);
 void ownership_stop_group(struct cluster *c, uint8_t g, const char *why);
-/* Returns whether `g` must delay its stop for dependents that leave this node too, or that restart with
- * `g`. */
+/* Returns whether the stop of group `g` must wait until groups that depend on it have stopped. This applies
+ * to dependents that also leave this node, and to those with `restart-with`. */
 bool ownership_awaits_dependents(const struct cluster *c, uint8_t g);
-/* Gives up an assignment that this node no longer wants, by sealing its epoch without starting it (rule
- * 12). */
+/* Gives up an assignment that this node no longer wants. The node marks the epoch as ended without having
+ * started the group (rule 12). */
 void ownership_abandon_assignment(struct cluster *c, uint8_t g);
-/* Refuses a single-owner assignment of a group that is configured here to run everywhere. */
+/* Refuses to become the single owner of a group that, according to this node's configuration, runs on all
+ * nodes (`everywhere`). */
 void ownership_decline_assignment(struct cluster *c, uint8_t g);
-/* Seals the epochs that this node is asked to release but does not hold, so that its messages report them as
- * released (rule 17). */
+/* Handles a request to release the group under an epoch that this node does not hold. Marks that epoch as
+ * ended, so that this node's messages confirm the release (rule 17). */
 void ownership_seal_unheld_epochs(struct cluster *c, uint8_t g, const struct assignment *a);
 /* Retries the stop of a group in OWNERSHIP_STOP_FAILED when the retry is due. */
 void ownership_retry_stop(struct cluster *c, uint8_t g);
 
 /* groups/maintenance.c */
-/* Returns whether the group is suspended, as defined in groups/maintenance.h. */
+/* Returns whether the leader must not start, stop or move the group, because of a group or node maintenance
+ * or a detached node (groups/maintenance.h). */
 bool maintenance_is_suspended(const struct cluster *c, uint8_t g);
-/* Returns whether the group is suspended, or the node or the whole cluster is in maintenance. */
+/* Returns whether haven must leave the group alone on `node`. This is the case if maintenance_is_suspended()
+ * is true, or if the node or the whole cluster is in maintenance. */
 bool maintenance_is_unmanaged_on(const struct cluster *c, uint8_t g, uint8_t node);
 /* Returns whether this node must stop the group itself, because havend is stopping and the leader will not
  * move the group. */
 bool maintenance_must_stop_group(const struct cluster *c, uint8_t g);
-/* Returns the initial state of a group that no haven-core of this boot has known. Leftover resources are
- * stopped before the group can be assigned, unless haven has never managed the group. */
+/* Returns the initial state of a group that this node sees for the first time since havend started. Leftover
+ * resources are stopped before the group can be assigned, unless haven has never managed the group. */
 struct group_ownership ownership_initial_state(const struct cluster *c, const struct cluster_group *group);
 void maintenance_track_never_managed(struct cluster *c, uint8_t g);
 /* Returns whether a node that is online runs a release below FEATURE_MAINTENANCE. */
 bool maintenance_is_unsupported(const struct cluster *c);
 enum command_error maintenance_apply_command(struct cluster *c, const struct cluster_command *o);
-/* Corrects the state and the reason of a suspended group, which must not promise a start or a failover. */
+/* Adjusts the displayed state and reason of a group that is suspended for maintenance, so that the status
+ * does not announce a start or a failover that will not happen. */
 enum group_state maintenance_adjust_status(const struct cluster *c, uint8_t g, enum group_state state,
                                            struct state_reason *r);
 
 /* groups/unconfigured.c */
 void unconfigured_add_group(struct cluster *c, const struct cluster_ownership *t);
-/* Restores in `t` the sealed epoch of a group that was removed and is now configured again, if there is
- * one. */
+/* If the group was removed from the configuration and has been added again, copies its highest ended epoch to
+ * t->sealed. */
 void unconfigured_restore_group(struct cluster *c, uint32_t group, struct group_ownership *t);
 bool unconfigured_any_running(const struct cluster *c);
 void unconfigured_fill_shared_state(const struct cluster *c, struct cluster_shared_state *p);
@@ -684,6 +797,7 @@ void cluster_advance_shutdown(struct cluster *c);
 
 /* consensus/send.c */
 void cluster_schedule_messages(struct cluster *c);
-/* Records that the peer has answered message `s`, which is NULL if it is no longer remembered. */
+/* Records that the peer has answered the message `s`. `s` is NULL if that message is no longer in the history
+ * of sent messages. */
 void peer_record_reply(const struct cluster *c, struct peer *p, const struct sent_message *s);
 instant cluster_next_send_time(const struct cluster *c);

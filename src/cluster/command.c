@@ -1,5 +1,5 @@
-/* Operator commands, called orders in the code. A command can be given on any node. The leader applies it,
- * and the result is reported when a quorum has stored the change. */
+/* Handles operator commands. A command can be given on any node. The leader applies it, and the result is
+ * reported when a quorum has stored the change. */
 #include "cluster/cluster_internal.h"
 #include "cluster/groups/policies.h"
 
@@ -10,7 +10,7 @@ static void complete_command(struct cluster *c, uint8_t i, enum command_error er
         struct cluster_output *output = c->output;
 
         if (output->completed_count == CLUSTER_COMMANDS_MAX)
-                return; /* The result is reported in a later step. */
+                return; /* The output of this step is full, so the result is reported in a later step. */
         output->completed[output->completed_count++] =
                 (struct completed_command){.id = c->command[i].id, .error = error};
         c->command_applied = false;
@@ -41,8 +41,8 @@ void cluster_enqueue_command(struct cluster *c, const struct cluster_command *or
         c->changed = true;
 }
 
-/* Returns whether the group, with all groups that run with it, can run on the node without displacing another
- * group. */
+/* Returns whether the group and all groups that are colocated with it can run on the node without displacing
+ * another group. */
 static bool can_run_on(const struct cluster *c, uint8_t g, uint8_t node)
 {
         struct placement_query q;
@@ -70,7 +70,8 @@ static uint8_t choose_move_target(const struct cluster *c, uint8_t g, uint8_t ow
         return NODE_NONE;
 }
 
-/* Records `node` as the operator's choice for the group and for all groups that run with it. */
+/* Records `node` as the target of `haven move` for the group and for all groups that are colocated with
+ * it. */
 static void set_move_target(struct cluster *c, uint8_t g, uint8_t node)
 {
         for (uint64_t unit = c->settings->group[g].with | 1ULL << g; unit; unit &= unit - 1) {

@@ -75,7 +75,8 @@ void document_find_unknown_fields(const struct document *d, enum field_scope pla
                 uint8_t its_place = reader_get_u8(&r);
                 uint32_t its_id = reader_get_u32(&r);
                 reader_get_part(&r, ret_content);
-                assert(!r.failed); /* Only save_unknown_fields() writes these entries. */
+                /* The entries are always well-formed, because only save_unknown_fields() writes them. */
+                assert(!r.failed);
                 *ret_next = r.at;
                 if (its_place == place && its_id == id)
                         return;

@@ -12,27 +12,29 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define DOCUMENT_NODES_MAX         64 /* limit of the protocol and the state machine; a configuration allows 16 */
-#define DOCUMENT_GROUPS_MAX        64
-#define UNCONFIRMED_STOPS_MAX      8    /* former owners of one group whose stop is unconfirmed */
+/* limit of the protocol and the state machine; a configuration allows 16 */
+#define DOCUMENT_NODES_MAX  64
+#define DOCUMENT_GROUPS_MAX 64
+/* Maximum number of former owners per group that can be recorded as possibly still running it. */
+#define UNCONFIRMED_STOPS_MAX      8
 #define DOCUMENT_UNKNOWN_BYTES_MAX 2048 /* bytes for fields that a later release has added */
 #define DOCUMENT_BYTES_MAX         24576
 #define DOCUMENT_NAME_SIZE         32 /* size of a lock's name, including the terminating null byte */
 
-/* Versions are ordered by `term`, then `author`, then `n`. With a strong arbiter, each term has one author.
- * After a network partition with a weak arbiter, a term may have two, and this order decides whose version is
- * kept. */
+/* A version of the replicated state. `author` is the leader that created it. Versions are ordered by `term`,
+ * then `author`, then `n`. With a strong arbiter, each term has one author. After a network partition with a
+ * weak arbiter, a term may have two, and this order decides whose version is kept. */
 struct version {
         uint32_t term;
         uint8_t author;
-        uint32_t n; /* 0: the empty document */
+        uint32_t n; /* version counter; 0 for the initial, empty state */
 };
 
 /* Identifies one assignment of a group to a node. The same epoch is never issued twice for a group (rule
  * 12). */
 struct epoch {
         uint32_t term;
-        uint32_t n; /* 0: none */
+        uint32_t n; /* assignment counter; 0 means no epoch */
 };
 
 /* A former owner that might still be running the group, because nothing proves that it has stopped it (rule
@@ -47,18 +49,22 @@ struct unconfirmed_stop {
  * switches to the new mode only when no node still runs the group in the old one. */
 enum group_run_mode {
         GROUP_SINGLE_OWNER,
-        GROUP_EVERYWHERE,         /* the group has no owner (groups/everywhere.c) */
-        GROUP_LEAVING_EVERYWHERE, /* it ran everywhere; no node may start it, but some may still be running it */
+        GROUP_EVERYWHERE, /* the group runs on all of its nodes, and has no owner (groups/everywhere.c) */
+        /* The group is changing from all nodes to a single owner. No node may start it, but some may still be
+         * running it. */
+        GROUP_LEAVING_EVERYWHERE,
         GROUP_RUN_MODE_COUNT
 };
 enum group_admin_state { GROUP_ENABLED, GROUP_DISABLED /* `haven stop` */ };
 
-/* The data with which the first primary starts. The choice applies only until a replica has joined, or until
- * the data has received the marker, the value by which haven recognizes the data later (K7). */
+/* Which data a group's first primary starts with. haven normally promotes only data that carries its marker,
+ * a value that identifies up-to-date data (replication rule K7). The other choices apply only until the
+ * marker is written or a replica has joined. */
 enum initial_data {
-        INITIAL_DATA_MARKED, /* only the data that has the marker */
+        INITIAL_DATA_MARKED, /* the normal case: only data that haven has marked as up to date */
         INITIAL_DATA_EMPTY,  /* no node has data, so the primary creates an empty database */
-        INITIAL_DATA_CHOSEN, /* whatever the node has: the only existing data, or an operator's choice */
+        /* The data that the node has, because no other node has any or because an operator has chosen it. */
+        INITIAL_DATA_CHOSEN,
         INITIAL_DATA_COUNT
 };
 
@@ -77,11 +83,12 @@ struct migration {
         struct epoch epoch; /* the target's epoch; none: no migration is in progress */
 };
 
-/* The entry for one group or lock. */
+/* The replicated state's entry for one group or lock. */
 struct assignment {
-        uint32_t group;      /* text_hash() of the group's name */
-        uint8_t owner;       /* NODE_NONE: no owner */
-        uint64_t owner_boot; /* the assignment is valid only for this boot of the owner (rule 13) */
+        uint32_t group; /* text_hash() of the group's name */
+        uint8_t owner;  /* NODE_NONE: no owner */
+        /* The owner's boot counter. The assignment becomes invalid when havend restarts there (rule 13). */
+        uint64_t owner_boot;
         struct epoch epoch;
         /* During a switchover, the previous owner; otherwise NODE_NONE. That node must release `from_epoch`
          * before `owner` starts the group. */
@@ -97,32 +104,37 @@ struct assignment {
          * `haven clear`. */
         uint8_t move_target;
         uint64_t failed; /* bit i: the group has failed on node i */
-        /* The next three fields are for groups with replicated data (docs/rules.md, K1 to K8). */
+        /* The next three fields are for groups with replicated data (replication rules K1 to K8 in
+         * docs/rules.md). */
         /* The synchronous set: bit i is set if node i has every acknowledged write. If both `sync_set` and
          * `serial` are 0, the initial data has not been chosen yet. If only `sync_set` is 0, it is unknown
          * which node has the latest data, and an operator must choose. */
         uint64_t sync_set;
-        /* number of the last change to `sync_set`, such as an owner's request; only increases */
+        /* Sequence number of the last change to `sync_set`. It only increases. */
         uint32_t serial;
         enum initial_data initial_data;
-        /* For a lock (groups/lock.c), its name with LOCK_NAME_PREFIX, which is in no configuration file. ""
-         * for a group. */
+        /* If this entry is a lock (groups/lock.c), its name including LOCK_NAME_PREFIX; "" for a group. The
+         * name is stored here because no configuration file contains it. */
         char lock[DOCUMENT_NAME_SIZE];
 };
 
-/* The entry for one node. */
+/* The replicated state's entry for one node. */
 struct member {
         struct maintenance maintenance;
         uint32_t name; /* text_hash() of the node's name; 0: no leader has recorded it yet */
         uint64_t boot; /* highest known boot counter of the node's supervisor */
-        bool detached; /* The node's groups may run without a lease (rule 39). Requires FEATURE_DETACH. */
+        /* The node is detached (`haven detach`), so its groups may run without havend and without a lease
+         * (rule 39). Requires FEATURE_DETACH. */
+        bool detached;
         bool standby;
         span standby_left; /* remaining time; 0: until an operator ends it */
         /* The time after the end of the node's lease within which its watchdog resets it; 0: no watchdog is
          * armed. Valid only for `boot`. */
         span watchdog;
-        bool fencing;    /* the leader is fencing the node */
-        uint64_t fenced; /* this boot and all earlier ones are confirmed to have ended; 0: none */
+        bool fencing; /* the leader is fencing the node */
+        /* The node's boot counter when it was last confirmed to be off, or 0. Nothing from that boot or an
+         * earlier one is still running. */
+        uint64_t fenced;
 };
 
 /* Returns whether the node is in maintenance or detached, so that the cluster does not manage it or its
@@ -132,16 +144,17 @@ static inline bool member_is_unmanaged(const struct member *m)
         return m->maintenance.on || m->detached;
 }
 
-/* The timing in effect, which overrides the configuration files (rule 26). While `dead` changes, leases are
- * derived from the shorter of the two values, so that they never outlast the failure timeout of any node. */
+/* The heartbeat timing in effect, which overrides the configuration files (rule 26). While the failure
+ * timeout is being changed, leases are derived from the shorter of its old and new values, so that they never
+ * outlast the failure timeout of any node. */
 struct document_timing {
         span heartbeat; /* 0: no leader has recorded the timing yet, so the configured timing applies */
         span dead;
         span lease_dead; /* the failure timeout from which leases are derived; at most `dead` */
 };
 
-/* Returns the heartbeat interval that is encoded for older releases, which do not retransmit unanswered
- * messages. */
+/* Returns the heartbeat interval to announce to older releases. They do not retransmit unanswered messages,
+ * so they may need a shorter interval than the real one. */
 span document_legacy_heartbeat(const struct document_timing *t);
 
 struct document {
@@ -149,9 +162,11 @@ struct document {
         /* Digest of the node list with which the cluster was created. Equal digests mean that two nodes use
          * the same node numbers, regardless of later membership changes. */
         uint32_t members;
-        uint8_t feature_level; /* supported by every member; the leader raises it and never lowers it */
+        /* The protocol feature level in use, which every member supports. The leader raises it and never
+         * lowers it. */
+        uint8_t feature_level;
         struct document_timing timing;
-        /* The cluster was created without configured timing. It tunes the timing automatically
+        /* The cluster was created without a configured heartbeat timing. It tunes the timing automatically
          * (timing/delay_stats.h) for as long as the configuration sets none. */
         bool auto_tuning;
         bool maintenance;
@@ -159,7 +174,7 @@ struct document {
         /* The voters; bit i stands for member i. During a change, decisions need a majority of both
          * `old_voters` and `voters` (rule 26). A member keeps its number after it has lost its vote. */
         uint64_t voters;     /* 0: no leader has recorded the voters yet */
-        uint64_t old_voters; /* 0: no change is in progress */
+        uint64_t old_voters; /* the previous voters during a membership change; otherwise 0 */
         uint8_t member_count;
         struct member member[DOCUMENT_NODES_MAX];
         uint8_t group_count;
@@ -170,8 +185,8 @@ struct document {
         uint8_t unknown_fields[DOCUMENT_UNKNOWN_BYTES_MAX];
 };
 
-/* Copies a document, but skips the unused entries of `group` and `unknown_fields`, which are most of its
- * size. */
+/* Copies the replicated state, but skips the unused entries of `group` and `unknown_fields`, which are most
+ * of its size. */
 void document_copy(struct document *to, const struct document *from);
 
 /* Returns a negative value, zero or a positive value if `a` is older than, equal to or newer than `b`. */
@@ -194,13 +209,21 @@ static inline bool epoch_is_none(struct epoch e)
  * older releases can safely ignore needs no new level. A feature that all nodes must obey is used only after
  * the document's `feature_level` has reached the level that introduced it. */
 uint8_t release_feature_level(void);
-#define FEATURE_REPLICATION 2 /* synchronous sets; raised only if a group has replicated data */
-#define FEATURE_LOCKS       3 /* locks; raised only when a program requests one */
-#define FEATURE_MAINTENANCE 4 /* maintenance of one group, resource or node; raised at its first use */
-#define FEATURE_MIGRATION   5 /* live migration; raised only if a group uses it */
-#define FEATURE_DETACH      6 /* detached nodes; raised at the first use */
-#define FEATURE_FREEZE      7 /* frozen groups; never raised, but all voters must support it */
-#define FEATURE_NEWEST      FEATURE_FREEZE
+/* Feature level for synchronous sets. The cluster moves to it only if a group has replicated data. */
+#define FEATURE_REPLICATION 2
+/* Feature level for cluster-wide locks. The cluster moves to it only when a program requests a lock. */
+#define FEATURE_LOCKS 3
+/* Feature level for the maintenance of one group, resource or node. The cluster moves to it at the first
+ * use. */
+#define FEATURE_MAINTENANCE 4
+/* Feature level for live migration. The cluster moves to it only if a group uses live migration. */
+#define FEATURE_MIGRATION 5
+/* Feature level for `haven detach`. The cluster moves to it at the first use. */
+#define FEATURE_DETACH 6
+/* Feature level for freezing groups. Freezing requires that all voters support this level, but does not raise
+ * the cluster's level. */
+#define FEATURE_FREEZE 7
+#define FEATURE_NEWEST FEATURE_FREEZE
 
 #define LOCK_NAME_PREFIX '@' /* first character of every lock name, and of no group name */
 
@@ -212,11 +235,13 @@ const struct assignment *document_find_group_const(const struct document *d, uin
 const struct assignment *document_find_group_hinted(const struct document *d, uint32_t group, size_t place);
 /* Returns the group's entry, adding it if necessary. Returns NULL if the document is full. */
 struct assignment *document_add_group(struct document *d, uint32_t group);
-/* Removes the entry `a` and its unknown fields. The last entry takes its place. */
+/* Removes the entry `a` together with any of its fields that only a later release understands. The last entry
+ * takes its place. */
 void document_remove_group(struct document *d, struct assignment *a);
 
-/* Returns the number of bytes written, or -EMSGSIZE. */
+/* Encodes the replicated state. Returns the number of bytes written, or -EMSGSIZE. */
 int document_encode(const struct document *d, uint8_t *bytes, size_t size);
-/* Returns 0, or -EBADMSG if the input is truncated or too long, has values that are out of range, or has more
- * unknown fields than can be kept. After an error, *ret_document is unchanged. */
+/* Decodes the replicated state. Returns 0, or -EBADMSG if the input is truncated or too long, has values that
+ * are out of range, or has more unknown fields than can be kept. After an error, *ret_document is
+ * unchanged. */
 int document_decode(const uint8_t *bytes, size_t n, struct document *ret_document);

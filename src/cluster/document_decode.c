@@ -1,5 +1,5 @@
-/* Decodes and validates the replicated state. document_internal.h describes the format. A value that is
- * out of range fails the reader, as missing data does. */
+/* Decodes and validates the replicated state. document_internal.h describes the format. A value that is out
+ * of range sets the reader's `failed` flag, just as truncated input does. */
 #include "cluster/document_internal.h"
 #include "cluster/message.h"
 #include "cluster/timing/timing.h"
@@ -55,8 +55,8 @@ static span get_duration(struct reader *r)
         return span_us(r->failed ? 0 : (int64_t)left);
 }
 
-/* Returns the tag of the next field, which must be higher than `before`. Returns 0 at the end or on an
- * error. */
+/* Reads the next field, and returns its tag. Tags must ascend, so the tag must be higher than the previous
+ * one, `before`. Returns 0 at the end of the input or on an error. */
 static uint8_t get_field(struct reader *r, uint8_t before, struct reader *ret_content)
 {
         if (r->failed || reader_remaining(r) == 0)
@@ -67,14 +67,16 @@ static uint8_t get_field(struct reader *r, uint8_t before, struct reader *ret_co
         return r->failed ? 0 : tag;
 }
 
-/* Fails the reader unless the content of a known field was read exactly to its end. */
+/* Marks the reader `r` as failed unless the field's `content` was read without error and exactly to its
+ * end. */
 static void close_field(struct reader *r, const struct reader *content)
 {
         fail_unless(r, !content->failed && reader_remaining(content) == 0);
 }
 
-/* Saves the rest of the input, starting with the first unknown field at `from`. That field, whose tag is
- * `tag`, has already been read. */
+/* Copies the fields that only a later release understands to d->unknown_fields, so that they can be passed
+ * on. They extend from `from` to the end of the input. The first of them, whose tag is `tag`, has already
+ * been read. */
 static void save_unknown_fields(struct document *d, enum field_scope place, uint32_t id, struct reader *r,
                                 uint8_t tag, const uint8_t *from)
 {
@@ -171,7 +173,7 @@ static void get_group(struct reader *r, struct document *d)
         a->owner = get_node_or_none(r);
         a->owner_boot = reader_get_u64(r);
         a->epoch = get_epoch(r);
-        /* A group that is listed twice could have two owners. */
+        /* Reject a group that is listed twice, because it could have two owners. */
         fail_unless(r, !document_find_group_const(d, a->group));
         d->group_count++;
         const uint8_t *at = r->at;
@@ -230,7 +232,8 @@ static void get_node_entry(struct reader *r, struct document *d)
         d->member_count++;
 }
 
-/* Reads a sequence of parts. An empty list is invalid, because the field would have been omitted. */
+/* Decodes a list of length-prefixed entries by calling `get` for each. An empty list is invalid, because the
+ * encoder would have omitted the field. */
 static void get_list(struct reader *r, struct document *d, const uint8_t *count, uint8_t max,
                      void (*get)(struct reader *, struct document *))
 {

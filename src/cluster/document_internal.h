@@ -16,50 +16,55 @@
  *   epoch     term u32, n u32
  *   left      u64, remaining microseconds; 0: until an operator ends it
  *
- * To add a field, append it to its enum, and handle it in put_..._fields() and get_..._field(). Older
+ * To add a field, append it to its enum, and handle it in put_..._fields() and decode_..._field(). Older
  * releases keep an unknown field in place and pass it on (docs/rules.md, rule 27). A known field must have
  * exactly the content that is listed below. If ignoring a field would be unsafe, it is written only after the
  * document's feature level has reached that of the release that introduced it. */
 #define FORMAT_VERSION 1
 
 enum document_field {
-        DOCUMENT_FIELD_MAINTENANCE = 1,   /* left */
-        DOCUMENT_FIELD_NODES,             /* node, node, ... */
-        DOCUMENT_FIELD_GROUPS,            /* group, group, ... */
-        DOCUMENT_FIELD_TIMING,            /* heartbeat u64, dead u64, lease_dead u64, microseconds */
-        DOCUMENT_FIELD_VOTERS,            /* voters u64, before u64 */
-        DOCUMENT_FIELD_RETRANSMIT_TIMING, /* as DOCUMENT_FIELD_TIMING; see document_needs_retransmission() */
-        DOCUMENT_FIELD_AUTO_TUNING,       /* no content */
+        DOCUMENT_FIELD_MAINTENANCE = 1, /* remaining time u64, in microseconds */
+        DOCUMENT_FIELD_NODES,           /* a length-prefixed entry for each node */
+        DOCUMENT_FIELD_GROUPS,          /* a length-prefixed entry for each group or lock */
+        DOCUMENT_FIELD_TIMING,          /* heartbeat u64, dead u64, lease_dead u64, microseconds */
+        DOCUMENT_FIELD_VOTERS,          /* voters u64, old_voters u64 */
+        /* Has the layout of DOCUMENT_FIELD_TIMING, but holds the real heartbeat interval; see
+         * document_needs_retransmission(). */
+        DOCUMENT_FIELD_RETRANSMIT_TIMING,
+        DOCUMENT_FIELD_AUTO_TUNING, /* a flag without content */
         DOCUMENT_FIELD_COUNT
 };
 
 enum node_field {
-        NODE_FIELD_STANDBY = 1, /* left */
+        NODE_FIELD_STANDBY = 1, /* remaining time u64, in microseconds */
         NODE_FIELD_WATCHDOG,    /* watchdog u64, microseconds */
-        NODE_FIELD_FENCING,     /* no content */
-        NODE_FIELD_FENCED,      /* fenced u64 */
-        NODE_FIELD_NAME,        /* name u32 */
-        NODE_FIELD_MAINTENANCE, /* left; from level 4 on */
-        NODE_FIELD_DETACHED,    /* no content; from level 6 on */
+        NODE_FIELD_FENCING,     /* a flag without content */
+        NODE_FIELD_FENCED,      /* boot counter u64 at which the node was confirmed off */
+        NODE_FIELD_NAME,        /* hash u32 of the node's name */
+        NODE_FIELD_MAINTENANCE, /* remaining time u64; requires FEATURE_MAINTENANCE */
+        NODE_FIELD_DETACHED,    /* a flag without content; requires FEATURE_DETACH */
         NODE_FIELD_COUNT
 };
 
 enum group_field {
-        GROUP_FIELD_DISABLED = 1,      /* no content */
-        GROUP_FIELD_FROM,              /* from u8, from_epoch */
-        GROUP_FIELD_MOVE_TARGET,       /* wanted u8 */
-        GROUP_FIELD_FAILED,            /* failed u64 */
-        GROUP_FIELD_UNCONFIRMED_STOPS, /* node u8, boot u64, epoch; repeated for each debt */
-        GROUP_FIELD_RUN_MODE,          /* spread u8, not GROUP_SINGLE_OWNER */
-        GROUP_FIELD_SYNC_SET,          /* current u64, serial u32, begin u8, not all 0; from level 2 on */
-        GROUP_FIELD_LOCK,              /* the lock's name, 2 to 31 bytes; from level 3 on */
-        GROUP_FIELD_MAINTENANCE,       /* left, resource u32; from level 4 on */
-        GROUP_FIELD_MIGRATION,         /* source u8, target u8, source_epoch, epoch; from level 5 on */
+        GROUP_FIELD_DISABLED = 1,      /* a flag without content */
+        GROUP_FIELD_FROM,              /* previous owner u8, followed by its epoch */
+        GROUP_FIELD_MOVE_TARGET,       /* node index u8 */
+        GROUP_FIELD_FAILED,            /* mask u64 of the nodes on which the group has failed */
+        GROUP_FIELD_UNCONFIRMED_STOPS, /* node u8, boot u64, epoch; repeated for each former owner */
+        GROUP_FIELD_RUN_MODE,          /* run_mode u8; omitted for GROUP_SINGLE_OWNER */
+        /* sync_set u64, serial u32, initial_data u8. Omitted if the first two are 0. Requires
+         * FEATURE_REPLICATION. */
+        GROUP_FIELD_SYNC_SET,
+        GROUP_FIELD_LOCK,        /* the lock's name, 2 to 31 bytes; requires FEATURE_LOCKS */
+        GROUP_FIELD_MAINTENANCE, /* remaining time u64, resource u32; requires FEATURE_MAINTENANCE */
+        GROUP_FIELD_MIGRATION,   /* source u8, target u8, source_epoch, epoch; requires FEATURE_MIGRATION */
         GROUP_FIELD_COUNT
 };
 
-/* `unknown_fields` holds the fields that this release does not know. Each entry consists of place u8, id
- * u32 (the group's ID or the node's index), and a part with the fields as they were received. */
+/* The object to which an entry of document.unknown_fields belongs. That buffer holds the fields that only a
+ * later release understands. Each entry consists of the scope (u8), the group's ID or the node's index (u32),
+ * and the length-prefixed fields as they were received. */
 enum field_scope { FIELD_SCOPE_DOCUMENT, FIELD_SCOPE_NODE, FIELD_SCOPE_GROUP };
 
 /* Finds an entry of `unknown_fields`, and returns its content, its start and its end. If there is no such

@@ -25,17 +25,18 @@ struct incarnation {
 /* Names the newest message that the sender has received from the receiver. This proves that messages
  * currently pass in both directions. */
 struct message_echo {
-        struct incarnation incarnation; /* the receiver's incarnation in that message */
+        /* the run of the receiver's haven-core that sent the echoed message */
+        struct incarnation incarnation;
         uint32_t seq;
 };
 
-/* A follower's acknowledgment to its leader (rule 4). Only acknowledgments support the leader's lease; echoes
- * never do. */
+/* A follower's acknowledgment to its leader (rule 4). Only an acknowledgment extends the leader's lease.
+ * Merely echoing a sequence number (struct message_echo) does not. */
 struct heartbeat_ack {
         bool present;
         uint32_t term;
-        /* The acknowledged message, which the leader sent as the leader of `term`. The echo names the
-         * leader's incarnation. */
+        /* The sequence number of the acknowledged message, which the leader sent in `term`. message.echo
+         * identifies the run of the leader's haven-core to which that number belongs. */
         uint32_t seq;
 };
 
@@ -45,7 +46,8 @@ struct lease_grant {
         bool present;
         uint32_t seq;
         span length;
-        struct version version; /* the receiver must have this version of the replicated state */
+        /* The lease is valid only if the receiver has this version of the replicated state. */
+        struct version version;
 };
 
 enum ballot_type { BALLOT_NONE, BALLOT_PREVOTE, BALLOT_VOTE };
@@ -57,14 +59,14 @@ struct ballot {
         bool reply;
         bool granted;
         /* In a granted vote: the time since the voter last acknowledged a leader, was the leader, or started
-         * (rule 1). */
+         * (rule 1). The new leader computes from it how long older leases may remain valid. */
         span age;
 };
 
 /* The state of a group on one node. The order matters: code compares states with OWNERSHIP_STARTING. */
 enum ownership_state {
         OWNERSHIP_NONE,     /* no part of the group runs */
-        OWNERSHIP_WARM,     /* only the warm part runs */
+        OWNERSHIP_WARM,     /* only the resources that may also run on a standby node are running */
         OWNERSHIP_STARTING, /* in this and all later states, exclusive resources may be running */
         OWNERSHIP_STARTED,
         OWNERSHIP_STOPPING,
@@ -74,26 +76,32 @@ enum ownership_state {
 
 /* The state of a node's copy of a group's replicated data, as found by examining the data. */
 enum replica_data_state {
-        REPLICA_DATA_UNKNOWN,  /* not examined yet, so no decision is based on it */
-        REPLICA_DATA_NONE,     /* no data, and no record that the node ever had any */
-        REPLICA_DATA_UNMARKED, /* data without haven's marker: from before haven managed it, or a new copy */
-        /* the data has haven's marker, and the marker matches the node's last known synchronous set */
+        REPLICA_DATA_UNKNOWN, /* not examined yet, so no decision is based on it */
+        REPLICA_DATA_NONE,    /* no data, and no record that the node ever had any */
+        /* The data lacks the marker by which haven recognizes it. It predates haven's management, or is a new
+         * copy. */
+        REPLICA_DATA_UNMARKED,
+        /* The data carries haven's identifying marker, and that marker matches the synchronous set that the
+         * node last recorded. */
         REPLICA_DATA_MARKED,
         /* The data does not match the node's record of it: it was restored, replaced or lost, or belongs
-         * elsewhere (K7). */
+         * elsewhere (replication rule K7). */
         REPLICA_DATA_STALE,
         REPLICA_DATA_STATE_COUNT
 };
 
-/* A node's report on its copy of a group's data and, from the primary's node, its request to the leader. */
+/* A node's report on its copy of a group's data. The primary's node also uses the report to ask the leader to
+ * change the synchronous set. */
 struct replica_report {
         uint32_t group; /* text_hash() of the group's name */
         enum replica_data_state state;
         uint64_t position; /* replication position, for comparison and display; 0: unknown */
-        /* the sealed epoch ended because the primary exited, so no failure is recorded */
+        /* The group's last epoch on this node ended because the database primary exited. The leader does not
+         * mark the group as failed for that. */
         bool primary_exited;
-        /* The owner of `epoch` requests that `requested` become the synchronous set. It repeats the request
-         * until the set is committed, or until a request with a higher `serial` replaces it. */
+        /* The node that owns the group under `epoch` requests that the nodes in `requested` become the
+         * synchronous set. It repeats the request until the set is committed, or until a request with a
+         * higher `serial` replaces it. */
         uint64_t requested; /* 0: no request */
         uint32_t serial;
         struct epoch epoch;
@@ -121,12 +129,14 @@ static inline bool migration_is_incoming(enum migration_phase phase)
         return phase >= MIGRATION_PREPARING;
 }
 
-/* A node's part in freezing a group (freeze/freeze.h). */
+/* A node's progress in freezing a group's processes during a short fault (freeze/freeze.h). */
 enum freeze_phase {
         FREEZE_NONE,
         FREEZE_PENDING, /* the group is being frozen, and may still be active */
         FREEZE_DONE,    /* the virtual IPs are removed, and the processes are frozen */
-        FREEZE_YIELDED, /* in a handback: the node has given up the epoch `sealed` before serving the group */
+        /* Reported by the target of a canceled failover. It has given up its epoch without serving clients,
+         * so the frozen former owner may resume. */
+        FREEZE_YIELDED,
         FREEZE_PHASE_COUNT
 };
 
@@ -134,14 +144,17 @@ enum freeze_phase {
 struct group_report {
         uint32_t group; /* text_hash() of the group's name */
         enum ownership_state state;
-        /* the epoch that the node holds; with OWNERSHIP_NONE, only `sealed` is meaningful */
+        /* The epoch under which the node holds the group. It is meaningless in the state OWNERSHIP_NONE. */
         struct epoch epoch;
-        struct epoch sealed; /* the highest sealed epoch, which is never started again */
+        /* The highest epoch that has ended on the node. The node never starts the group under it again. */
+        struct epoch sealed;
         bool degraded; /* other nodes are preferred for the group; for a lock: no program there requests it */
-        bool refused;  /* the epoch `sealed` did not start, because another host uses the group's address */
+        /* The group did not start under the last ended epoch (`sealed`), because another host uses its
+         * address. */
+        bool refused;
         /* This flag has two meanings. With OWNERSHIP_STARTED, the group is restarting on that node
-         * (groups/restart_with.c). In any other state, the epoch `sealed` ended because its start failed,
-         * which counts as a failure. */
+         * (groups/restart_with.c). In any other state, the group failed to start under its last ended epoch
+         * (`sealed`), which counts as a failure. */
         bool start_failed;
         enum migration_phase migration;
         /* The target's epoch, which identifies the migration. No epoch if `migration` is MIGRATION_NONE. */
@@ -160,10 +173,10 @@ enum cluster_command_type {
         COMMAND_ONLINE,
         COMMAND_MAINTENANCE_ON,
         COMMAND_MAINTENANCE_OFF,
-        COMMAND_FENCE,       /* fence the node */
+        COMMAND_FENCE,
         COMMAND_CONFIRM_OFF, /* an operator confirms that the node is off */
-        /* Make that node's data the group's data, and accept any loss. Releases below FEATURE_REPLICATION do
-         * not know this command. */
+        /* Promote the given node's copy of the data, and accept the loss of any writes that it lacks.
+         * Releases below FEATURE_REPLICATION do not know this command. */
         COMMAND_ACCEPT_LOSS,
         /* A release below FEATURE_MAINTENANCE rejects any message that carries one of the following
          * commands. */
@@ -176,9 +189,9 @@ enum cluster_command_type {
 struct cluster_command {
         enum cluster_command_type type;
         uint32_t id;    /* increases with each command of a haven-core; 0: none */
-        uint32_t group; /* text_hash() of the name; 0: none */
+        uint32_t group; /* text_hash() of the group's name; 0: none */
         uint8_t node;   /* NODE_NONE: none */
-        span duration;  /* duration; 0: until an operator ends it */
+        span duration;  /* how long a standby or a maintenance lasts; 0: until an operator ends it */
         /* text_hash() of a resource's name; 0: none. Used only by the commands for which
          * command_is_scoped_maintenance() is true. */
         uint32_t resource;
@@ -199,18 +212,25 @@ struct cluster_command_result {
 struct delay_report {
         bool present;
         bool retransmits; /* the sender retransmits unanswered messages; older releases do not */
-        span stall;       /* length of the sender's pause before this report; 0: none */
-        span worst_age;   /* time since the worst delay; sent instead of `summary.when` */
+        span stall;       /* how long the sender was stalled just before this report; 0: not at all */
+        /* Time since the worst delay. It is sent instead of `summary.when`, because the nodes' clocks are not
+         * comparable. */
+        span worst_age;
         struct delay_summary summary;
 };
 
-/* The sender's report on groups that cannot be frozen (timing/restart_cost.h). It is sent once a second. */
+/* The sender's report on the restart times of groups that cannot be frozen, which is used to tune the failure
+ * timeout (timing/restart_cost.h). It is sent once a second. */
 struct restart_report {
         bool present;
         uint64_t unfreezable; /* bit i: the sender cannot freeze a resource of group i of its configuration */
-        uint32_t group;       /* text_hash() of the slowest group that the sender runs and cannot freeze */
-        span cost;            /* the restart time of `group`; 0: no such group is slow */
-        span gap;             /* a heartbeat gap that the sender has seen repeatedly; 0: none */
+        /* text_hash() of the name of the slowest-restarting group among those that the sender runs and cannot
+         * freeze. */
+        uint32_t group;
+        /* The time that `group` needs to restart; 0 if none of the sender's unfreezable groups restarts
+         * slowly. */
+        span cost;
+        span gap; /* length of a recurring gap in the heartbeats that the sender receives; 0: none */
 };
 
 struct message {
@@ -220,25 +240,31 @@ struct message {
          * depend on how the nodes are numbered. 0: the sender runs an older release. */
         uint32_t from_id, to_id;
         struct incarnation incarnation;
-        uint32_t seq;     /* increases with each message of this incarnation to this receiver */
-        bool wants_ack;   /* a leader's heartbeat, which followers acknowledge at once */
-        bool wants_grant; /* a follower's acknowledgment, which the leader answers with a grant at once */
-        /* The leader has a lease without the receiver's support, and readmits the receiver as a voter (rule
-         * 6). */
+        /* Sequence number. It is counted separately for each receiver and for each run of haven-core. */
+        uint32_t seq;
+        bool wants_ack; /* a leader's heartbeat, which followers acknowledge at once */
+        /* a follower's acknowledgment, which the leader answers with a lease grant at once */
+        bool wants_grant;
+        /* The leader restores the right to vote of a receiver that has lost its state. It does so only while
+         * it has a lease without that receiver's support (rule 6). */
         bool readmits;
-        uint32_t members;      /* digest of the membership; votes and state with another digest are ignored */
+        /* The sender's cluster_membership_digest(). If it differs from the receiver's, the sender's votes and
+         * replicated state are ignored. */
+        uint32_t members;
         uint64_t config;       /* digest of the configuration file; differences are reported to operators */
-        uint8_t feature_level; /* the highest level that the sender supports (rule 27) */
+        uint8_t feature_level; /* the highest feature level that the sender supports (rule 27) */
         uint8_t working_links; /* bit i: the sender has recently received the receiver's messages on link i */
         /* The sender has no valid state, so its votes and acknowledgments do not count (rule 6). */
         bool invalid_voter;
         bool leaving;   /* the sender is shutting down, so its groups must move unless it is detached */
         bool resigned;  /* the sender has resigned as the leader, so an election can start at once */
         bool is_leader; /* the sender is the leader of `term` */
-        bool left;     /* the last message: the sender exits now, and holds no groups unless it is detached */
-        bool detached; /* the sender asks to be, or to remain, marked as detached (rule 39) */
-        /* The watchdog wait (rule 15). If the sender still holds resources when its lease ends, its watchdog
-         * resets the machine within this time. 0: no watchdog is armed. */
+        bool left; /* the last message: the sender exits now, and holds no groups unless it is detached */
+        /* The sender asks the leader to record it as detached, or to keep that record, so that its groups can
+         * run without havend (rule 39). */
+        bool detached;
+        /* If the sender still holds resources when its lease ends, its watchdog resets the machine within
+         * this time (rule 15). 0: no watchdog is armed. */
         span watchdog;
         uint32_t term;
         uint8_t leader;        /* the leader of `term`; NODE_NONE: not known */
@@ -254,20 +280,23 @@ struct message {
         /* The errno value with which the sender fails to write its state; 0: no error. While the error lasts,
          * the sender does not vote. Older releases do not send this field. */
         uint8_t disk_error;
-        /* Bit i: the sender cannot run the group of hold[i] yet, because it lacks a carrier, an interface or
-         * its own address. `degraded` is then set too. Older releases do not send this field. */
+        /* Bit i: the sender cannot run group[i] yet, because it lacks a carrier, an interface or its own
+         * address. `degraded` is then set too. Older releases do not send this field. */
         uint64_t not_ready;
         /* The amount by which failing health checks lower the sender's preference score. The sender remains
          * eligible. Older releases do not send this field. */
         uint16_t penalty;
-        struct delay_report delays;    /* older releases do not send this field */
-        struct restart_report restart; /* older releases do not send this field */
+        /* Measured delays for tuning the heartbeat timing. Older releases do not send this field. */
+        struct delay_report delays;
+        /* Restart times of groups that cannot be frozen. Older releases do not send this field. */
+        struct restart_report restart;
         /* A lock that a program on the sender requests, and that is not in the sender's replicated state yet;
          * "" for none. Older releases do not send this field. */
         char lock[DOCUMENT_NAME_SIZE];
         uint8_t group_count;
         uint8_t replica_count;
-        /* The remaining fields are large, and are valid only as far as the counts and `has_document` say. */
+        /* The remaining fields are large, and are only partly initialized. `group_count`, `replica_count` and
+         * `has_document` say which parts are valid. */
         struct group_report group[DOCUMENT_GROUPS_MAX];
         struct replica_report replica[DOCUMENT_GROUPS_MAX]; /* for groups with replicated data */
         struct document document;

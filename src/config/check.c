@@ -103,7 +103,7 @@ void config_check_init(struct config_check *c, enum check_type kind)
                 if (!w->default_value || !w->default_value[0] || w->default_value[0] == '<')
                         continue;
                 int error = w->type->parse(w, &to, w->default_value, why, sizeof(why));
-                assert(!error); /* A failure means that a default in the table is invalid. */
+                assert(!error); /* A failure means that a default in schema/check.c is invalid. */
         }
         c->quick = c->interval;
 }
@@ -274,7 +274,7 @@ int config_check_decode(const uint8_t *bytes, size_t size, struct config_check *
         return 0;
 }
 
-/* Descriptions for operators. */
+/* Descriptions of a check's target, for messages to operators. */
 
 /* Describes a command check by its program and hosts. The arguments are omitted, because they may contain a
  * password. */

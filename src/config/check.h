@@ -85,7 +85,7 @@ struct check_http {
 
 struct check_icmp {
         int packets;  /* Packets per probe. */
-        int loss_max; /* In percent. */
+        int loss_max; /* Highest tolerated packet loss, in percent. */
         span rtt_max; /* Limit for the mean round-trip time; 0 for no limit. */
         int size;     /* Bytes of data per packet. */
 };
@@ -134,10 +134,11 @@ struct check_heartbeat {
 };
 
 struct check_disk {
-        char *path;        /* Any path on the file system. */
-        int free_min;      /* Percentage of space available to unprivileged users. */
-        int inodes_min;    /* In percent; ignored if the file system does not count inodes. */
-        int64_t space_min; /* In bytes; 0 for no limit. */
+        char *path;   /* Any path on the file system. */
+        int free_min; /* Percentage of space available to unprivileged users. */
+        /* Minimum percentage of free inodes; ignored if the file system does not count inodes. */
+        int inodes_min;
+        int64_t space_min; /* Minimum free space in bytes; 0 for no limit. */
 };
 
 enum load_minutes { LOAD_1, LOAD_5, LOAD_15 };
@@ -209,7 +210,7 @@ struct check_interface {
 
 /* Checks the replication lag of a server's copy of a mirrored directory. */
 struct check_mirror {
-        char *path;  /* The mirrored directory, as named on the primary. */
+        char *path;  /* The path of the mirrored directory on the primary. */
         span behind; /* Maximum replication lag. */
         int files;   /* Number of missing files that is tolerated. */
 };

@@ -109,7 +109,7 @@ static void add_symmetric_constraints(struct cluster_settings *s, uint8_t g, uin
         }
 }
 
-/* Computes the transitive closure of `with`. */
+/* Makes the colocation constraint `with` transitive: if A runs with B, and B with C, then A runs with C. */
 static void compute_colocation_closure(struct cluster_settings *s)
 {
         for (bool grew = true; grew;) {

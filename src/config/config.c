@@ -146,10 +146,10 @@ static span estimate_restart_time(const struct config *c)
         return span_us(addresses * 150);
 }
 
-/* The bound starts at TUNING_LOW_RATE_TIMEOUT_MIN, because a shorter timeout needs more than the default ten
- * heartbeats per second. Only the `dead-least` setting can lower it. The bound is at least 500 ms if wrongly
- * declaring a node failed is expensive (fencing, a watchdog, a database), or if each vote of the arbiter
- * requires a disk write. */
+/* The lower bound of the auto-tuned failure timeout starts at TUNING_LOW_RATE_TIMEOUT_MIN, because a shorter
+ * timeout needs more than the default ten heartbeats per second. Only the `dead-least` setting can lower it.
+ * The bound is at least 500 ms if wrongly declaring a node failed is expensive (fencing, a watchdog, a
+ * database), or if each vote of the arbiter requires a disk write. */
 span config_min_failure_timeout(const struct config *c)
 {
         span cheap = c->dead_least.us > 0 ? c->dead_least : TUNING_LOW_RATE_TIMEOUT_MIN;

@@ -23,9 +23,9 @@
 #define SERIAL_BAUD 115200
 /* One end of a serial line. */
 struct config_serial {
-        char device[128]; /* Names in /dev/serial/by-id are long. */
+        char device[128]; /* Path of the serial device; large, because names in /dev/serial/by-id are long. */
         int baud;
-        char peer_name[NAME_SIZE]; /* Empty if not specified. */
+        char peer_name[NAME_SIZE]; /* Name of the node at the other end; empty if not specified. */
         int peer;                  /* Node at the other end, or -1; set by config_build_links(). */
 };
 
@@ -43,9 +43,12 @@ struct config_node {
         struct ip address[LINKS_MAX]; /* The i-th addresses of all nodes form one link. */
         char address_text[LINKS_MAX][IP_TEXT_SIZE];
         size_t local_count; /* 0, or equal to `address_count`. */
-        /* Behind NAT, what the node itself has for each address (node_overrides.h). */
+        /* For a node behind NAT: the private address that the node binds to for each entry of `address`
+         * (node_overrides.h). */
         struct ip local[LINKS_MAX];
-        char **interfaces; /* NAME=OWN-NAME strings (node_overrides.h). */
+        /* Strings such as "eth0=ens18", which map an interface name in the configuration to its name on this
+         * node (node_overrides.h). */
+        char **interfaces;
         /* Local addresses that select the interfaces for multicast and broadcast heartbeats. */
         size_t multicast_count;
         struct ip multicast[LINKS_MAX];
@@ -86,12 +89,12 @@ struct config_arbiter {
         struct config_location place; /* Line 0 if the file has no arbiter section. */
         size_t target_count;
         struct ip target[TARGETS_MAX]; /* ping: the hosts to ping; witness: its addresses. */
-        uint16_t port;                 /* For witness. */
+        uint16_t port;                 /* The port of the witness. */
         char device[256];              /* For disk: a block device or file. */
-        bool disk_link;                /* For disk: it also carries heartbeats. */
+        bool disk_link;                /* For disk: the arbiter disk is also used as a heartbeat link. */
         span disk_lease_time;          /* For disk: lease duration, or 0; see config_disk_lease_time(). */
         char **endpoint;               /* For etcd: URLs. */
-        char key_prefix[128];          /* For etcd. */
+        char key_prefix[128];          /* For etcd: the prefix of haven's keys. */
         char ca[256], cert[256], cert_key[256]; /* For etcd: file names, or empty. */
 };
 
@@ -121,7 +124,7 @@ struct config_fence {
         char **plug;             /* NODE=PLUG strings. */
         char password_file[256]; /* May be empty. */
         char user[32];           /* User that runs the agent; empty means root. */
-        span timeout;            /* For one call of the agent. */
+        span timeout;            /* Timeout for one call of the fence agent. */
         /* With a weak arbiter, two nodes may fence each other at once. One of them first waits this long. */
         span delay;
         enum fence_action action;
@@ -168,11 +171,12 @@ struct config_group {
         enum initial_state initial_state;
         enum failure_action on_failure;
         enum stop_failure_action on_stop_failure;
-        char **require, **prefer; /* Conditions on node attributes, already applied to `node`. */
-        int load;                 /* Share of a node's capacity. */
-        int priority;             /* Higher priorities are placed first. */
-        bool everywhere;          /* Runs on all of its nodes at once. */
-        int instances; /* Maximum number of nodes that run an `everywhere` group; 0 for no limit. */
+        /* Conditions on node attributes. The list `node` is already filtered and sorted by them. */
+        char **require, **prefer;
+        int load;        /* How much of a node's `capacity` the group uses. */
+        int priority;    /* Higher priorities are placed first. */
+        bool everywhere; /* Runs on all of its nodes at once. */
+        int instances;   /* Maximum number of nodes that run an `everywhere` group; 0 for no limit. */
         /* Placement constraints, as lists of the names of other groups. */
         char **with;         /* Runs on the same node as these groups. */
         char **apart;        /* Never shares a node with these groups. */
@@ -192,7 +196,7 @@ struct config_group {
 struct config_watch_check {
         enum check_type type;
         char name[NAME_SIZE];
-        char *text;                  /* The settings in printed form, one per line. */
+        char *text;                  /* The check's settings as configuration text, one per line. */
         struct config_check **check; /* Indexed like config_watch.host. */
 };
 
@@ -203,9 +207,9 @@ struct config_service {
         struct config_watch_check *check;
         size_t period_count;
         struct config_period period[PERIODS_MAX]; /* Failures are reported only in these periods. */
-        char **depends;                           /* WATCH:SERVICE[@HOST] strings. */
-        int flap_max;                             /* State changes in `flap_window` that count as flapping. */
-        span flap_window;                         /* 0 disables flap detection. */
+        char **depends;   /* The services that this service depends on, as WATCH:SERVICE[@HOST] strings. */
+        int flap_max;     /* State changes in `flap_window` that count as flapping. */
+        span flap_window; /* 0 disables flap detection. */
 };
 
 struct config_watch {
@@ -235,8 +239,8 @@ enum alert_event {
         ALERT_QUORUM = 1U << 8,       /* The quorum was lost. */
         ALERT_ACKNOWLEDGED = 1U << 9, /* An operator has acknowledged a failure. */
         ALERT_UNKNOWN = 1U << 10,     /* A service can no longer be checked. */
-        ALERT_PROBLEM = 1U << 11,     /* An entry in the list of problems was confirmed. */
-        ALERT_RESOLVED = 1U << 12,    /* That entry has cleared. */
+        ALERT_PROBLEM = 1U << 11,     /* A problem (docs/problems.md) was confirmed. */
+        ALERT_RESOLVED = 1U << 12,    /* A problem that was reported by ALERT_PROBLEM has ended. */
 };
 #define ALERT_EVENT_COUNT 13
 /* The events that an alert reports by default: all except ALERT_PROBLEM and ALERT_RESOLVED. Most problems
@@ -276,8 +280,8 @@ struct config_alert {
         span gather;       /* Notifications that arise within this time are combined into one message. */
         /* Report a failure only if nobody has acknowledged it for this long; may be 0. */
         span unacknowledged;
-        span timeout; /* For one delivery. */
-        char **argv;  /* For exec and mon. */
+        span timeout; /* Timeout for delivering one message. */
+        char **argv;  /* The command to run, for the alert types exec and mon. */
         /* For mail. */
         char **to;
         char from[128];   /* If empty, haven@ followed by the host name. */
@@ -344,11 +348,14 @@ struct config {
         bool auto_tuning; /* The timing is auto-tuned; `heartbeat` and `dead` are its initial values. */
         /* True if the file sets none of `profile`, `heartbeat`, `dead` and `warn`. A cluster that is created
          * from such a file tunes its timing automatically, as with `auto_tuning`. This flag does not affect
-         * the digest: the file has the same digest as one that spells out the default values. */
+         * the configuration digest that nodes compare: the file has the same digest as one that spells out
+         * the default values. */
         bool timing_unset;
         span heartbeat;
         span dead;
-        span dead_least; /* Configured lower bound for auto-tuning, or 0; see config_min_failure_timeout(). */
+        /* Lowest failure timeout that auto-tuning may choose, or 0 if not configured; see
+         * config_min_failure_timeout(). */
+        span dead_least;
         span warn;       /* Time without heartbeats on a link before a warning. */
         span start_wait; /* With a weak arbiter, how long a starting node waits for the others. */
         uint16_t port;
@@ -358,9 +365,9 @@ struct config {
         int multicast_ttl;
         enum lease_gate_policy gate;
         char **gate_exclude;   /* Patterns for the interfaces that do not get the eBPF filter. */
-        bool no_nonlocal_bind; /* nonlocal-bind = no. */
+        bool no_nonlocal_bind; /* True if the file sets `nonlocal-bind = no`. */
         /* Extra delay before taking over a virtual IP from an unreachable node that might lack the eBPF
-         * filter. */
+         * filter, which would block the address there as soon as the lease expires. */
         span ungated_wait;
         size_t operator_count;
         struct config_access_entry operators[ACCESS_LIST_MAX];

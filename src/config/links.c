@@ -8,7 +8,8 @@
 #include <stdio.h>
 #include <string.h>
 
-/* Appends a link, or returns NULL if the array is full. `*wanted` counts the link in either case. */
+/* Appends a link, or returns NULL if the array is full. Increments `*wanted`, the number of links that the
+ * configuration defines, in either case. */
 static struct config_link *add_link(struct config *c, size_t *wanted, enum link_type kind, size_t number)
 {
         if ((*wanted)++ >= LINKS_MAX)

@@ -3,12 +3,13 @@
 
 #include "config/resource_settings.h"
 
-/* A unit test substitutes a longer table. */
+/* The file that lists all resource types. A unit test overrides this macro to add types. */
 #ifndef RESOURCE_LIST
 #define RESOURCE_LIST "config/resource_list.def"
 #endif
 
-/* The values are never stored or sent, so they may change between releases. */
+/* Identifies a resource type. The numeric values are never stored or sent, so they may change between
+ * releases. */
 enum resource_type_id {
         RESOURCE_NONE = -1,
 #define RESOURCE_TYPE(constant, descriptor, driver) constant,

@@ -11,10 +11,11 @@
 #define HOUR   (3600 * SECOND)
 #define DAY    (24 * HOUR)
 
-/* The start and stop timeout of the types that only change kernel state. */
+/* The start and stop timeout of the resource types that only change kernel state. */
 #define RESOURCE_KERNEL_TIMEOUT span_s(20)
 
-/* A duration of at least one second that the first release did not have. */
+/* Defines a schema row for a duration setting of at least one second. The setting is marked as added after
+ * the first release, so its default value does not change the configuration digest. */
 #define DURATION_SETTING(section, word, field, longest, normal, text)                                        \
         {                                                                                                    \
                 section, word, &value_type_span, .offset = RESOURCE_FIELD(field), .min = SECOND,             \
@@ -22,7 +23,8 @@
                                                  .original_default = "", .help = (text)                      \
         }
 
-/* An optional setting that the first release did not have. */
+/* Defines a schema row for an optional setting. The setting is marked as added after the first release, so
+ * its default value does not change the configuration digest. */
 #define OPTIONAL_SETTING(section, word, type, field, normal, ...)                                            \
         {                                                                                                    \
                 section, word, &(type), .offset = RESOURCE_FIELD(field), .default_value = (normal),          \
@@ -51,15 +53,16 @@
                         .default_value = "60s", .help = "timeout for stopping"                               \
         }
 
-/* Parses a title that is an IP address without a prefix length, and names the resource after its canonical
- * form. Records an error and returns false if the title is invalid. */
+/* Parses a section title that is an IP address without a prefix length, and names the resource after its
+ * canonical form. Records an error and returns false if the title is invalid. */
 bool resource_parse_host_title(struct config_tree *t, const struct config_entry *e, struct config_resource *r,
                                struct ip *ret_ip);
-/* Stores a title that is a directory as the resource's name, without repeated and trailing slashes. The error
- * for an invalid title quotes the section `example`. */
+/* Sets the resource's name from a section title that is a directory, without repeated and trailing slashes.
+ * If the title is invalid, the error message shows `example` as a correct section. */
 void resource_parse_directory_title(struct config_tree *t, const struct config_entry *e,
                                     struct config_resource *r, const char *example);
 /* Compares two NULL-terminated lists of strings. NULL equals an empty list. */
 bool resource_lists_equal(char *const *a, char *const *b);
-/* The `same_instance` function of a type whose driver can apply every change. Returns true. */
+/* Always returns true. A resource type uses this as its `same_instance` function if a reload can apply every
+ * change without replacing the running resource. */
 bool resource_always_same(const struct config_resource *a, const struct config_resource *b);

@@ -44,16 +44,18 @@ struct config_address_resource {
         char device[16]; /* Network interface; if empty, the interface in the address's subnet is used. */
         struct ip verify[TARGETS_MAX];
         size_t verify_count;
-        bool skip_probe;        /* probe = no: skip duplicate address detection. */
-        char label[16];         /* IPv4 label after "eth0:", or empty. */
-        struct ip broadcast;    /* IPv4; family 0 derives it from the prefix. */
-        span announce_interval; /* 0 disables periodic announcements. */
+        bool skip_probe;     /* probe = no: skip duplicate address detection. */
+        char label[16];      /* IPv4 label after "eth0:", or empty. */
+        struct ip broadcast; /* IPv4; family 0 derives it from the prefix. */
+        /* Interval for announcing the address to other hosts again; 0 disables this. */
+        span announce_interval;
         int announce_repeat;
         uint8_t mac[6];                 /* The virtual MAC address; all zeros for none. */
         struct route route[ROUTES_MAX]; /* Routes that move with the address and use it as source. */
         size_t route_count;
         int table; /* Routing table for these routes and for traffic from the address; 0 is the main table. */
-        struct config_provider provider; /* In a driver's copy, only `type` is set. */
+        /* The cloud provider. In the resource driver's copy of this struct, only `type` is set. */
+        struct config_provider provider;
         struct config_bgp bgp;
 };
 
@@ -83,7 +85,9 @@ struct config_process_resource {
         char **environment;   /* NAME=VALUE strings. */
         span ready_after;     /* How long the process must have run before it counts as started. */
         char stop_signal[12]; /* A name such as "TERM". */
-        bool resumable;       /* The process gets no HAVEN_EPOCH, and may resume under a later epoch. */
+        /* The process gets no HAVEN_EPOCH, and so may be resumed after a freeze even if the group has a new
+         * epoch. */
+        bool resumable;
 };
 
 /* An init script or a Heartbeat resource script. */
@@ -95,7 +99,7 @@ struct config_script_resource {
 /* A PostgreSQL or MariaDB server. */
 struct config_database_resource {
         char data[256];        /* The data directory. */
-        int port;              /* 0 uses the server's configuration. */
+        int port;              /* The server's port; if 0, the server's own configuration decides. */
         char config_file[256]; /* The server's configuration file; if empty, derived from `data`. */
         char programs[256];    /* Directory of the server's programs; if empty, found by version. */
         enum replication_tls replication_tls;
@@ -124,14 +128,15 @@ struct config_ocf_resource {
         char runs_in[96];
         bool live_migration;
         span migration_timeout;
-        char **parameters;                       /* Sorted NAME=VALUE strings. */
-        struct config_location *parameter_place; /* Position of each parameter; NULL in a driver's copy. */
+        char **parameters; /* Sorted NAME=VALUE strings. */
+        /* Position of each parameter in the file; NULL in the resource driver's copy of this struct. */
+        struct config_location *parameter_place;
 };
 
 /* A file system on a shared disk. The resource's name is the mount point. */
 struct config_filesystem_resource {
         char device[256];
-        char **key_command;      /* Prints the LUKS key if `key` is empty. */
+        char **key_command;      /* Command that prints the LUKS key; used if `key` is empty. */
         char key[256];           /* LUKS key file. */
         char fstype[32];         /* If empty, detected automatically. */
         char mount_options[256]; /* For example "noatime,discard". */
@@ -141,11 +146,12 @@ struct config_filesystem_resource {
 
 /* A replicated directory. The resource's name is the directory. */
 struct config_mirror_resource {
-        span loss;                    /* A replica that lags by more than this time may not take over. */
-        int64_t rate;                 /* Bytes per second to each server; 0 for no limit. */
-        int port;                     /* The primary's port. */
-        char **receivers;             /* Servers that get the files but are not nodes. */
-        struct config_mirror options; /* All zeros in a driver's copy. */
+        span loss;        /* A replica that lags by more than this time may not take over. */
+        int64_t rate;     /* Bytes per second to each server; 0 for no limit. */
+        int port;         /* The primary's port. */
+        char **receivers; /* Servers that get the files but are not nodes. */
+        /* Further mirror settings; all zeros in the resource driver's copy of this struct. */
+        struct config_mirror options;
 };
 
 /* A GlusterFS volume. The resource's name is the name of the volume. */

@@ -1,5 +1,5 @@
-/* Builds the array of descriptors from resource_list.def. This file contains nothing else, so that a unit
- * test can replace the array. */
+/* Builds the array of resource type descriptors from resource_list.def. This file contains nothing else, so
+ * that a unit test can replace the array. */
 #include "config/resource_type.h"
 
 #define RESOURCE_TYPE(constant, descriptor, driver) extern const struct resource_type descriptor;

@@ -17,48 +17,59 @@ struct config_setting;
 
 /* The offset of a member of struct config_resource, for a descriptor or a row of its settings table. */
 #define RESOURCE_FIELD(member) offsetof(struct config_resource, member)
-/* For a type that keeps its settings struct `type` in its own directory: the settings of resource `r`, and
- * the offset of one member. The type must assert that the struct fits in RESOURCE_PRIVATE_SIZE bytes. */
+/* These macros are for a resource type whose settings struct `type` is not a member of the union in struct
+ * config_resource. RESOURCE_PRIVATE() returns the settings of resource `r`, and RESOURCE_PRIVATE_FIELD() the
+ * offset of one member. The resource type must assert that the struct fits in RESOURCE_PRIVATE_SIZE bytes. */
 #define RESOURCE_PRIVATE(type, r)            ((type *)(const void *)(r)->private_settings)
 #define RESOURCE_PRIVATE_FIELD(type, member) (RESOURCE_FIELD(private_settings) + offsetof(type, member))
 
 /* What happens to a resource while its group is frozen. */
 enum freeze_method {
         FREEZE_IMPOSSIBLE,
-        FREEZE_BY_STOP,   /* It attracts traffic and starts within milliseconds, so it is stopped. */
-        FREEZE_BY_CGROUP, /* The kernel stops scheduling its processes. */
-        FREEZE_NOT_NEEDED /* It keeps running, because replication copes with a former primary. */
+        /* The resource is stopped, because it attracts traffic (like a virtual IP) and starts again within
+         * milliseconds. */
+        FREEZE_BY_STOP,
+        FREEZE_BY_CGROUP, /* The resource's processes are paused by freezing their cgroup. */
+        /* The resource keeps running, because its replication is safe even if another node becomes the
+         * primary. */
+        FREEZE_NOT_NEEDED
 };
 
-/* Only `name`, the settings table and `same_instance` are required. */
+/* Describes one resource type. Only `name`, the settings table and `same_instance` are required. */
 struct resource_type {
         const char *name; /* The keyword of the section. */
         /* The settings table (schema/schema.h), which drives parsing, printing, comparison and the digest. */
         const struct config_setting *settings;
         size_t setting_count;
 
-        /* Locations of settings that shared code handles, as RESOURCE_FIELD(); 0 if the type has none. */
-        /* String lists, which are copied for the driver and freed. */
+        /* The offsets (RESOURCE_FIELD()) of settings that type-independent code must find. An offset is 0 if
+         * the type has no such setting. */
+        /* Offsets of the settings that are string lists. Type-independent code copies these lists for the
+         * resource's driver, and frees them. */
         size_t list_offsets[RESOURCE_LISTS_MAX];
         size_t ip_offset;        /* The struct ip that the resource adds or listens on. */
         size_t interface_offset; /* The name of a network interface, which can differ between nodes. */
 
-        /* Building. Errors are recorded with config_error(). */
+        /* Callbacks that build the resource from its section of the file. They record errors with
+         * config_error(). */
 
-        /* Validates the section's title, and may normalize `r->name`. By default, the title must be a
-         * name. */
+        /* Validates the section's title, and may normalize `r->name`. By default, the title must be a plain
+         * name, as for a group. */
         void (*parse_title)(struct config_tree *t, const struct config_entry *e, struct config_resource *r);
         /* Stores the section's contents in `r`. By default, config_build_settings() does so. */
         void (*build)(struct config_tree *t, const struct config_entry *e, struct config_resource *r,
                       const struct config_group *g, struct config *c);
         /* Fills in the values that are computed from the settings. */
         void (*finish)(struct config_resource *r);
-        /* Stores a setting that is not in the table. By default, such a setting is an error. */
+        /* Stores a setting that is not in the type's settings table. By default, such a setting is an
+         * error. */
         void (*add_parameter)(struct config_tree *t, const struct config_entry *e, struct config_resource *r);
-        /* Frees the allocated settings that are not in `list_offsets`. A driver's copy does not own them. */
+        /* Frees the allocated settings that are not in `list_offsets`. The driver's copy of the resource
+         * definition does not own this memory. */
         void (*free_settings)(struct config_resource *r);
 
-        /* Validation. These functions must tolerate the incomplete values that a build error leaves. */
+        /* Validation callbacks. They also run after an error in a setting, so they must tolerate incomplete
+         * values. */
 
         /* Validates one resource. */
         void (*validate)(struct config_tree *t, const struct config *c, const struct config_resource *r);
@@ -68,9 +79,9 @@ struct resource_type {
          * their groups have a node in common. */
         const char *(*conflict)(const struct config_resource *a, const struct config_resource *b,
                                 bool share_node);
-        /* Stores the directory on which the resource mounts a file system, if there is one. */
+        /* Writes to `path` the directory on which the resource mounts a file system, if there is one. */
         void (*mount_point)(const struct config_resource *r, char path[static RESOURCE_PATH_SIZE]);
-        /* Stores the directory in which the resource keeps data on each node's own disk. */
+        /* Writes to `path` the directory in which the resource keeps data on each node's own disk. */
         void (*data_directory)(const struct config_resource *r, char path[static RESOURCE_PATH_SIZE]);
 
         /* Printing and comparison. Both resources of a comparison have this type. */
@@ -89,7 +100,7 @@ struct resource_type {
         /* Copies the settings that a reload changes without any action by the driver. */
         void (*update)(struct config_resource *to, const struct config_resource *from);
 
-        /* Traits. */
+        /* Properties that tell the rest of haven how to treat resources of this type. */
 
         enum freeze_method freeze;
         bool is_replicated;     /* Every node has a copy of the data: one primary and its replicas. */
@@ -97,10 +108,14 @@ struct resource_type {
         bool runs_user_program; /* Runs a program that the user has chosen, whose effects are unknown. */
         bool has_cgroup;        /* Runs programs in a cgroup that is named after the resource. */
         bool is_separable;      /* Can be restarted or put into maintenance without its group. */
-        bool probed_on_standby; /* Can be started outside haven, and is not monitored on all nodes anyway. */
+        /* Standby nodes check whether the resource is running there. Set for types that can be started
+         * outside haven, unless they are monitored on all nodes anyway. */
+        bool probed_on_standby;
         bool ignores_addresses; /* Never binds to the addresses of its group. */
         bool restarts_alone;    /* If a probe finds it stopped, the resources after it keep running. */
-        bool notes_follow_name; /* The text of a note can continue a sentence after its name. */
+        /* An informational message of the resource that begins with a verb is logged directly after the
+         * resource's name, without a colon. */
+        bool notes_follow_name;
 };
 
 /* All descriptors, indexed by enum resource_type_id. */

@@ -16,15 +16,16 @@ struct control_connection {
 /* Closes the socket, if there is one, and frees the input buffer. */
 void connection_close(struct control_connection *c);
 
-/* Sends a request, and consumes the reference. Returns 0 or a negative errno. */
+/* Sends a JSON request to havend, and releases the caller's reference to `request`. Returns 0 or a negative
+ * errno. */
 int connection_send(struct control_connection *c, json_t *request);
 
 /* Waits for data, and appends it to the input buffer. Returns 0, -ENODATA if havend has closed the
  * connection, -EAGAIN if the timeout from connection_set_timeout() has expired, or another negative
  * errno. */
 int connection_fill(struct control_connection *c);
-/* Returns the next complete line of the buffer as a new reference, or NULL if there is none yet. If the line
- * is not valid JSON, returns NULL and sets *ret_bad. */
+/* Parses the next complete line of the input buffer, and returns it as a new JSON reference. Returns NULL if
+ * no line is complete yet. If the line is not valid JSON, returns NULL and sets *ret_bad. */
 json_t *connection_next_line(struct control_connection *c, bool *ret_bad);
 /* Sets the timeout of connection_fill(). 0 means no timeout. */
 void connection_set_timeout(struct control_connection *c, int seconds);
@@ -32,6 +33,6 @@ void connection_set_timeout(struct control_connection *c, int seconds);
 /* Waits for the next line, and stores it in *ret_line as a new reference, or NULL on failure. Returns 0,
  * -EBADMSG if the line is not valid JSON, or an error of connection_fill(). */
 int connection_receive(struct control_connection *c, json_t **ret_line);
-/* Sends `request`, consumes the reference, and returns the response as a new reference. Returns NULL after
- * any error, or if havend sends nothing for `timeout_s` seconds. */
+/* Sends `request`, releases the caller's reference to it, and returns the response as a new reference.
+ * Returns NULL after any error, or if havend sends nothing for `timeout_s` seconds. */
 json_t *connection_request(struct control_connection *c, json_t *request, int timeout_s);

@@ -11,8 +11,8 @@ struct daemon_options {
         char config[PATH_SIZE];
         char node[NAME_SIZE]; /* default: the host name */
         bool foreground;
-        /* The argument of --can-take-over, or 0. If it is set, the program only tests whether it could take
-         * over shared memory with this layout version. */
+        /* The argument of --can-take-over, or 0. If it is set, the program only tests whether it could
+         * replace a running havend whose shared memory state has this layout version. */
         unsigned shared_state_version;
         char run_dir[PATH_SIZE];
         char state_dir[PATH_SIZE];

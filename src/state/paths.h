@@ -33,10 +33,11 @@
  * describes the current version. */
 #define PATH_CONFIG_VERSIONS "config"
 #define PATH_VERSION_CURRENT "current.json"
-/* The record of a detached node in the state directory, and a symbolic link to it in the run directory. */
+/* The file in the state directory that records that `haven detach` has stopped havend and left the groups
+ * running. The run directory has a symbolic link of the same name to it. */
 #define PATH_DETACHED "detached"
-/* The file in a database's directory below path_database_state_dir() that holds haven's record of the local
- * copy. */
+/* The file in which haven stores the replication state of this node's copy of a database. Each database has
+ * its own subdirectory below path_database_state_dir(). */
 #define PATH_REPLICA_STATE "memory"
 
 /* Stores "DIR/NAME" in `path`. Returns 0 or -ENAMETOOLONG. */

@@ -14,7 +14,8 @@
  * each process would have its own lock. */
 _Static_assert(ATOMIC_INT_LOCK_FREE == 2 && ATOMIC_LLONG_LOCK_FREE == 2,
                "the ledger's words must be lock-free");
-/* These offsets are fixed by earlier releases. */
+/* These offsets must never change, because after `haven restart` a new version of haven reads the memory that
+ * an older version has written. */
 _Static_assert(offsetof(struct shared_state, group) == 572 &&
                        offsetof(struct shared_state, exclusive_data) == 9532 &&
                        offsetof(struct shared_state, heard) == 9904 &&
@@ -24,7 +25,7 @@ _Static_assert(offsetof(struct shared_state, group) == 572 &&
 _Static_assert(sizeof(struct shared_state) <= SHARED_STATE_SIZE,
                "the ledger has outgrown the memory of older releases");
 
-/* Maps the ledger's memfd. Returns NULL and sets errno on failure. */
+/* Maps the memfd of the shared memory state. Returns NULL and sets errno on failure. */
 static struct shared_state *map_memfd(int fd)
 {
         void *l = mmap(NULL, SHARED_STATE_SIZE, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
@@ -39,8 +40,8 @@ int shared_state_create(uint64_t boot, struct shared_state **ret_ledger, int *re
 
         if (fd == -1)
                 return -errno;
-        /* The seals keep any process with the descriptor from shrinking the file while another one uses
-         * it. */
+        /* The memfd seals (F_ADD_SEALS) keep any process with the descriptor from shrinking the file while
+         * another one uses it. */
         if (ftruncate(fd, SHARED_STATE_SIZE) == 0 &&
             fcntl(fd, F_ADD_SEALS, F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_SEAL) == 0)
                 l = map_memfd(fd);
@@ -100,7 +101,8 @@ static bool is_epoch_newer(struct epoch a, struct epoch b)
         return a.term != b.term ? a.term > b.term : a.n > b.n;
 }
 
-/* The supervisor sets no lease timer while nothing is held, so it must be woken when that changes. */
+/* The supervisor does not watch for lease expiry while this node holds no group or address. It must therefore
+ * be woken when the node begins to hold one. */
 static void wake_supervisor(const struct shared_state *l)
 {
         if (l->wake_fd != -1)
@@ -120,7 +122,8 @@ static bool should_evict_first(const struct shared_state *l, const struct shared
 
 /* Chooses an entry to reuse when the table is full, or returns NULL if all entries are held.
  *
- * The entry of a lock is reused first. New lock names appear all the time, and nothing is lost, because the
+ * The entry of a lock is reused first. A free entry only stores the sealed epoch, the last epoch that has
+ * ended on this node. New lock names appear all the time, and locks do not need their own value, because the
  * newest sealed epoch of all locks applies to each of them (rule 36). Among groups, the one with the oldest
  * sealed epoch is chosen, because it is the most likely to have been removed from the configuration. If it is
  * still configured, haven-core records its sealed epoch again at the next event. */
@@ -195,7 +198,8 @@ struct epoch shared_group_sealed_epoch(struct shared_group *g)
         struct epoch sealed = {g->sealed_term, g->sealed_n};
         struct epoch held = {g->epoch_term, g->epoch_n};
 
-        /* The process that began the release may have died before it sealed the epoch. */
+        /* An epoch has ended as soon as the group's release begins. The process that began the release may
+         * have died before it updated `sealed_term` and `sealed_n`. */
         if (shared_entry_get_state(&g->state) == SHARED_ENTRY_RELEASING && is_epoch_newer(held, sealed))
                 return held;
         return sealed;

@@ -22,15 +22,19 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define SHARED_STATE_MAGIC         0x4841564eu
-#define SHARED_STATE_VERSION       8
-#define SHARED_STATE_SIZE          65536 /* size of the memory in all versions; untouched pages cost nothing */
-#define SHARED_ADDRESSES_MAX       256   /* entries in `address`, which all releases know */
-#define SHARED_EXTRA_ADDRESSES_MAX 768   /* entries in `more`; see shared_address_capacity() */
+#define SHARED_STATE_MAGIC   0x4841564eu
+#define SHARED_STATE_VERSION 8
+/* size of the shared memory, which is the same in all layout versions; untouched pages use no RAM */
+#define SHARED_STATE_SIZE 65536
+/* entries in shared_state.address, which exists in all layout versions */
+#define SHARED_ADDRESSES_MAX 256
+/* entries in shared_state.extra_address; see shared_address_capacity() */
+#define SHARED_EXTRA_ADDRESSES_MAX 768
 #define WATCHDOG_STATE_ARMED       1
-#define RESET_REASON_STOP_FAILED   1 /* reason for a reset: a group has failed to stop */
-#define RESET_REASON_PILL          2 /* reason for a reset: this node has received a poison pill */
-#define SHARED_STATE_PATH_SIZE     512
+#define RESET_REASON_STOP_FAILED   1 /* reason for resetting the machine: a group has failed to stop */
+/* reason for resetting the machine: this node has received a poison pill */
+#define RESET_REASON_PILL      2
+#define SHARED_STATE_PATH_SIZE 512
 
 /* The state of a group or address entry. It is changed only by compare-and-swap:
  *
@@ -51,17 +55,20 @@ struct shared_address {
 };
 
 struct shared_group {
-        uint32_t group;               /* text_hash() of the name; 0: unused entry */
-        _Atomic uint32_t state;       /* enum shared_entry_state */
-        uint32_t epoch_term, epoch_n; /* the epoch in which the group is or was last held */
+        uint32_t group;         /* text_hash() of the name; 0: unused entry */
+        _Atomic uint32_t state; /* enum shared_entry_state */
+        /* the epoch (assignment of the group) in which this node runs or last ran the group */
+        uint32_t epoch_term, epoch_n;
         /* The highest epoch that has ended on this node. The group must never start again in this or a lower
          * epoch; such an epoch is called sealed (rule 12). */
         uint32_t sealed_term, sealed_n;
-        uint32_t ownership; /* enum ownership_state (message.h), for the next haven-core */
+        /* enum ownership_state (message.h), saved so that a restarted haven-core can continue */
+        uint32_t ownership;
 };
 
-/* For a group with replicated data, the stored form of struct sync_set_request (cluster/cluster.h), which
- * concerns the replicas that the primary waits for. It is valid for the epoch in which the group is held. */
+/* For a group with replicated data: the synchronous replicas that the primary has requested, and those whose
+ * confirmation of writes it waits for. This is the shared memory form of struct sync_set_request
+ * (cluster/cluster.h). It is valid only for the epoch in which this node holds the group. */
 /* Here and below, _Alignas(8) gives 32-bit x86 the layout of the other architectures. */
 struct shared_sync_request {
         _Alignas(8) uint64_t requested, wait;
@@ -71,29 +78,35 @@ struct shared_sync_request {
 struct shared_state {
         uint32_t magic;
         uint32_t version;
-        uint64_t boot; /* the supervisor's boot count; 0: the node has no valid state */
+        /* how often havend has been started on this node; 0 if the node has no valid persistent state */
+        uint64_t boot;
         uint32_t core; /* number of haven-core processes that the supervisor has started */
-        /* End of the lease in CLOCK_BOOTTIME. haven-core extends it, and the supervisor enforces it. */
+        /* The time (CLOCK_BOOTTIME) until which this node may run its groups. haven-core extends this lease,
+         * and the supervisor releases the resources by force if it expires. */
         _Atomic int64_t lease_end_us;
-        /* This field and the next two are part of the promise (struct cluster_shared_state). haven-core
-         * writes them, and only the next haven-core reads them. */
+        /* The election term. This field and the next two record what this node has told the other nodes
+         * (struct cluster_shared_state). They are read only after a restart of haven-core, so that the new
+         * process does not contradict the old one. */
         uint32_t term;
         /* When this node last acknowledged a leader. It is initialized to the supervisor's start time,
          * because an earlier havend may have sent an acknowledgment until then. */
         _Alignas(8) int64_t last_ack_us;
         bool is_leader;
-        /* How often the supervisor has released everything by force. */
+        /* How many times the supervisor has forcibly stopped all of this node's groups and removed their
+         * addresses. */
         _Atomic uint32_t forced_releases;
-        /* An eventfd with which haven-core wakes the supervisor, for example when it begins to hold
-         * something. It has the same number in both processes; -1 if there is none. */
+        /* An eventfd with which haven-core wakes the supervisor, for example when it begins to run a group.
+         * It has the same number in both processes; -1 if there is none. */
         int32_t wake_fd;
-        /* All processes below this cgroup are killed in a forced release; "" if there is none. */
+        /* The cgroup whose processes the supervisor kills when it stops the groups by force; "" if there is
+         * none. */
         char cgroup_root[SHARED_STATE_PATH_SIZE];
         struct shared_group group[GROUPS_MAX];
         struct shared_address address[SHARED_ADDRESSES_MAX];
-        /* Added in version 2. */
-        uint8_t exclusive_data[GROUPS_MAX]; /* group[i] has exclusive data; written by haven-core */
-        char watchdog_device[256];          /* The watchdog device and timeout that haven-core requests. */
+        /* The following fields were added in layout version 2. */
+        /* group[i] has data that only one node may write at a time; set by haven-core */
+        uint8_t exclusive_data[GROUPS_MAX];
+        char watchdog_device[256]; /* The watchdog device and timeout that haven-core requests. */
         uint32_t watchdog_timeout_s;
         /* Set by haven-core to ask the supervisor to arm the watchdog, once nothing is left running from an
          * earlier havend. */
@@ -103,44 +116,52 @@ struct shared_state {
         _Atomic int32_t watchdog_state;
         uint32_t watchdog_armed_s; /* the timeout that the device actually uses */
         char watchdog_identity[32];
-        _Atomic uint32_t reset_wanted; /* LEDGER_RESET_* or 0; set by haven-core or haven-pill */
-        /* Added in version 3. */
-        /* Part of the promise. Bit i: a message from node i has arrived since the supervisor started. */
+        /* A request to the supervisor to reset the machine: RESET_REASON_* or 0. Set by haven-core or
+         * haven-pill. */
+        _Atomic uint32_t reset_wanted;
+        /* The following fields were added in layout version 3. */
+        /* Bit i is set if a message from node i has arrived since the supervisor started. Kept here so that
+         * it survives a restart of haven-core. */
         _Alignas(8) uint64_t heard;
         /* The time by which haven-core plans to wake up again; 0 if it has not set one yet. */
         _Atomic int64_t next_wakeup_us;
-        /* Added in version 4. */
-        struct shared_sync_request sync_request[GROUPS_MAX]; /* for group[i]; part of the promise */
-        /* Added in version 5. */
-        /* Part of the promise: this node knows that its replicated state is the newest in the cluster. */
+        /* The following field was added in layout version 4. */
+        /* the synchronous replica request of group[i], which must survive a restart of haven-core */
+        struct shared_sync_request sync_request[GROUPS_MAX];
+        /* The following field was added in layout version 5. */
+        /* This node knows that its replicated state is the newest in the cluster. Kept here so that it
+         * survives a restart of haven-core. */
         bool has_newest_state;
-        /* Added in version 6. */
-        char lock[GROUPS_MAX][DOCUMENT_NAME_SIZE]; /* name of group[i] if it is a lock */
-        /* Added in version 7. */
-        /* Nonzero if the supervisor also releases the addresses in `extra_address`. The supervisor of an
-         * earlier release does not, and `extra_address` must then stay unused. */
+        /* The following field was added in layout version 6. */
+        /* if group[i] stands for a cluster-wide lock instead of a resource group, the name of that lock */
+        char lock[GROUPS_MAX][DOCUMENT_NAME_SIZE];
+        /* The following fields were added in layout version 7. */
+        /* Nonzero if the supervisor also removes the addresses in `extra_address` when the lease expires. A
+         * supervisor from an older version of haven does not, and `extra_address` must then stay unused. */
         uint32_t has_extra_addresses;
         struct shared_address extra_address[SHARED_EXTRA_ADDRESSES_MAX];
-        /* Added in version 8. From this version on, a `lease_end_us` of INSTANT_NEVER means that the node is
-         * detached (rule 39). */
+        /* The following fields were added in layout version 8. From this version on, a `lease_end_us` of
+         * INSTANT_NEVER means that the node is detached: its groups keep running without a lease after
+         * `haven detach` (rule 39). */
         bool can_detach;       /* the supervisor understands CORE_MSG_DETACHED */
         bool watchdog_disarms; /* the armed watchdog can be switched off */
-        /* Set by haven-core if it can freeze a group, and the eBPF lease filter blocks the addresses. After a
-         * pause of the machine, the supervisor then gives haven-core a moment to do so. */
+        /* Set by haven-core if it can freeze a group when the lease expires, and the eBPF lease filter blocks
+         * the addresses. If the lease expires during a pause of the machine, the supervisor then gives
+         * haven-core a moment to freeze the group before stopping it by force. */
         _Atomic bool core_freezes;
 };
 
-/* Creates the ledger in a sealed memfd. Called by the supervisor. The descriptor is close-on-exec, and the
- * child that becomes haven-core clears that flag. Returns 0 or a negative errno. */
+/* Creates the shared memory state in a memfd of fixed size. Called by the supervisor. The descriptor is
+ * close-on-exec, and the child that becomes haven-core clears that flag. Returns 0 or a negative errno. */
 int shared_state_create(uint64_t boot, struct shared_state **ret_ledger, int *ret_fd);
-/* Maps an existing ledger, and raises its version to SHARED_STATE_VERSION. Called by haven-core, and by a new
- * supervisor after `haven restart`. Returns 0, -EBADMSG if the file is not a ledger or has a later layout, or
- * another negative errno. */
+/* Maps the existing shared memory state, and raises its layout version to SHARED_STATE_VERSION. Called by
+ * haven-core, and by a new supervisor after `haven restart`. Returns 0, -EBADMSG if the file has other
+ * content or a newer layout, or another negative errno. */
 int shared_state_map(int fd, struct shared_state **ret_ledger);
 void shared_state_unmap(struct shared_state *l);
 
-/* Sets the end of the lease. The lease must be extended before anything is held, because the supervisor
- * immediately releases whatever is held under an expired lease. */
+/* Sets the time at which this node's cluster lease expires. Call this before marking a group or address as
+ * held, because the supervisor immediately stops anything that is held under an expired lease. */
 static inline void shared_state_set_lease_end(struct shared_state *l, instant end)
 {
         atomic_store_explicit(&l->lease_end_us, end.us, memory_order_release);
@@ -166,35 +187,38 @@ static inline enum shared_entry_state shared_entry_get_state(_Atomic uint32_t *s
         return (enum shared_entry_state)atomic_load_explicit(state, memory_order_acquire);
 }
 
-/* Returns the group's entry, and creates it if necessary. If the table is full, the entry of a group that is
- * not held is reused. Returns NULL if all entries are in use. Only haven-core calls this. */
+/* Returns the group's entry in shared memory, and creates it if necessary. If the table is full, the entry of
+ * a group that is not held is reused. Returns NULL if all entries are in use. Only haven-core calls this. */
 struct shared_group *shared_group_find_or_add(struct shared_state *l, uint32_t group);
-/* Returns the replication state that belongs to the entry. */
+/* Returns the stored request for synchronous replicas that belongs to the group entry `g`. */
 struct shared_sync_request *shared_group_sync_request(struct shared_state *l, const struct shared_group *g);
-/* Changes the entry from FREE or FROZEN to HELD in this epoch, and wakes the supervisor. Call it before any
- * exclusive resource is started. Also returns true if the group is already held in this epoch. Returns false
- * if the group is being released or is held in another epoch, or if the epoch is sealed. */
+/* Records that this node runs the group in `epoch` (FREE or FROZEN becomes HELD), and wakes the supervisor.
+ * Call it before any exclusive resource is started. Also returns true if the group is already held in this
+ * epoch. Returns false if the group is being released or is held in another epoch, or if the epoch has
+ * already ended on this node. */
 bool shared_group_mark_held(struct shared_state *l, struct shared_group *g, struct epoch epoch);
-/* Changes the entry from HELD to FROZEN. The epoch stays usable. */
+/* Changes the group's entry from HELD to FROZEN. Unlike a release, this does not end the epoch, so the group
+ * can resume in it. */
 void shared_group_mark_frozen(struct shared_group *g);
 /* Changes the epoch of a FROZEN entry, so that shared_group_mark_held() accepts that epoch. */
 void shared_group_set_epoch(struct shared_group *g, struct epoch epoch);
-/* Changes the entry from HELD or FROZEN to RELEASING, and seals its epoch. Returns false in any other state,
- * which means that the release has already begun or is unnecessary. */
+/* Changes the group's entry from HELD or FROZEN to RELEASING, and records that the group must never start in
+ * this epoch again. Returns false in any other state, which means that the release has already begun or is
+ * unnecessary. */
 bool shared_group_begin_release(struct shared_group *g);
 /* Changes the entry from RELEASING to FREE, after all resources of the group have stopped. Returns false if
  * the entry was not RELEASING. */
 bool shared_group_mark_free(struct shared_group *g);
-/* Seals an epoch, so that the group is never started in it. The epoch need not have been held (rule 17). The
- * sealed epoch never decreases. */
+/* Records that this node must never start the group in `epoch` or an earlier one. The node need not have run
+ * the group in that epoch (rule 17). The recorded epoch never decreases. */
 void shared_group_seal_epoch(struct shared_group *g, struct epoch epoch);
-/* Returns the highest epoch that must never be started again. This includes the epoch of a release in
- * progress. */
+/* Returns the highest epoch in which this node must never start the group again. If the group is being
+ * stopped, its current epoch counts too. */
 struct epoch shared_group_sealed_epoch(struct shared_group *g);
 
-/* Returns the number of address entries that may be used. This depends on the release of the running
- * supervisor, which must be able to release all of them. shared_address_at() returns the entry with a given
- * index. */
+/* Returns the number of address entries that may be used. The number is lower under a supervisor from an
+ * older version of haven, which would not remove the additional addresses when the lease expires.
+ * shared_address_at() returns the entry with a given index. */
 static inline size_t shared_address_capacity(const struct shared_state *l)
 {
         return SHARED_ADDRESSES_MAX + (l->has_extra_addresses ? SHARED_EXTRA_ADDRESSES_MAX : 0);

@@ -30,20 +30,24 @@
  * A release extends the format by adding a field at the end of the enum. An older release skips an unknown
  * field, and drops it when it writes the file again. If the tag has the bit FIELD_REQUIRED, the older release
  * treats the whole state as invalid instead of using a part of it (docs/rules.md, rule 6). */
-#define STATE_MAGIC         0x48565354u
-#define STATE_VERSION       1
-#define STATE_HEADER_SIZE   10
-#define STATE_HASH_SIZE     16
-#define STATE_BLOCK_SIZE    4096 /* Padding unit. A file whose length does not change can be written in place. */
+#define STATE_MAGIC       0x48565354u
+#define STATE_VERSION     1
+#define STATE_HEADER_SIZE 10
+#define STATE_HASH_SIZE   16
+/* The state file is padded to a multiple of this size. Its length then rarely changes, so it can usually be
+ * rewritten in place. */
+#define STATE_BLOCK_SIZE    4096
 #define FIELD_REQUIRED      0x80
 #define STATE_FILE_SIZE_MAX (STATE_HEADER_SIZE + NAME_SIZE + 96 + DOCUMENT_BYTES_MAX + STATE_HASH_SIZE)
 
 enum state_field {
-        STATE_FIELD_NODE = 1,          /* text */
-        STATE_FIELD_VOTE,              /* valid u8, term u32, voted_for u8 */
-        STATE_FIELD_COMMITTED,         /* term u32, author u8, n u32 */
-        STATE_FIELD_DOCUMENT,          /* document_encode() */
-        STATE_FIELD_ARBITER_WATERMARK, /* optional, from the arbiter: term u32; version as in STATE_FIELD_COMMITTED */
+        STATE_FIELD_NODE = 1,  /* the node's name, as a string */
+        STATE_FIELD_VOTE,      /* valid u8, term u32, voted_for u8 */
+        STATE_FIELD_COMMITTED, /* term u32, author u8, n u32 */
+        STATE_FIELD_DOCUMENT,  /* the replicated state, as written by document_encode() */
+        /* optional; what the arbiter last confirmed as stored: term u32, then a version as in
+         * STATE_FIELD_COMMITTED */
+        STATE_FIELD_ARBITER_WATERMARK,
         STATE_FIELD_PADDING = 0x7f, /* zeros, up to a multiple of STATE_BLOCK_SIZE */
 };
 
@@ -268,10 +272,13 @@ static int write_initial_state(const char *dir, const char *node, char text[stat
         uint64_t old, now = (uint64_t)time(NULL);
 
         text_copy(s.node, sizeof(s.node), node);
-        /* If the file is missing or corrupt, `old` is 0 and the clock is used. */
+        /* If the boot count file is missing or corrupt, `old` is 0, and the current time becomes the new boot
+         * count. */
         state_read_boot_count(dir, &old);
         int error = state_save(dir, &s);
-        if (!error) /* The boot count is written last, because only a complete state makes a voter. */
+        /* Write the boot count last. A node without a boot count has no vote, so an interrupted `haven init`
+         * cannot leave a voter with an incomplete state. */
+        if (!error)
                 error = state_write_boot_count(dir, old + 1 > now ? old + 1 : now);
         if (error)
                 snprintf(
@@ -293,9 +300,9 @@ static int remove_replica_state(int parent, const char *name)
         return error;
 }
 
-/* Deletes the node's records of its database copies, because epochs and versions start over after `haven
- * init`. With the old records, a database would refuse to become a primary or a replica, or an outdated copy
- * would count as up to date (K7). */
+/* Deletes the node's records of its database copies, because epochs and versions start over after
+ * `haven init`. With the old records, a database would refuse to become a primary or a replica, or an
+ * outdated copy would count as up to date (replication rule K7). */
 static int remove_all_replica_states(const char *dir, char text[static STATE_ERROR_SIZE])
 {
         char path[PATH_SIZE];

@@ -40,8 +40,9 @@ struct persistent_state {
         uint32_t term;
         uint8_t voted_for; /* node index, or NODE_NONE */
         struct version committed;
-        /* The term and version that a strong arbiter has last reported as stored. They reveal if the arbiter
-         * later has an older state. Zero in a file from an earlier release. */
+        /* The last term and version that a strong arbiter (one that stores cluster state) has confirmed as
+         * stored. If the arbiter later reports older values, it has lost data. Zero in a file from an earlier
+         * release. */
         struct arbiter_watermark arbiter_watermark;
         struct document document;
 };

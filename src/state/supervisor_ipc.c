@@ -61,7 +61,9 @@ void supervisor_ipc_renew_lease(const struct supervisor_ipc *in, instant lease_e
         /* Store the lease before the timer is changed, because the supervisor reads the lease when the timer
          * wakes it. */
         shared_state_set_lease_end(in->shared, lease_end);
-        if (was_detached) /* Wake the supervisor, which may be about to disarm the timer. */
+        /* The node was detached and had no lease, so the supervisor may be about to disarm the lease timer.
+         * Wake the supervisor, so that it sees the new lease. */
+        if (was_detached)
                 eventfd_write(in->shared->wake_fd, 1);
         if (in->lease_fd != -1)
                 supervisor_set_timerfd(in->lease_fd, instant_add(lease_end, FORCED_RELEASE_DELAY));
@@ -82,7 +84,8 @@ void supervisor_set_timerfd(int fd, instant due)
 
         if (due.us != INSTANT_NEVER.us) {
                 spec.it_value.tv_sec = due.us / 1000000;
-                spec.it_value.tv_nsec = due.us % 1000000 * 1000 + 1; /* Zero would disarm the timer. */
+                /* Add 1 ns, because a time of zero would disarm the timer. */
+                spec.it_value.tv_nsec = due.us % 1000000 * 1000 + 1;
         }
         timerfd_settime(fd, TFD_TIMER_ABSTIME, &spec, NULL);
 }

@@ -5,7 +5,7 @@
  *   HAVEN_LEDGER_FD   The shared memory state (shared_state.h).
  *   HAVEN_LIFE_FD     The read end of a pipe whose only writer is the supervisor. End of file means that
  *                     the supervisor has died. haven-core then stops its groups and exits.
- *   HAVEN_CONTROL_FD  A socket on which haven-core writes the SAY_* lines. The supervisor writes nothing.
+ *   HAVEN_CONTROL_FD  A socket on which haven-core writes the CORE_MSG_* lines. The supervisor writes nothing.
  *   HAVEN_LEASE_FD    A timerfd that wakes the supervisor to check whether the lease has expired.
  *                     haven-core postpones it with each renewal, so it does not fire in normal operation.
  *                     Supervisors of earlier releases do not pass it.
@@ -26,7 +26,8 @@
 #define ENV_CONTROL_FD      "HAVEN_CONTROL_FD"
 #define ENV_LEASE_FD        "HAVEN_LEASE_FD"
 #define ENV_HAVEND_PATH     "HAVEN_PROGRAM" /* not a descriptor, but the path of havend */
-/* The next three variables are set only for the trial run of `haven restart`.
+/* The next three variables are set only when `haven restart` tests whether the installed havend could replace
+ * the running one.
  *
  * The groups that run on this node, separated by spaces. The new configuration must contain them. A group
  * that runs everywhere has the suffix '*'. */
@@ -36,8 +37,9 @@
 /* Set if so few nodes are online that the new haven-core would need the arbiter's vote to be elected. */
 #define ENV_NEEDS_ARBITER "HAVEN_ALONE"
 
-/* haven-core has finished starting, and so has havend. Until this line, haven-core may write errors to
- * standard error. Afterwards, standard error is read only if havend runs in the foreground. */
+/* Sent to the supervisor when haven-core has finished starting, which also completes the start of havend.
+ * Before this message, haven-core may write errors to standard error. Afterward, nobody reads standard error
+ * unless havend runs in the foreground. */
 #define CORE_MSG_READY "READY"
 /* haven-core holds no resources and is about to exit with status 0. The supervisor then exits too. */
 #define CORE_MSG_STOPPED "STOPPED"
@@ -47,13 +49,14 @@
 /* Sent repeatedly during a shutdown while a resource is still stopping within its own timeout. The supervisor
  * then keeps waiting. */
 #define CORE_MSG_STOPPING "STOPPING"
-/* An operator has run `haven restart`, and the trial run has shown that the installed havend can take
- * over. */
+/* Asks the supervisor to replace itself with the installed havend. Sent after `haven restart` has verified in
+ * a test run that this program can take over. */
 #define CORE_MSG_RESTART "RESTART"
 
-/* haven-core must begin to release the resources when the lease expires. If it has not done so this much
- * later, the supervisor releases them by force. This delay is part of the release margin M (docs/safety.md,
- * "Durations"). The supervisor must kill the processes and remove the addresses within the rest of M. */
+/* haven-core must begin to release the resources when the lease expires. If it has not done so after this
+ * delay, the supervisor releases them by force. This delay is part of the time M that the other nodes allow
+ * for the release (docs/safety.md, "Durations"). The supervisor must kill the processes and remove the
+ * addresses within the rest of M. */
 #define FORCED_RELEASE_DELAY span_ms(20)
 
 /* Exit statuses of havend and haven-core. */
@@ -74,10 +77,12 @@ enum havend_exit {
 
 struct supervisor_ipc {
         struct shared_state *shared;
-        int shared_fd; /* passed to haven-pill, which must work even if haven-core hangs */
+        /* descriptor of the shared memory; passed to haven-pill, which must be able to request a reset even
+         * if haven-core hangs */
+        int shared_fd;
         int liveness_fd;
         int control_fd;
-        int lease_fd;            /* -1 if the supervisor passed none */
+        int lease_fd; /* the supervisor's timerfd for lease expiry; -1 if the supervisor passed none */
         char program[PATH_SIZE]; /* path of havend, or "" if it is unknown */
 };
 
@@ -90,7 +95,7 @@ int supervisor_ipc_open(struct supervisor_ipc *ret_inheritance);
  * FORCED_RELEASE_DELAY after that time. */
 void supervisor_ipc_renew_lease(const struct supervisor_ipc *in, instant lease_end);
 
-/* Sends one of the SAY_* lines to the supervisor. Returns 0 or a negative errno. */
+/* Sends one of the CORE_MSG_* lines to the supervisor. Returns 0 or a negative errno. */
 int supervisor_ipc_send(const struct supervisor_ipc *in, const char *line);
 
 /* Sets a timerfd of CLOCK_BOOTTIME to expire at `due`. INSTANT_NEVER disarms it. */

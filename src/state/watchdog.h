@@ -10,14 +10,16 @@
 #include <stdint.h>
 #include <string.h>
 
-/* A value of ledger.watchdog_state: the watchdog is armed, but killing havend would disarm it. Other nodes
- * must not rely on it. */
+/* A value of shared_state.watchdog_state: the watchdog is armed, but killing havend would disarm it. Other
+ * nodes must not rely on it. */
 #define WATCHDOG_STATE_UNRELIABLE 2
 
 enum watchdog_close_behavior {
-        WATCHDOG_NOWAYOUT,         /* keeps running, regardless of what was written */
-        WATCHDOG_MAGIC_CLOSE,      /* keeps running, unless a 'V' (magic close) was written */
-        WATCHDOG_DISARMS_ON_CLOSE, /* is disarmed, even if its process was killed */
+        WATCHDOG_NOWAYOUT, /* the watchdog keeps running after the device is closed, in every case */
+        /* the watchdog keeps running after the device is closed, unless a 'V' was written first */
+        WATCHDOG_MAGIC_CLOSE,
+        /* closing the device disarms the watchdog, even if that happens because the process was killed */
+        WATCHDOG_DISARMS_ON_CLOSE,
 };
 
 /* Returns what closing the device does. `no_way_out` means that the kernel or the driver has the option

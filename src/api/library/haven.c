@@ -21,12 +21,13 @@
 #include <time.h>
 #include <unistd.h>
 
-#define SOCKET_DEFAULT    "/run/haven/haven.sock"
-#define RETRY_INTERVAL_US 500000 /* Retry interval while havend is not running. */
+#define SOCKET_DEFAULT "/run/haven/haven.sock"
+/* Interval between attempts to read the status file while havend is not running. */
+#define RETRY_INTERVAL_US 500000
 #define POLL_US           100000 /* Polling interval if no inotify instance or watch is available. */
 #define DEFAULT_GRACE_MS  10000
-/* Maximum number of attempts to read a consistent snapshot. Retries are rare, because the file changes only a
- * few times a minute. */
+/* Maximum number of attempts to read a consistent snapshot of the status file. Retries are rare, because the
+ * file changes only a few times a minute. */
 #define SNAPSHOT_ATTEMPTS_MAX 100
 
 struct haven {
@@ -45,8 +46,8 @@ struct haven {
 
 /* A consistent snapshot of the status file. */
 struct status_snapshot {
-        /* The snapshot is valid: havend is running, or has stopped so recently that the times in the file
-         * have not expired. */
+        /* The snapshot is valid: havend is running, or has stopped so recently that the expiry times in the
+         * status file have not passed. */
         bool valid;
         int64_t now_us, until_us, awake_until_us;
         uint32_t count;
@@ -77,7 +78,8 @@ static void unmap_status_file(struct haven *h)
         h->fd = h->watch = -1;
 }
 
-/* Returns false if the file is from an earlier boot, in which case its times and groups are meaningless. */
+/* Returns false if the status file is from an earlier boot, in which case its times and groups are
+ * meaningless. */
 static bool is_from_current_boot(const struct status_file *p)
 {
         char boot[sizeof(p->boot)] = {0};
@@ -162,7 +164,8 @@ static void read_snapshot(struct haven *h, struct status_snapshot *c)
                 c->group[i].name[HAVEN_NAME_SIZE - 1] = c->group[i].node[HAVEN_NAME_SIZE - 1] = '\0';
 }
 
-/* Returns the time after which the group counts as not running here, whatever state the file shows. */
+/* Returns when the group's entry in the status file expires. After that time, the group counts as not running
+ * on this node. */
 static int64_t group_expiry_us(const struct status_snapshot *c, const struct status_file_group *g)
 {
         return g->everywhere ? c->awake_until_us : c->until_us;
@@ -222,8 +225,8 @@ static void set_wakeup_timer(struct haven *h, int64_t us)
 }
 
 /* Sets the timer to the next time at which a group's state expires, or at which a retry or poll is due.
- * inotify reports every change that haven-core makes. The timer is needed because a failure of haven-core
- * causes no notification: it shows only in that the times in the file expire. */
+ * inotify reports every change that haven-core makes. If haven-core fails, however, there is no notification.
+ * The failure can be detected only when the expiry times in the status file pass. */
 static void schedule_next_wakeup(struct haven *h, const struct status_snapshot *c)
 {
         int64_t due = !c->valid ? c->now_us + RETRY_INTERVAL_US : h->watch == -1 ? c->now_us + POLL_US : 0;
@@ -303,7 +306,9 @@ int haven_next(struct haven *h, struct haven_event *e)
                 if (c.group[i].name[0] == '@' || !has_group_changed(told ? told : &never, &c.group[i]))
                         continue; /* Names with '@' are locks, which haven_lock() reports. */
                 if (!told && h->reported_count == STATUS_FILE_GROUPS_MAX)
-                        break; /* `told` is full; report the groups that have disappeared first. */
+                        /* h->reported is full. Report the groups that have disappeared first, which frees
+                         * their entries. */
+                        break;
                 *(told ? told : &h->reported[h->reported_count++]) = c.group[i];
                 memcpy(e->group, c.group[i].name, sizeof(e->group));
                 fill_role(&c, &c.group[i], &e->role);
@@ -333,8 +338,8 @@ int haven_lock(struct haven *h, const char *name, uint32_t grace_ms, struct have
                 l->next = h->locks;
                 h->locks = l;
         }
-        /* Read havend's messages before the status file. havend records a grant in the file before it sends
-         * the token, so any token received here is already in the file. */
+        /* Read havend's messages before the status file. havend records a granted lock in the file before it
+         * sends the lock's fencing token, so any token received here is already in the file. */
         poll_lock(h, l);
         map_status_file(h);
         read_snapshot(h, &c);
@@ -344,9 +349,9 @@ int haven_lock(struct haven *h, const char *name, uint32_t grace_ms, struct have
         if (ours)
                 fill_role(&c, g, ret_role);
         else if (l->token)
-                /* The lock was granted, but the file does not show it as ours. Treat it as lost permanently,
-                 * even if the file shows it again later, because another program may have held the lock in
-                 * between. */
+                /* The lock was granted, but the status file does not show it as ours. Treat it as lost
+                 * permanently, even if the file shows it again later, because another program may have held
+                 * the lock in between. */
                 l->lost = true;
         else if (!l->refused)
                 ret_role->state = HAVEN_STARTING;
@@ -418,7 +423,9 @@ static int open_descriptors(struct haven *h)
             epoll_ctl(h->epoll, EPOLL_CTL_ADD, h->timer, &readable) == -1 ||
             (h->notify != -1 && epoll_ctl(h->epoll, EPOLL_CTL_ADD, h->notify, &readable) == -1))
                 return -errno;
-        set_wakeup_timer(h, 1); /* Make the descriptor readable, so that the initial state is reported. */
+        /* Let the timer expire at once. This makes haven_fd() readable, so that the application fetches the
+         * initial state. */
+        set_wakeup_timer(h, 1);
         return 0;
 }
 

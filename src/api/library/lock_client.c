@@ -1,5 +1,5 @@
 /* The client side of the lock protocol in libhaven. After a restart of haven-core, the client reconnects and
- * sends the token of its grant again, so that it keeps the lock. */
+ * presents the fencing token that it received with the lock, so that it keeps the lock. */
 #include "api/library/lock_client.h"
 
 #include <errno.h>

@@ -15,11 +15,12 @@ struct lock_connection {
         uint32_t grace_ms;
         int fd;           /* -1 if not connected. */
         int64_t retry_us; /* Time of the next connection attempt (CLOCK_BOOTTIME). */
-        uint64_t token;   /* 0 until the lock is granted. */
+        uint64_t token;   /* The fencing token of the lock; 0 until the lock is granted. */
         bool lost;        /* The lock was granted and has been lost permanently. */
         bool refused;
-        char node[HAVEN_NAME_SIZE]; /* The holder's node while this program waits, or "". */
-        char text[LOCK_TEXT_SIZE];  /* havend's reason for a refusal. */
+        /* While this program waits for the lock: the node on which the lock is held. Otherwise "". */
+        char node[HAVEN_NAME_SIZE];
+        char text[LOCK_TEXT_SIZE]; /* havend's reason for a refusal. */
         size_t used;
         char line[2 * LOCK_TEXT_SIZE];
 };

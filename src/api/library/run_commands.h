@@ -4,10 +4,13 @@
 
 #include <stdio.h>
 
-#define RUN_COMMANDS_LOCK_FILE "runs" /* In the run directory. */
+/* A file in the run directory. Each `haven run` command holds a lock in it, and haven-core delays stopping
+ * the group until that lock is released. */
+#define RUN_COMMANDS_LOCK_FILE "runs"
 
-/* Writes to `path` the cgroup that contains all commands that run for `group` (a group, or a lock), or "" if
- * `root` is empty. The suffix "@run" keeps the name distinct from that of the group's own cgroup. */
+/* Writes to `path` the cgroup that contains all commands that `haven run` has started for `group` (a group,
+ * or a lock), or "" if `root` is empty. The suffix "@run" keeps the name distinct from that of the group's
+ * own cgroup. */
 static inline void run_commands_cgroup_path(const char *root, const char *group, char path[static 1024])
 {
         snprintf(path, 1024, "%s%s%s%s", root, *root ? "/" : "", *root ? group : "", *root ? "@run" : "");

@@ -45,8 +45,8 @@ struct status_file {
         /* The expiry of the node's lease (CLOCK_BOOTTIME). The node releases its groups by this time, unless
          * the lease is extended first. */
         _Atomic int64_t until_us;
-        /* The time by which haven-core will run again if it is working. `everywhere` groups need no lease, so
-         * their state is valid until this time instead of `until_us`. */
+        /* haven-core keeps advancing this deadline while it is working. Groups that run on all nodes
+         * (`everywhere`) need no lease, so their state is valid until this time instead of `until_us`. */
         _Atomic int64_t awake_until_us;
         /* The cgroup whose descendants havend kills when the lease expires; "" if there is none. */
         char cgroup_root[STATUS_FILE_PATH_SIZE];

@@ -12,11 +12,12 @@
 #include <unistd.h>
 
 #define ENTRY_SIZE_MIN ((size_t)4096)
-/* Large, because a group's entry lists all of its members. */
+/* The largest buffer for getpwnam_r() and getgrnam_r(). It is large because a group's entry lists all of its
+ * members. */
 #define ENTRY_SIZE_MAX ((size_t)16 * 1024 * 1024)
 #define NOT_FOUND      (-1)
 
-/* Returns 0, NOT_FOUND or an errno. */
+/* Looks up a user or a group, and stores the result in `a`. Returns 0, NOT_FOUND or a positive errno. */
 typedef int lookup_fn(const char *name, struct named_account *a, char *buffer, size_t size);
 
 static int look_up_user(const char *name, struct named_account *a, char *buffer, size_t size)

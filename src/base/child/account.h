@@ -11,7 +11,7 @@
 struct named_account {
         char user[ACCOUNT_NAME_SIZE];
         uid_t uid;
-        gid_t gid; /* GROUP if it is given, otherwise the user's primary group. */
+        gid_t gid; /* The group from USER:GROUP if one is given, otherwise the user's primary group. */
         char home[PATH_MAX];
 };
 

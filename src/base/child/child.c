@@ -23,7 +23,8 @@
 #define ERROR_SHIFT 16 /* The errno of a failed start is stored above the bits of the wait status. */
 
 struct child {
-        /* NULL for a contained or adopted process, which does not use `spawn_poll`. */
+        /* The state of the thread that creates the process. NULL if the process was created by
+         * contained_spawn() or was adopted; `spawn_poll` is then unused. */
         struct async_spawn *spawn;
         pid_t pid; /* 0 until the process exists. */
         int pidfd;
@@ -106,12 +107,13 @@ static void on_exited(uv_poll_t *handle, int status, int events)
         struct child *child = handle->data;
         siginfo_t info = {0};
         int wait_status;
-        /* The PID of an adopted process can have been reused, so only its pidfd identifies it. */
+        /* A process from child_adopt() may have been reaped by its real parent, and its PID reused. Only the
+         * pidfd identifies it reliably. */
         int r = child->spawn ? waitid(P_PID, (id_t)child->pid, &info, WEXITED | WNOHANG)
                              : waitid((idtype_t)P_PIDFD, (id_t)child->pidfd, &info, WEXITED | WNOHANG);
 
         if (r == -1)
-                /* The process was adopted, or other code has reaped it. */
+                /* The process is not our child (see child_adopt()), or other code has reaped it. */
                 wait_status = child->spawn ? 0 : CHILD_STATUS_UNKNOWN;
         else if (info.si_pid == 0)
                 return;
@@ -157,7 +159,8 @@ static void on_spawned(uv_poll_t *handle, int status, int events)
                         child_close(child);
                         return;
                 }
-                int pidfd = (int)syscall(SYS_pidfd_open, pid, 0); /* Always close-on-exec. */
+                /* pidfd_open() always sets close-on-exec. */
+                int pidfd = (int)syscall(SYS_pidfd_open, pid, 0);
                 error = pidfd == -1 ? -errno : watch_for_exit(child, pidfd);
         }
         if (!error)
@@ -208,7 +211,7 @@ static int spawn_contained(struct child *child, const struct child_setup *setup,
 
         if (error || watch_for_exit(child, pidfd) == 0)
                 return error;
-        child_signal(child, SIGKILL); /* The exit of the process cannot be monitored. */
+        child_signal(child, SIGKILL); /* Kill the process, because its exit cannot be monitored. */
         return -ENOMEM;
 }
 

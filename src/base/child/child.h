@@ -4,8 +4,8 @@
  * The child does not inherit haven-core's special settings. It starts with the normal scheduling class, nice
  * 0, no protection from the OOM killer, default signal handling, its own session, and only the given
  * descriptors. The event loop never waits for execve(), and thus for the disk that holds the executable.
- * Unless the child is contained, a separate thread creates it (spawn.h). The exit is detected through a
- * pidfd. No other code in the process may reap children with waitpid(-1). */
+ * Unless the child is contained (see struct child_containment), a separate thread creates it (spawn.h). The
+ * exit is detected through a pidfd. No other code in the process may reap children with waitpid(-1). */
 #pragma once
 
 #include <stdbool.h>
@@ -18,14 +18,14 @@ struct child;
  * child` is freed automatically after the call. */
 typedef void child_exit_fn(void *user, int status);
 
-/* The status of a contained or adopted process that this process could not reap. Do not pass this value to
- * the child_status_*() functions. */
+/* The status that is reported if waitid() fails, for example because an adopted process (child_adopt()) is
+ * not a child of this process. Do not pass this value to the child_status_*() functions. */
 #define CHILD_STATUS_UNKNOWN (-1)
 
-/* Options for the processes of resources. A contained process exists when child_start() returns, so that it
- * cannot be created after its resource has been stopped. It gets umask 022, exactly the given environment,
- * and the parent's OOM score adjustment. If the program cannot be executed, the child prints the cause to its
- * standard error and exits with status 127. */
+/* Options for running a resource's process in a cgroup or in its own namespaces. Such a process is called
+ * contained. It is created before child_start() returns, so that it cannot appear after its resource has been
+ * stopped. It gets umask 022, exactly the given environment, and the parent's OOM score adjustment. If the
+ * program cannot be executed, the child prints the cause to its standard error and exits with status 127. */
 struct child_containment {
         const char *cgroup; /* The directory of the cgroup, or "" for none. */
         /* Run as the init process of a new PID namespace, with a new mount namespace. If the kernel refuses,
@@ -44,7 +44,8 @@ struct child_setup {
         int extra_fd;             /* Becomes descriptor 3, or -1 for none. The caller keeps the descriptor. */
         int second_extra_fd;      /* Becomes descriptor 4, or 0 for none. Requires `extra_fd`. */
         bool discard_stdout;      /* Send only standard error to `output_fd`. */
-        const struct child_containment *containment; /* NULL for none. */
+        /* The cgroup and namespaces of the child, or NULL for an ordinary child. */
+        const struct child_containment *containment;
         child_exit_fn *on_exit;
         void *user;
 };
@@ -53,8 +54,8 @@ struct child_setup {
  * execute the program is reported later, through `on_exit`. */
 int child_start(const struct child_setup *setup, struct child **ret_child);
 /* Monitors an existing process, such as one that an earlier haven-core has started. Takes ownership of
- * `pidfd`, even on failure. Another process can reap an adopted one, so signal it only with
- * child_signal_process(). Returns 0 or -ENOMEM. */
+ * `pidfd`, even on failure. Signal the process only with child_signal_process(), which uses the pidfd,
+ * because its real parent can reap it and its PID can then be reused. Returns 0 or -ENOMEM. */
 int child_adopt(uv_loop_t *loop, pid_t pid, int pidfd, child_exit_fn *on_exit, void *user,
                 struct child **ret_child);
 /* Returns the PID, or 0 if the process has not been created yet. */
@@ -77,7 +78,7 @@ int child_status_error(int status);
 /* Describes a status, for example as "exit status 3", "killed by signal 9 (Killed)" or "cannot execute: No
  * such file or directory". Returns `text`. */
 const char *child_status_format(int status, char text[static CHILD_STATUS_TEXT_SIZE]);
-/* Describes the status of a contained process as a verb phrase, such as "exited with status 3" or "was killed
- * by SIGSEGV (11)". Exit status 128 + N counts as signal N, as shells and haven-guard report it. Returns
- * `text`. */
+/* Describes the wait status of a resource's process (see struct child_containment) as a verb phrase, such as
+ * "exited with status 3" or "was killed by SIGSEGV (11)". Exit status 128 + N counts as signal N, as shells
+ * and haven-guard report it. Returns `text`. */
 const char *child_status_phrase(int status, char text[static CHILD_STATUS_TEXT_SIZE]);

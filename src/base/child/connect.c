@@ -23,7 +23,8 @@ static _Noreturn void exec_command(const char *program, char *const *argv, int s
         if (extra_copy != -1)
                 dup2(extra_copy, EXTRA_FD);
         close_range(extra_copy == -1 ? EXTRA_FD : EXTRA_FD + 1, ~0U, 0);
-        setenv("HAVEN_RELEASE", HAVEN_VERSION, 1); /* version_check.c checks this variable. */
+        /* Lets the helper detect a version mismatch (version_check.c). */
+        setenv("HAVEN_RELEASE", HAVEN_VERSION, 1);
         execv(program, argv);
         _exit(EXIT_EXEC_FAILED);
 }

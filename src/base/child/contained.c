@@ -1,4 +1,5 @@
-/* Creates a contained child process with clone3(), or with fork() where clone3() is unavailable. */
+/* Creates a child process inside a cgroup and namespaces with clone3(), or with fork() where clone3() is
+ * unavailable. */
 #include "base/child/contained.h"
 
 #include "base/child/pre_exec.h"

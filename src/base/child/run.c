@@ -39,13 +39,14 @@ static bool set_up_child(const struct child_run *run, int output)
         if (!redirect(run->input > 0 ? run->input : null, STDIN_FILENO) || !redirect(output, STDOUT_FILENO) ||
             !redirect(run->errors ? output : null, STDERR_FILENO))
                 return false;
-        /* Close the spare descriptor, because the LVM tools warn about inherited descriptors. */
+        /* Close the extra descriptor for /dev/null, because the LVM tools warn about inherited
+         * descriptors. */
         if (null > STDERR_FILENO)
                 close(null);
         return true;
 }
 
-/* Executes the program. If that fails, writes the errno to `failure`. */
+/* Executes the program. If that fails, writes the errno to the pipe `failure`. */
 static _Noreturn void exec_command(const struct child_run *run, int output, int failure)
 {
         char *const *env = run->env ? run->env : CHILD_DEFAULT_ENVIRONMENT;
@@ -126,7 +127,8 @@ static int collect(struct child_run *run, pid_t pid, int output)
         int error = pidfd == -1 ? -errno : 0, status = -1;
         bool ended = !error && wait_for_exit(run, pidfd, output);
 
-        /* The process group does not exist unless the child has called setsid(). */
+        /* Kill the process group. If the child has not called setsid(), there is no such group, so kill only
+         * the child. */
         if (!ended && kill(-pid, SIGKILL) == -1)
                 kill(pid, SIGKILL);
         while (waitpid(pid, &status, 0) == -1 && errno == EINTR)
@@ -162,7 +164,8 @@ int child_run(struct child_run *run)
         close(failure[1]);
         if (pid != -1)
                 error = collect(run, pid, output[0]);
-        /* Read the errno only now, so that the time limit also applies to an execve() that hangs. */
+        /* Read the errno of a failed execve() only after the child has exited. Waiting for it earlier would
+         * exempt a hanging execve() from the time limit. */
         (void)!read(failure[0], &run->exec_error, sizeof(run->exec_error));
         close(output[0]);
         close(failure[0]);

@@ -7,8 +7,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-/* By default, the program runs in its own session and in the root directory. It has no blocked signals, and
- * its standard descriptors are connected to /dev/null. */
+/* The parameters and results of child_run(). By default, the program runs in its own session and in the root
+ * directory. It has no blocked signals, and its standard descriptors are connected to /dev/null. */
 struct child_run {
         char *const *argv; /* argv[0] is the path of the program. */
         bool search_path;  /* Look up argv[0] in the caller's PATH instead. */
@@ -40,6 +40,7 @@ struct child_run {
  * that the program has started might keep the pipe open. */
 int child_run(struct child_run *run);
 
-/* Runs a system tool with the defaults, and stores its output and error messages in `text`. Returns the exit
- * status, or -1 if no process could be created, or if the tool was killed or exceeded `limit`. */
+/* Runs a system tool with the default options of struct child_run, and stores its output and error messages
+ * in `text`. Returns the exit status, or -1 if no process could be created, or if the tool was killed or
+ * exceeded `limit`. */
 int child_run_tool(char *const *argv, span limit, char *text, size_t size);

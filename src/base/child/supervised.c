@@ -166,7 +166,8 @@ span supervised_restart_later(struct supervised *s)
                 s->delay = SPAN_ZERO;
         s->delay = supervised_next_delay(s);
         instant due = instant_add(backoff->from_start ? s->started : now, s->delay);
-        /* If there is a timer, only the timer ends the delay, because libuv uses a different clock. */
+        /* If there is a restart timer, let only that timer end the delay. libuv's clock differs from that of
+         * instant_now(), so a separate deadline could disagree with the timer. */
         s->restart_at = s->timer ? INSTANT_NEVER : due;
         if (s->timer) {
                 uv_update_time(s->setup.loop);

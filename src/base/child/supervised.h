@@ -11,8 +11,9 @@
 /* The restart policy. The delay begins at `first`, and doubles after each failure until it reaches `max`. */
 struct supervised_backoff {
         span first, max;
-        span reset_after; /* After a run of this length, the delay is `first` again. Zero for never. */
-        bool from_start;  /* Measure the delay from the previous start instead of from the failure. */
+        /* The delay is reset to `first` if the process has run for this long. Zero disables the reset. */
+        span reset_after;
+        bool from_start; /* Measure the delay from the previous start instead of from the failure. */
 };
 
 struct supervised_setup {
@@ -22,8 +23,9 @@ struct supervised_setup {
         /* Called when the socket is ready; `events` is a mask of UV_READABLE and UV_WRITABLE. If NULL, the
          * socket is not polled, and the owner calls supervised_receive() periodically. */
         void (*on_socket)(void *user, int events);
-        /* Optional. Called just before `on_exit` to read the last messages, while the process still counts as
-         * running. Must not stop the process or free the owner. */
+        /* Optional. Called just before `on_exit` so that the caller can read the helper's last messages,
+         * while the process still counts as running. Must not stop the process or free the object that embeds
+         * the struct supervised. */
         void (*on_drain)(void *user);
         child_exit_fn *on_exit; /* The process has exited, and the socket has been closed. */
         /* Called when the restart delay has passed. If NULL, the owner polls supervised_may_start(). */
@@ -31,10 +33,11 @@ struct supervised_setup {
         void *user;
 };
 
-/* The owner embeds this struct and must not move it. The owner may read the fields of the first group. */
+/* The state of one supervised helper process. The caller embeds this struct and must not move it. The caller
+ * may read the fields from `running` to `delay`; the others are private. */
 struct supervised {
         bool running;
-        int socket;          /* The parent's end, or -1 if it is closed. */
+        int socket;          /* The parent's end of the message socket, or -1 if it is closed. */
         unsigned generation; /* Changes whenever the socket is closed. */
         instant started;     /* The time of the latest attempt to start the process. */
         span delay;          /* The latest restart delay, or zero if there has been none. */
@@ -46,8 +49,8 @@ struct supervised {
         instant restart_at;
 };
 
-/* Initializes `s` without starting a process. Returns 0, or -ENOMEM, which is possible only with
- * `on_restart`. */
+/* Initializes `s` without starting a process. Returns 0, or -ENOMEM, which is possible only if
+ * setup->on_restart is set. */
 int supervised_init(struct supervised *s, const struct supervised_setup *setup);
 /* Closes the socket and releases all resources. `s` may be all zeros, and supervised_init() may have failed.
  * A process that has not been stopped is left running. The event loop must run once more to release the
@@ -82,7 +85,7 @@ span supervised_restart_later(struct supervised *s);
 void supervised_cancel_restart(struct supervised *s);
 /* Returns true if no process is running and no restart delay is pending. */
 bool supervised_may_start(const struct supervised *s);
-/* Returns the delay that would follow another immediate failure. */
+/* Returns the restart delay that would apply if the process failed again right after its start. */
 span supervised_next_delay(const struct supervised *s);
 /* Continues the backoff as if `delay` had been the latest delay. SPAN_ZERO resets the backoff. */
 void supervised_set_delay(struct supervised *s, span delay);

@@ -21,7 +21,7 @@ static int is_socket(int fd)
  * arguments of main() to constructors. */
 __attribute__((constructor)) static void check_helper_version(int argc, char **argv)
 {
-        const char *release = getenv("HAVEN_RELEASE"); /* Set in child.c. */
+        const char *release = getenv("HAVEN_RELEASE"); /* The parent's haven version, which child.c sets. */
 
         if (argc == 2 && strcmp(argv[1], "--version") == 0) {
                 printf("%s %s\n", program_invocation_short_name, HAVEN_VERSION);

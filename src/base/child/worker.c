@@ -18,8 +18,9 @@ struct worker_thread {
         int request_fd, done_fd;
         uv_poll_t *poll; /* Freed after libuv has closed the handle. */
         bool busy, stopping;
-        void (*release)(void *user); /* Set once the owner has called worker_abandon(). */
-        bool detached;               /* The thread is detached and must free this struct. */
+        /* The callback that was passed to worker_abandon(); NULL before that call. */
+        void (*release)(void *user);
+        bool detached; /* The thread is detached and must free this struct. */
 };
 
 static void signal_eventfd(int fd)

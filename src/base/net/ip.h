@@ -49,7 +49,7 @@ bool ip_is_link_local(const struct ip *ip);
 /* Returns true for 127.0.0.0/8 and ::1. */
 bool ip_is_loopback(const struct ip *ip);
 
-/* Fills `ret_sockaddr` and returns its length. */
+/* Converts the address and the port to a socket address, and returns the length of that socket address. */
 socklen_t ip_to_sockaddr(const struct ip *ip, uint16_t port, struct sockaddr_storage *ret_sockaddr);
 /* Extracts the address into `ret_ip` and returns the port. Returns 0 if the family is neither IPv4 nor
  * IPv6. */

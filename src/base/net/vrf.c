@@ -69,7 +69,7 @@ static unsigned vrf_of_interface(const char *name)
 
         if (fd == -1)
                 return 0;
-        /* The kernel has queued its reply when send() returns. */
+        /* The kernel queues its netlink reply before send() returns, so the nonblocking recv() finds it. */
         ssize_t n = send(fd, &request, sizeof(request), 0) == -1 ? -1 : recv(fd, &reply, sizeof(reply), 0);
         close(fd);
         if (n < (ssize_t)sizeof(request) || reply.head.nlmsg_len < sizeof(request) ||
@@ -78,8 +78,8 @@ static unsigned vrf_of_interface(const char *name)
         return parse_vrf_from_reply(&reply.head, (unsigned)request.link.ifi_index);
 }
 
-/* Returns the length of the prefix that the local address `a` shares with `ip`, or -1 if it does not
- * match. */
+/* Matches `ip` against the interface address `a`, or against its whole subnet if `by_subnet` is set. Returns
+ * the prefix length that was compared, or -1 if there is no match. */
 static int matching_prefix_length(const struct ifaddrs *a, const struct ip *ip, bool by_subnet)
 {
         struct ip here, mask;
@@ -92,7 +92,8 @@ static int matching_prefix_length(const struct ifaddrs *a, const struct ip *ip, 
         return ip_same_network(&here, ip, bits) ? bits : -1;
 }
 
-/* Returns the VRF of the best matching interface, or NOT_FOUND. The default VRF wins a tie. */
+/* Returns the VRF of the interface whose address or subnet matches `ip` with the longest prefix, or
+ * NOT_FOUND. Among equally good matches, the default VRF is preferred. */
 static long find_vrf(const struct ip *ip, bool by_subnet)
 {
         const char *asked = "";
@@ -173,7 +174,8 @@ bool vrf_wait_readable(int fd, int watch, const struct ip *own, unsigned vrf)
                         return true;
                 while (recv(watch, NULL, 0, 0) != -1 || errno == ENOBUFS)
                         ;
-                long now = find_vrf(own, false); /* A cached result might be older than the change. */
+                /* Bypass the cache, which might predate the interface change. */
+                long now = find_vrf(own, false);
                 if (now != NOT_FOUND && now != (long)vrf)
                         return false;
         }

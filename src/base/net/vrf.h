@@ -10,11 +10,12 @@
 /* Returns the VRF of the interface that has the address. Returns 0 if no interface has the address, or if an
  * interface in the default VRF has it. */
 unsigned vrf_for_local_address(const struct ip *own);
-/* Returns the VRF for connections to `to`: that of the interface in whose subnet `to` lies. If there is no
- * such interface, returns the VRF of `own`, which may be NULL. */
+/* Returns the VRF for connections to the address `to`. This is the VRF of the interface whose subnet contains
+ * `to`. If there is no such interface, returns the VRF of the local address `own`, which may be NULL. */
 unsigned vrf_for_destination(const struct ip *to, const struct ip *own);
 /* Waits until the listening socket `fd` has a connection, and returns true. Returns false instead as soon as
- * the VRF of `own` is no longer `vrf`. `watch` is the result of vrf_open_link_monitor(), and may be -1. */
+ * the local address `own` has moved out of the VRF `vrf`. `watch` is the result of vrf_open_link_monitor(),
+ * and may be -1. */
 bool vrf_wait_readable(int fd, int watch, const struct ip *own, unsigned vrf);
 /* Returns a descriptor that becomes readable when an interface changes, or -1. */
 int vrf_open_link_monitor(void);

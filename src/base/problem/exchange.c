@@ -7,21 +7,24 @@
 #include <string.h>
 
 #define FRAGMENT_SIZE_MAX 512
-/* An unacknowledged piece is repeated only in every fourth heartbeat. If the network drops large packets, the
- * smaller heartbeats in between thus still arrive. */
+/* An unacknowledged fragment of the problem report is repeated only in every fourth heartbeat. If the network
+ * drops large packets, the smaller heartbeats in between thus still arrive. */
 #define RETRANSMIT_HEARTBEATS 4
 #define CONFIRM_INTERVAL      span_s(5)
-/* How often this node announces its report to a peer from which nothing has arrived yet, for example because
- * it runs an earlier release. */
+/* Interval at which this node sends the header of its problem report to a peer that has not responded yet.
+ * Such a peer might run an earlier release that does not exchange reports. */
 #define ANNOUNCE_INTERVAL span_s(1)
-/* Minimum interval between reports that differ only in causes and remedies. */
+/* Minimum interval between two problem reports that list the same problems and differ only in the texts of
+ * causes and remedies. */
 #define TEXT_UPDATE_INTERVAL span_s(5)
-#define DELIVERY_TIMEOUT     span_s(10) /* a slow peer delays the next report at most this long */
+/* A new problem report waits until all peers have received the previous one, but at most this long. */
+#define DELIVERY_TIMEOUT span_s(10)
 
 enum { FLAG_ACK_REQUESTED = 1 };
 
-/* A position in a report: which version of the report, and how many bytes from its start. The upper 32 bits
- * of `version` are the sender's random instance number, and the lower 32 bits count its reports. */
+/* A position in an encoded problem report: which version of the report, and how many bytes from its start.
+ * The upper 32 bits of `version` are the sender's random instance number, and the lower 32 bits count its
+ * reports. */
 struct report_position {
         uint64_t version;
         uint32_t bytes;
@@ -30,12 +33,12 @@ struct report_position {
 struct peer {
         bool has_responded, ack_due;
         struct report_position acked; /* how much of this node's report the peer has acknowledged */
-        struct report_position sent;  /* start of the last piece that was sent */
-        unsigned skipped;             /* heartbeats since that piece was sent */
+        struct report_position sent;  /* start of the report fragment that was last sent to the peer */
+        unsigned skipped;             /* heartbeats since the last fragment was sent */
         instant written_at;
 
         struct report_position received; /* how much of the peer's report has arrived */
-        uint8_t *incoming;               /* NULL once the report is complete */
+        uint8_t *incoming; /* Reassembly buffer for the peer's report; NULL once the report is complete. */
         uint32_t incoming_size;
         bool has_report;
         uint64_t report_version;
@@ -157,8 +160,8 @@ int problem_exchange_publish(struct problem_exchange *x, const struct problem_li
         return 0;
 }
 
-/* Returns whether this heartbeat carries the piece that begins at `offset`, and records the transmission if
- * so. */
+/* Returns whether the next heartbeat to the peer should carry the report fragment that begins at `offset`. If
+ * so, records the fragment as sent. */
 static bool schedule_fragment(const struct problem_exchange *x, struct peer *p, uint32_t offset)
 {
         if (!p->has_responded || is_delivered(x, p))
@@ -211,7 +214,7 @@ static bool begin_report(struct peer *p, uint64_t version, uint32_t size)
         return true;
 }
 
-/* Returns whether the piece has completed the report. */
+/* Appends a fragment to the peer's incoming problem report. Returns true if the report is now complete. */
 static bool receive_fragment(struct peer *p, uint32_t offset, struct reader *r)
 {
         size_t n = reader_remaining(r);

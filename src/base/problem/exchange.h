@@ -11,8 +11,8 @@
 
 struct problem_exchange;
 
-/* Creates the state of the exchange. `instance` is a random number that distinguishes this process from
- * earlier ones. Returns NULL if out of memory. */
+/* Creates the state for exchanging problem reports with the other nodes. `instance` is a random number that
+ * distinguishes this process from earlier ones. Returns NULL if out of memory. */
 struct problem_exchange *problem_exchange_new(uint32_t instance);
 void problem_exchange_free(struct problem_exchange *x);
 
@@ -20,14 +20,15 @@ void problem_exchange_free(struct problem_exchange *x);
  * a change is not always accepted at once. It is deferred to a later call while the previous report is still
  * being delivered, and for a few seconds if only the texts of problems have changed. Returns 0 or -ENOMEM. */
 int problem_exchange_publish(struct problem_exchange *x, const struct problem_list *report, instant now);
-/* Writes the data for the next heartbeat to `peer`. Returns false if there is nothing to send. */
+/* Writes the problem report data for the next heartbeat to `peer`: an acknowledgment, and possibly a fragment
+ * of this node's report. Returns false if there is nothing to send. */
 bool problem_exchange_write(struct problem_exchange *x, int peer, instant now, struct writer *w);
-/* Processes the data of a heartbeat from `peer`, and ignores invalid data. Returns true if the data has
- * completed a new report from that peer. */
+/* Processes the problem report data in a heartbeat from `peer`, and ignores invalid data. Returns true if the
+ * data has completed a new report from that peer. */
 bool problem_exchange_read(struct problem_exchange *x, int peer, instant now, struct reader *r);
-/* Returns the latest complete report of `peer`. Peers confirm regularly that their report is still current.
- * The result is NULL if there is no report, or if the last confirmation is older than `max_age`. */
+/* Returns the latest complete problem report of `peer`. Peers confirm regularly that their report is still
+ * current. The result is NULL if there is no report, or if the last confirmation is older than `max_age`. */
 const struct problem_list *problem_exchange_peer_report(const struct problem_exchange *x, int peer,
                                                         instant now, span max_age);
-/* Discards everything about a peer that is offline or has restarted. */
+/* Discards the problem report and the transfer state of a peer that is offline or has restarted. */
 void problem_exchange_reset_peer(struct problem_exchange *x, int peer);

@@ -8,7 +8,7 @@
 #define PROBLEM_REPORT_MAX   128 /* maximum number of problems in the report of one node */
 #define PROBLEM_REPORT_BYTES ((size_t)PROBLEM_REPORT_MAX * 1024)
 
-/* All zero is the empty list. */
+/* A growable array of problems. A zeroed struct is a valid empty list. */
 struct problem_list {
         size_t count, capacity;
         struct problem *item;
@@ -18,7 +18,7 @@ struct problem_list {
 void problem_list_free(struct problem_list *list);
 /* Appends a copy of `p`. Returns 0 or -ENOMEM. */
 int problem_list_append(struct problem_list *list, const struct problem *p);
-/* Returns the item with the same identity as `p`, or NULL. */
+/* Returns the item with the same code, group, object and node as `p`, or NULL. */
 struct problem *problem_list_find(const struct problem_list *list, const struct problem *p);
 
 /* Adds the report of the node named `reporter` to the cluster's list. That list is kept in the order of
@@ -32,7 +32,8 @@ int problem_list_merge(struct problem_list *cluster, const struct problem_list *
  * destroys the order that problem_list_merge() needs, so it must be called after the last merge. */
 void problem_list_sort_by_priority(struct problem_list *list);
 
-/* Encodes a report as docs/protocol.md describes. The caller frees *ret_bytes. Returns 0 or -ENOMEM. */
+/* Encodes a node's list of problems as docs/protocol.md describes. The caller frees *ret_bytes. Returns 0 or
+ * -ENOMEM. */
 int problem_list_encode(const struct problem_list *list, uint8_t **ret_bytes, size_t *ret_n);
 /* Replaces the contents of `list` with the decoded report. Returns 0, or -EBADMSG or -ENOMEM with the list
  * left empty. */

@@ -45,7 +45,7 @@ void problem_set_remedy(struct problem *p, const char *format, ...)
         text_sanitize(p->remedy);
 }
 
-/* Returns whether the object is "TYPE NAME". */
+/* Returns whether p->object consists of `type`, a space and `name`, as in "group web". */
 static bool object_matches(const struct problem *p, const char *type, const char *name)
 {
         size_t n = strlen(type);
@@ -59,13 +59,15 @@ const char *problem_format_subject(const struct problem *p, char text[static PRO
         const char *group = object_matches(p, "group", p->group) ? "" : p->group;
         const char *node = object_matches(p, "node", p->node) ? "" : p->node;
 
-        /* The node of an arbiter problem is the node that observes it, so say "as seen by" and not "on". */
+        /* For an arbiter problem, p->node is the node that observes the problem, so say "as seen by" and not
+         * "on". */
         if (strncmp(p->object, "arbiter ", strlen("arbiter ")) == 0) {
                 text_format(text, PROBLEM_SUBJECT_SIZE, "%s arbiter%s%s", p->object + strlen("arbiter "),
                             node[0] ? " as seen by " : "", node);
                 return text;
         }
-        /* The node of a failed fence device is the one to be fenced, not the one that has the fault. */
+        /* For a failed fence device, p->node is the node that the device would fence. That node itself has no
+         * fault, so do not say "on". */
         if (node[0] && strncmp(p->object, "fence ", strlen("fence ")) == 0 &&
             strncmp(p->code, "fence-", strlen("fence-")) == 0) {
                 text_format(text, PROBLEM_SUBJECT_SIZE, "%s (used to fence %s)", p->object, node);

@@ -25,9 +25,9 @@ enum problem_severity { SEVERITY_WARNING, SEVERITY_REDUNDANCY_LOST, SEVERITY_SER
 struct problem_type {
         const char *code;
         enum problem_severity severity;
-        int delay_s; /* the problem is unconfirmed until the condition has lasted this long */
-        /* The node would probably fail to start the problem's group, or any group if the problem names
-         * none. */
+        int delay_s; /* Seconds for which the condition must last before the problem counts as confirmed. */
+        /* The problem makes the node unfit as a failover target. The node would probably fail to start the
+         * affected group, or any group if the problem is not specific to one. */
         bool disqualifies;
         /* The condition is a lack of information, such as a missing check result. The cluster does not count
          * as healthy while it lasts, even before the problem is confirmed. */
@@ -35,7 +35,8 @@ struct problem_type {
         const char *remedy;
 };
 
-/* The code, group, object and node together identify a problem. */
+/* A condition that needs an operator's attention. The code, group, object and node together identify a
+ * problem. */
 struct problem {
         char code[PROBLEM_CODE_SIZE];
         char group[PROBLEM_NAME_SIZE];    /* "" if the problem does not belong to one group */
@@ -49,9 +50,9 @@ struct problem {
         char remedy[PROBLEM_TEXT_SIZE];
 };
 
-/* The argument `to` of all functions that report problems. It gives the table that receives them, the current
- * time, and the group, object and node that they are about. To report on another subject, copy the struct and
- * change the copy. */
+/* The context for reporting problems, passed as the argument `to`. It holds the table that collects the
+ * problems, the current time, and the group, object and node that they are about. To report on another
+ * subject, copy the struct and change the copy. */
 struct problem_sink {
         struct problem_table *table;
         const char *group;
@@ -59,23 +60,25 @@ struct problem_sink {
         const char *node;
         instant now;
         int64_t wall_us;
-        uint32_t recheck_generation; /* changes when all readiness checks must be repeated immediately */
+        /* Changes when all readiness checks (the periodic self-tests of what a failover needs) must be
+         * repeated immediately. */
+        uint32_t recheck_generation;
 };
 
-/* Reports a condition that currently holds; `format` gives the cause. If a problem is raised twice in one
- * pass, the first cause is kept. The result is never NULL, and is valid until the next call. The caller may
- * change its `severity`, `confirmed` and `disqualifies`. */
+/* Reports a condition that currently holds; `format` gives the cause. If a problem is raised twice before the
+ * next problem_table_end_pass(), the first cause is kept. The result is never NULL, and is valid until the
+ * next call. The caller may change its `severity`, `confirmed` and `disqualifies`. */
 struct problem *problem_raise(const struct problem_sink *to, const struct problem_type *type,
                               const char *format, ...) __attribute__((format(printf, 3, 4)));
-/* Replaces the remedy of the problem's type with a more specific one. */
+/* Sets the problem's advice to the operator, replacing the default remedy of its type. */
 void problem_set_remedy(struct problem *p, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
-/* Orders problems by identity; 0 means that both are the same problem. */
+/* Orders problems by group, object, node and code; 0 means that both are the same problem. */
 int problem_compare(const struct problem *a, const struct problem *b);
 /* Buffer size for problem_format_subject(). */
 #define PROBLEM_SUBJECT_SIZE (PROBLEM_OBJECT_SIZE + 2 * PROBLEM_NAME_SIZE + 16)
-/* Describes the object together with its group and node, unless the object already names them, for example
- * "service nginx of group web on beta". Returns `text`. */
+/* Describes the object that has the problem, together with its group and node, unless the object already
+ * names them, for example "service nginx of group web on beta". Returns `text`. */
 const char *problem_format_subject(const struct problem *p, char text[static PROBLEM_SUBJECT_SIZE]);
 /* Returns "warning", "redundancy-lost" or "service-down". */
 const char *problem_severity_name(enum problem_severity severity);

@@ -8,8 +8,11 @@
 #define FAILURES_TO_CONFIRM 2
 #define CONFIRM_AFTER       span_s(2)
 #define DEFAULT_RETRY       span_s(5)
-#define OVERDUE_AFTER       span_s(10) /* If a result is this late, the previous one no longer counts. */
-#define UNKNOWN_AFTER       span_s(30) /* If a result is this late, its absence is a confirmed problem. */
+/* If a probe's result is overdue by this much, an earlier success no longer counts and the state is
+ * unknown. */
+#define OVERDUE_AFTER span_s(10)
+/* If a probe's result is overdue by this much, the missing result is reported as a confirmed problem. */
+#define UNKNOWN_AFTER span_s(30)
 
 static const struct problem_type readiness_unknown = {
         .code = "readiness-unknown",
@@ -78,7 +81,8 @@ void readiness_reset(struct readiness_check *c)
 
 struct problem *readiness_report(const struct readiness_check *c, const struct problem_sink *to)
 {
-        /* If the caller skips a probe that is due, the result ages as if the probe were hanging. */
+        /* Compute when the next result is expected. A probe that is due but was not started becomes overdue,
+         * just like one that hangs. */
         instant expected = c->running      ? instant_add(c->started, c->expected_duration)
                            : c->has_result ? instant_add(c->result_at, next_probe_delay(c))
                                            : to->now;

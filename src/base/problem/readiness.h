@@ -15,12 +15,14 @@
 
 #include "base/problem/problem.h"
 
-/* The state of one check. The owner initializes the first five members, and leaves the others zero. */
+/* The state of one periodic self-test of something that a failover needs. The caller initializes the first
+ * five members, and leaves the others zero. */
 struct readiness_check {
-        const char *subject; /* the subject, for messages: "the fence device" */
+        const char *subject; /* what is checked, for messages, such as "the fence device" */
         span interval;       /* time between probes that pass */
         span retry_interval; /* time between probes after a confirmed failure; zero means 5 s */
-        /* A probe that fails after running this long needs no confirmation. Zero disables this. */
+        /* A failure is normally confirmed by a second probe. If the failed probe ran for at least this long,
+         * the failure counts as confirmed at once. Zero disables this. */
         span conclusive_after;
         /* How long a probe normally takes. A result counts as late only after this time. */
         span expected_duration;
@@ -39,7 +41,8 @@ bool readiness_begin_if_due(struct readiness_check *c, const struct problem_sink
 void readiness_record_success(struct readiness_check *c, instant now);
 void readiness_record_failure(struct readiness_check *c, instant now, const struct problem_type *type,
                               const char *format, ...) __attribute__((format(printf, 4, 5)));
-/* Discards the result and the running probe, because the subject has changed or is no longer checked. */
+/* Discards the check's result and forgets any running probe. Call this when the checked object has changed or
+ * is no longer checked. */
 void readiness_reset(struct readiness_check *c);
 /* Raises a problem if the check has failed or has no recent result. Returns the problem if the check has
  * failed, and otherwise NULL. */

@@ -1,4 +1,5 @@
-/* Tracks the conditions that this node observes from one pass to the next, and implements problem_raise(). */
+/* Tracks this node's problems from one periodic collection (a pass) to the next, and implements
+ * problem_raise(). */
 #include "base/problem/table.h"
 
 #include "base/text.h"
@@ -11,17 +12,19 @@ struct entry {
         struct problem problem;
         const struct problem_type *type;
         instant since;
-        bool raised; /* raised in the current pass */
+        bool raised; /* problem_raise() has reported this problem since the last problem_table_end_pass(). */
 };
 
 struct problem_table {
         size_t count;
         struct entry *entry[PROBLEM_REPORT_MAX];
-        /* Number of conditions in this pass that did not fit into the table. The last slot of `entry` is
+        /* Number of currently raised problems that did not fit into the table. The last slot of `entry` is
          * reserved for the problem that reports this number. */
         size_t omitted;
         enum problem_severity omitted_severity;
-        struct problem discarded; /* returned by problem_raise() for a condition that is not stored */
+        /* A dummy that problem_raise() returns for a duplicate, or for a problem that does not fit into the
+         * table. */
+        struct problem discarded;
 };
 
 static const struct problem_type problems_omitted = {
@@ -49,8 +52,8 @@ static void count_omitted(struct problem_table *t, enum problem_severity severit
                 t->omitted_severity = severity;
 }
 
-/* Returns an entry for a new condition, or NULL. If the table is full, the condition displaces a less severe
- * one. */
+/* Returns a table entry for a new problem, or NULL if there is no room. If the table is full, the entry of a
+ * less severe problem is reused. */
 static struct entry *new_entry(struct problem_table *t, const struct problem_type *type)
 {
         if (t->count < PROBLEM_REPORT_MAX - (type != &problems_omitted)) {

@@ -4,7 +4,7 @@
 
 #include "base/system/mount_table.h"
 
-/* Returns the mount that hides `e`, or NULL if the mount point of `e` leads to `e`. */
+/* Returns the mount that hides the mount `e`, or NULL if `e` is still accessible at its mount point. */
 const struct mount_entry *mount_find_overmount(const struct mount_table *t, const struct mount_entry *e);
 /* Returns the mount that is visible at exactly this path, or NULL. */
 const struct mount_entry *mount_find_visible_at(const struct mount_table *t, const char *path);

@@ -12,7 +12,8 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#define INITIAL_USER_NAMESPACE 0xEFFFFFFDU /* PROC_USER_INIT_INO, include/linux/proc_ns.h */
+/* The inode number of the initial user namespace (PROC_USER_INIT_INO in include/linux/proc_ns.h). */
+#define INITIAL_USER_NAMESPACE 0xEFFFFFFDU
 
 /* Capability names without the CAP_ prefix, as container runtimes spell them. */
 static const char *const capability_names[] = {

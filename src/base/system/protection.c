@@ -110,8 +110,8 @@ int protection_lock_memory(struct protections *p)
 
         getrlimit(RLIMIT_MEMLOCK, &limit);
         if (limit.rlim_cur != RLIM_INFINITY && !can_exceed_memlock_limit(&limit)) {
-                /* Do not call mlockall(), not even with MCL_CURRENT alone: a locked stack cannot grow beyond
-                 * the limit. */
+                /* Do not call mlockall(), not even with MCL_CURRENT alone: it would lock the stack, which
+                 * then could not grow beyond RLIMIT_MEMLOCK. */
                 dl_iterate_phdr(lock_elf_segments, NULL);
                 record_memlock_limit(p, limit.rlim_cur);
                 return 0;

@@ -1,10 +1,10 @@
 /* Decides when the arbiter (the quorum tiebreaker of a cluster with an even number of nodes) is needed, and
  * handles weak arbiters.
  *
- * The arbiter's vote is requested only while a voter is missing, and for `dead` after that voter has returned
- * (rule 20). A failure of the arbiter alone therefore has no effect. A weak arbiter (ping, none) never
- * outvotes a node whose heartbeats arrive: its vote counts only if exactly half of the nodes remain and all
- * others are silent. A strong arbiter is a voter in its own right; see strong_arbiter.c. */
+ * The arbiter's vote is requested only while a voter is missing, and for one failure timeout after that voter
+ * has returned (rule 20). A failure of the arbiter alone therefore has no effect. A weak arbiter (ping, none)
+ * never outvotes a node whose heartbeats arrive: its vote counts only if exactly half of the nodes remain and
+ * all others are silent. A strong arbiter is a voter in its own right; see strong_arbiter.c. */
 #include "cluster/cluster_internal.h"
 #include "cluster/freeze/freeze.h"
 
@@ -34,7 +34,8 @@ bool arbiter_weak_vote_counts(const struct cluster *c, uint64_t set, span silenc
                         present++;
         if (present * 2 > size)
                 return false;
-        /* A node that starts alone waits for the others, because its own network may be slow to come up. */
+        /* Shortly after havend starts, a node that has heard no peer must not use the arbiter's vote. The
+         * peers may only appear silent because this node's network is slow to come up. */
         return c->ever_heard || !c->first_core ||
                instant_reached(c->now, instant_add(c->started, c->settings->start_wait));
 }
@@ -50,8 +51,8 @@ static bool is_arbiter_needed(const struct cluster *c)
         span silence = c->role == ROLE_CANDIDATE ? t->election : t->arbiter_after;
         uint64_t present = 1ULL << c->settings->self;
 
-        /* A strong arbiter favors a leader whose lease it has just renewed. The leader therefore asks early,
-         * so that its renewal arrives before another node's vote request. */
+        /* A strong arbiter refuses to vote for other nodes shortly after it has renewed the leader's lease.
+         * The leader therefore asks early, so that its renewal arrives before another node's vote request. */
         if (arbiter_is_strong(c) && c->role == ROLE_LEADER)
                 silence = span_min(span_us(t->heartbeat.us * 3 / 2),
                                    span_add(t->heartbeat, span_us(t->retransmit.us * 3 / 2)));
@@ -81,9 +82,9 @@ void arbiter_check_if_needed(struct cluster *c)
         c->output->arbiter_request.type = ARBITER_RENEW;
 }
 
-/* Returns the age of a weak arbiter's vote, from which a new leader computes how long it must wait before a
- * failover (rule 1). The age is the shortest time for which any other voter has been silent. Until that voter
- * fell silent, it may have been the leader, supported by its own weak arbiter. */
+/* Returns the time since any other voter was last heard. Until then, that voter may have been the leader,
+ * supported by its own weak arbiter. A new leader uses this time as the `age` of the weak arbiter's vote, to
+ * compute how long it must wait before a failover (rule 1). */
 static span weak_arbiter_vote_age(const struct cluster *c)
 {
         span age = SPAN_FOREVER;
@@ -117,7 +118,8 @@ bool arbiter_may_be_split(const struct cluster *c)
 }
 
 /* A node whose network has just returned can reach its ping targets before the next heartbeat of its peer
- * arrives. An election at that moment would depose a working leader, so the node listens first (rule 47). */
+ * arrives. An election at that moment would depose a working leader, so the node first waits for heartbeats
+ * (rule 47). */
 static void listen_after_isolation(struct cluster *c)
 {
         bool heard_since = weak_arbiter_vote_age(c).us < span_between(c->arbiter_denied, c->now).us;

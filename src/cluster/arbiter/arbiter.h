@@ -56,7 +56,7 @@
 #include <stdint.h>
 
 enum arbiter_request_type {
-        ARBITER_NO_REQUEST, /* no request */
+        ARBITER_NO_REQUEST,
         ARBITER_PROBE,
         ARBITER_PREVOTE,
         ARBITER_VOTE,
@@ -64,16 +64,17 @@ enum arbiter_request_type {
 };
 const char *arbiter_request_type_name(enum arbiter_request_type ask);
 
-/* The highest term and version that an arbiter has reported as stored. Both only increase. */
+/* The highest term, and the highest version of the replicated state, that an arbiter has reported as stored.
+ * Both only increase, so a lower value reveals an arbiter that was restored from a backup. */
 struct arbiter_watermark {
         uint32_t term;
-        struct version version; /* of the arbiter's replicated state */
+        struct version version; /* version of the replicated state that the arbiter has stored */
 };
 
 struct arbiter_request {
         enum arbiter_request_type type;
         /* PREVOTE: the term in which the requester would be a candidate. VOTE: the term in which it is a
-         * candidate. RENEW: the term in which it is the leader. WATCH: its current term. */
+         * candidate. RENEW: the term in which it is the leader. PROBE: its current term. */
         uint32_t term;
         struct version newest; /* version of the replicated state on the requester's disk */
         /* Set if the requester is the leader of `term` and has a lease even without the arbiter's vote. Only
@@ -86,8 +87,10 @@ struct arbiter_request {
         /* The highest term and version that the arbiter has reported to the requester; 0: none. An arbiter
          * whose own values are lower must have been restored from an old copy. */
         struct arbiter_watermark watermark;
-        span election, dead;   /* the cluster's election timeout (E) and failure timeout (D) */
-        span promise_duration; /* how long a renewal binds the arbiter: D, or longer for a slow arbiter */
+        span election, dead; /* the cluster's election timeout and failure timeout */
+        /* How long after a renewal the arbiter must assume that the lease is still valid. This is the failure
+         * timeout, or longer for a slow arbiter. */
+        span promise_duration;
 };
 
 struct arbiter_reply {
@@ -102,7 +105,7 @@ struct arbiter_reply {
          * term, so the leader needs a higher one. */
         bool vote_conflict;
         uint32_t highest_term; /* highest term that the arbiter knows; 0: none */
-        span age;              /* granted VOTE: time since the arbiter last renewed a lease or was started */
+        span age; /* if a vote was granted: the time since the arbiter last renewed a lease or was started */
         /* With a granted VOTE: how much longer the leases that the arbiter renewed earlier may last. Needed
          * only if that is longer than the failure timeout minus `age`. */
         span lease_remaining;

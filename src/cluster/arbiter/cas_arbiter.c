@@ -11,11 +11,13 @@
 
 #define CAS_VALUE_MAGIC   0x48565247u /* "HVRG" */
 #define CAS_VALUE_VERSION 1
-/* The witness's `run_id` is constant here, because the key itself shows whether the state was lost. */
+/* A real witness changes its `run_id` to recognize requests from before a restart or a loss of its state. A
+ * constant suffices here, because the key in the store shows whether the state was lost. */
 #define FIXED_RUN_ID 1
 
-/* Minimum time between two moves out of the quiet key by a candidate. A leader that is still running moves
- * the value back at once. */
+/* Minimum interval at which a candidate moves the value back to the first key, to force the leader to write
+ * its lease renewals. A leader that is still running moves the value to the second ("quiet") key again at
+ * once. */
 #define WAKE_INTERVAL_MIN span_s(2)
 
 static size_t encode_value(const struct cas_arbiter *r, uint8_t *bytes)
@@ -26,7 +28,9 @@ static size_t encode_value(const struct cas_arbiter *r, uint8_t *bytes)
         writer_init(&w, bytes, CAS_VALUE_SIZE_MAX);
         writer_put_u32(&w, CAS_VALUE_MAGIC);
         writer_put_u8(&w, CAS_VALUE_VERSION);
-        if (!k->voter) /* The stored state was older than what had been reported, and is discarded. */
+        /* Write only the header. The state was discarded, because it was older than a state that the arbiter
+         * had reported before. */
+        if (!k->voter)
                 return (size_t)(w.at - bytes);
         writer_put_u32(&w, k->term);
         writer_put_u32(&w, k->vote);
@@ -84,7 +88,9 @@ bool cas_arbiter_on_read(struct cas_arbiter *r, instant now, int64_t revision, b
         if (!r->seen || there != r->key_exists || was_voter != r->state.voter)
                 r->first_seen = now;
         if (!r->seen || there != r->key_exists || renewal != r->renewal)
-                r->renewed = now; /* The renewal happened earlier. Dating it now never overstates its age. */
+                /* The renewal happened at an unknown earlier time. Using the present time is safe, because
+                 * the lease then never appears to expire too early. */
+                r->renewed = now;
         r->renewal = renewal;
         r->revision = revision;
         r->quiet = there && quiet;
@@ -93,8 +99,8 @@ bool cas_arbiter_on_read(struct cas_arbiter *r, instant now, int64_t revision, b
         return true;
 }
 
-/* Returns a renewal value that the key has never had, not even in a history that a restored backup has
- * undone. */
+/* Returns a value for `renewal` that has never been stored in the key, not even by a write that was later
+ * undone by restoring the store from a backup. */
 static uint64_t new_renewal_token(const struct cas_arbiter *r, const struct witness_request *q, instant now)
 {
         uint64_t renewal = (uint64_t)now.us ^ q->incarnation.boot * 0x9e3779b97f4a7c15u ^
@@ -103,10 +109,10 @@ static uint64_t new_renewal_token(const struct cas_arbiter *r, const struct witn
         return renewal != r->renewal ? renewal : renewal + 1;
 }
 
-/* Returns whether to move the value out of the quiet key, so that renewals become visible again. A candidate
- * must do so, because it cannot see renewals by reading, and one may have happened just now. A node that no
- * longer needs the arbiter's vote also does so if it made the last renewal or is the leader. That saves the
- * next candidate the delay. */
+/* Returns whether to move the value from the second ("quiet") key back to the first key, where each lease
+ * renewal is a write that other nodes can see. A candidate must do so, because it otherwise cannot tell when
+ * the leader last renewed. A node that no longer needs the arbiter's vote also does so if it made the last
+ * renewal or is the leader, so that the next candidate is not delayed by the move. */
 static bool must_leave_quiet_mode(const struct cas_arbiter *r, instant now, const struct witness_request *q)
 {
         if (!r->quiet)
@@ -120,8 +126,8 @@ static bool must_leave_quiet_mode(const struct cas_arbiter *r, instant now, cons
  * can have been elected, because that would have changed the value.
  *
  * A restore of etcd from a backup could have undone such a change. This node must therefore have last
- * confirmed the value less than `dead` ago. A leader that was elected within that time has taken over no
- * group yet, and will detect the restore (rule 6). */
+ * confirmed the value within the failure timeout (`dead`). A leader that was elected within that time has
+ * taken over no group yet, and will detect the restore (rule 6). */
 static bool can_renew_by_reading(const struct cas_arbiter *r, instant now, const struct witness_request *q)
 {
         return r->quiet && r->lease_holder == q->from && r->renewal == r->ours &&
@@ -141,9 +147,9 @@ enum cas_action cas_arbiter_evaluate_request(struct cas_arbiter *r, instant now,
         w->lease_holder = r->lease_holder;
         asked.run_id = FIXED_RUN_ID;
         asked.seq = 1;
-        /* An arbiter without state may be readmitted only by a request that was made after a wait of `dead`
-         * (rule 6). A real witness proves this with a new `run_id`. Here the time of the request is known,
-         * and is checked directly. */
+        /* An arbiter that has lost its state regains its vote only by a request made at least one failure
+         * timeout after the loss was noticed (rule 6). A real witness recognizes such requests by a new
+         * `run_id`. Here the time of the request is known, and is checked directly. */
         w->waited = true;
         asked.may_readmit &= span_between(r->first_seen, asked_at).us >= timing_add_drift(q->dead).us;
         (void)witness_evaluate_request(w, now, &asked, ret_answer);

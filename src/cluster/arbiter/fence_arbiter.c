@@ -72,7 +72,7 @@ bool arbiter_fence_handle_request(struct arbiter_fence *f, const struct arbiter_
                 *ret_text = "is being powered off";
         }
         /* A peer that is running and can vote stores the replicated state itself. The arbiter reports a
-         * version as stored only while it stands in for the peer. */
+         * version as stored only while it votes in place of the peer. */
         bool absent = off || other->cannot_vote;
         *ret_answer = (struct arbiter_reply){.type = q->type,
                                              .term = q->term,

@@ -25,8 +25,8 @@ span arbiter_lease_duration(const struct cluster *c)
 
 /* --- Requests --- */
 
-/* Returns the interval of the WATCH requests, which check in normal operation that the arbiter is reachable
- * and has not lost its state. */
+/* Returns the interval of the ARBITER_PROBE requests, which check in normal operation that the arbiter is
+ * reachable and has not lost its state. */
 static span probe_interval(const struct cluster *c)
 {
         return span_max(span_s(1), span_multiply(c->timing.heartbeat, 2));

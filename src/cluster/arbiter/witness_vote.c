@@ -119,12 +119,13 @@ static void discard_outdated_state(struct witness *w, instant now, const struct 
         w->renewed = INSTANT_LONG_AGO;
 }
 
-/* Ends the wait of a witness that has lost its state, after which a leader may readmit it (rule 6).
+/* Ends the wait of a witness that has lost its state, after which a leader may restore its right to vote
+ * (rule 6).
  *
  * The witness may have forgotten a vote with which another leader was elected. The lease of the previous
- * leader can remain valid for up to `dead` after that vote, and that leader must not readmit the witness.
- * Only requests that were sent after the wait therefore count. The witness changes `life` here, so that it
- * can recognize them. */
+ * leader can remain valid for up to one failure timeout after that vote, and that leader must not readmit the
+ * witness. Only requests that were sent after the wait therefore count. The witness changes `run_id` here, so
+ * that it can recognize those requests. */
 static void finish_readmission_wait(struct witness *w, instant now, const struct witness_request *q)
 {
         span silence = span_us(q->dead.us + q->dead.us * 2 * DRIFT_PERCENT / 100);
@@ -136,8 +137,9 @@ static void finish_readmission_wait(struct witness *w, instant now, const struct
                 w->run_id = 1;
 }
 
-/* Restores the witness's vote at the request of a leader that has a lease without it. The quorum behind that
- * lease knows everything that the witness had voted for or stored. */
+/* Lets a witness that has lost its state vote again. The request must come from a leader whose lease does not
+ * depend on the witness. This is safe because the quorum behind that lease knows everything that the witness
+ * had voted for or stored. */
 static void accept_readmission(struct witness *w, const struct witness_request *q)
 {
         if (w->state.voter || !w->waited || !q->may_readmit || q->version.n == 0)
@@ -219,14 +221,14 @@ enum witness_action witness_evaluate_request(struct witness *w, instant now, con
                                     .term = q->term,
                                     .run_id = w->run_id,
                                     .retry = q->run_id != w->run_id};
-        /* A request that names an earlier `life` may be a replay. It is not decided, but the answer gives the
-         * current `life` for a new request. */
+        /* A request with an outdated `run_id` may be a replay, and is not processed. The answer contains the
+         * current `run_id`, so that the node can repeat the request with it. */
         if (!a->retry) {
                 discard_outdated_state(w, now, q);
                 accept_readmission(w, q);
                 a->granted = w->state.voter && decide_request(w, now, q);
-                /* For a vote, this is the time since the last renewal or the start. For a granted renewal, it
-                 * is zero. */
+                /* For a vote, `age` is the time since the witness last renewed a lease, or since it started.
+                 * For a granted renewal, `age` is zero. */
                 a->age = span_between(instant_max(w->started, w->renewed), now);
         }
         a->state_lost = !w->state.voter;

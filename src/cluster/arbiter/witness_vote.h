@@ -2,7 +2,7 @@
  * that it follows.
  *
  * Like the state machine, this code makes no system calls, reads no clock and allocates no memory. The caller
- * (src/quorum/witness or the simulator) authenticates the packets, saves `kept` to disk and sends the
+ * (src/quorum/witness or the simulator) authenticates the packets, saves witness.state to disk and sends the
  * answers. The replicated state is opaque bytes here, so a witness can store it without running the cluster's
  * release. */
 #pragma once
@@ -14,7 +14,8 @@
 
 /* The persistent state, which must survive a restart. */
 struct witness_state {
-        bool voter; /* false: no state was found, and a leader must readmit the witness (rule 6) */
+        /* false: the witness has lost its state, and cannot vote until a leader restores it (rule 6) */
+        bool voter;
         uint32_t term;
         uint32_t vote; /* text_hash() of the name of the node that got the vote in `term`; 0: none */
         struct version version;
@@ -28,16 +29,19 @@ void witness_state_copy(struct witness_state *to, const struct witness_state *fr
 #define WITNESS_REQUESTERS_MAX (2 * DOCUMENT_NODES_MAX) /* leaves room for entries of replaced nodes */
 
 struct witness {
-        bool dirty;      /* `state` has unsaved changes, and no answer may be sent until they are on disk */
-        uint64_t run_id; /* random ID of this run; a request repeats it to prove that it is recent */
-        /* The witness has discarded `state`, because that state was older than what the witness had reported
-         * before. */
+        bool dirty; /* `state` has unsaved changes, and no answer may be sent until they are on disk */
+        /* Random ID that the witness chooses when it starts. A request must contain this ID, which proves
+         * that the request is not a replay from an earlier run. */
+        uint64_t run_id;
+        /* The witness has discarded `state`, because that state was older than one that the witness had
+         * reported to a node before, as after a restore from a backup. */
         bool state_outdated;
-        /* The witness has no state, and has waited until all of its earlier promises have expired. `run_id`
-         * was changed at the end of the wait. */
+        /* The witness has no state, and has waited until all leases that could depend on its forgotten votes
+         * have expired. `run_id` was changed at the end of the wait. */
         bool waited;
         instant started;
-        instant renewed; /* when it last renewed a lease; LONG_AGO: not since it started */
+        /* when the witness last renewed a leader's lease; LONG_AGO: not since the witness started */
+        instant renewed;
         uint32_t lease_holder;
         /* The newest request from each node. Older requests and duplicates are ignored. */
         struct witness_requester {
@@ -60,8 +64,9 @@ struct witness_request {
         struct version newest;
         bool may_readmit;
         span election, dead;
-        struct arbiter_watermark watermark; /* what this witness has reported to the requester so far */
-        struct version version;             /* of `document`; n == 0: the request carries none */
+        /* the highest term and version that this witness has reported to the requester */
+        struct arbiter_watermark watermark;
+        struct version version; /* version of `document`; n == 0: the request carries no replicated state */
         size_t document_size;
         const uint8_t *document;
 };
@@ -86,9 +91,9 @@ struct witness_reply {
         const uint8_t *document;
 };
 
-/* Converts a request of the state machine (arbiter.h) for a witness. The caller must fill in `seq` and
- * `life`. If the request carries the replicated state, it is encoded into `bytes`, which must stay valid for
- * as long as the result is used. */
+/* Converts a request of the state machine (arbiter.h) into the form that is sent to a witness. The caller
+ * must fill in `seq` and `run_id`. If the request carries the replicated state, it is encoded into `bytes`,
+ * which must stay valid for as long as the result is used. */
 struct witness_request witness_convert_request(const struct arbiter_request *q, const char *name,
                                                struct incarnation self,
                                                uint8_t bytes[static DOCUMENT_BYTES_MAX]);
@@ -101,11 +106,12 @@ enum witness_action {
         WITNESS_IGNORE_STALE, /* a duplicate, replayed or outdated request, which gets no answer */
 };
 
-/* Initializes the witness. `kept` is the state from disk, or all zeros. `life` must be random and not 0. */
+/* Initializes the witness. `kept` is the state from disk, or all zeros. `life` becomes the `run_id`, and must
+ * be random and not 0. */
 void witness_init(struct witness *w, const struct witness_state *kept, uint64_t life, instant now);
 
-/* Decides one request. The answer points into `w`, and is valid until the next call. It must not be sent
- * while w->dirty is set; the caller clears that flag when `kept` is on disk. If the write fails, the request
- * must not be granted, and the flag stays set for the next one. */
+/* Grants or denies one request of a node. The answer points into `w`, and is valid until the next call. The
+ * answer must not be sent while w->dirty is set; the caller clears that flag when w->state is on disk. If the
+ * write fails, the request must not be granted, and the flag stays set for the next request. */
 enum witness_action witness_evaluate_request(struct witness *w, instant now, const struct witness_request *q,
                                              struct witness_reply *ret_answer);

@@ -92,8 +92,9 @@ void election_restart(struct cluster *c, const char *why)
 
 /* Resumes a term that the previous haven-core had reached but not saved to disk (rule 5). That haven-core
  * sent no vote in the term, because a vote is sent only when it is on disk. It may, however, have sealed
- * epochs of that term. If this node returned to an older term, every new epoch of the older term would rank
- * below the sealed ones, and this node would refuse to start it. */
+ * epochs of that term, that is, promised never to start a group under those epochs or lower ones. If this
+ * node returned to an older term, all new assignments would have lower epochs, and this node would refuse to
+ * start them. */
 void election_resume_term(struct cluster *c, uint32_t term)
 {
         if (c->valid && term > c->state.term)
@@ -117,8 +118,8 @@ static bool leader_prevents_vote(const struct cluster *c, uint8_t candidate)
 }
 
 /* Repeats a granted vote or pre-vote at once, if the timing enables retransmission. The candidate has
- * repeated its request, so the reply was lost, and it must arrive before the leases of the owners expire.
- * Only followers do this, because their messages do not trigger further replies. */
+ * repeated its request, so the reply was lost, and the election must finish before the nodes that run groups
+ * lose their leases. Only followers do this, because their messages do not trigger further replies. */
 static void resend_granted_vote(struct cluster *c, uint8_t from)
 {
         c->peer[from].send_pending |= timing_uses_retransmission(&c->timing) && c->role == ROLE_FOLLOWER;
@@ -197,8 +198,8 @@ void election_on_message(struct cluster *c, uint8_t from, const struct message *
                 c->leader = NODE_NONE;
                 c->campaign_due = instant_add(c->now, span_multiply(c->timing.stagger, c->settings->self));
         }
-        /* A pre-vote is repeated with each heartbeat. If it outlasted the return of the leader, the candidate
-         * could use it to depose that leader at any later time. */
+        /* Withdraw a granted pre-vote when a leader is active again. The pre-vote is repeated with each
+         * heartbeat, so the candidate could otherwise use it to depose that leader at any later time. */
         if (c->peer[from].prevote_given && leader_prevents_vote(c, from))
                 c->peer[from].prevote_given = false;
         if (m->ballot.type == BALLOT_NONE)
@@ -229,7 +230,8 @@ static void campaign_begin(struct cluster *c)
         arbiter_check_if_needed(c);
 }
 
-/* Returns the peers that have granted their vote (`real`) or their pre-vote to this node. */
+/* Returns a bit mask of the peers that have granted this node their vote (if `real` is set) or their pre-vote
+ * (otherwise). */
 static uint64_t supporting_peers(const struct cluster *c, bool real)
 {
         uint64_t nodes = 0;
@@ -245,7 +247,7 @@ static bool has_quorum_without_arbiter(const struct cluster *c, bool real)
         return voters_have_quorum(c, supporting_peers(c, real) | 1ULL << c->settings->self, false);
 }
 
-/* Returns the term for this node's candidacy, which is normally the next one (K3).
+/* Returns the term for this node's candidacy, which is normally the next one (but see replication rule K3).
  *
  * The fence arbiter stores no replicated state, so it may also elect a node that returns alone with an
  * outdated version. When the two nodes reconnect, the version with the higher term is kept. A node that knows

@@ -1,6 +1,6 @@
-/* Fencing, and the other ways to clear the debts of a silent node. A debt is cleared without a report from
- * the node if the node is confirmed to be off, or if its watchdog has had time to reset it (docs/rules.md,
- * rules 14, 15 and 23).
+/* Fencing, and the other ways to establish that a silent node has stopped its groups. The record that a node
+ * may still run a group (struct unconfirmed_stop) is cleared without a report from the node if the node is
+ * confirmed to be off, or if its watchdog has had time to reset it (docs/rules.md, rules 14, 15 and 23).
  *
  * The leader decides which node to fence, and haven-core operates the fence devices. The result is recorded
  * in the replicated state, so that every later leader knows it. The watchdog wait begins when every lease
@@ -13,14 +13,15 @@
 
 #include <stdio.h>
 
-/* delay after the first failure, which may be a busy device or a lost packet */
+/* delay after the first failed fencing attempt; short, because the cause may be just a busy device or a lost
+ * packet */
 #define FENCE_FIRST_RETRY_DELAY span_s(1)
 #define FENCE_RETRY_DELAY       span_s(10) /* delay after each further failure */
 #define FENCE_TRIES_MAX         3          /* automatic attempts per node within FENCE_WINDOW */
 /* the period in which attempts are counted; a node that keeps failing needs an operator */
 #define FENCE_WINDOW span_s(600)
 
-/* Returns the highest boot counter that is known for the node's supervisor, or 0 if none is known. */
+/* Returns the highest boot counter that is known for the node's havend, or 0 if none is known. */
 static uint64_t highest_known_boot(const struct cluster *c, uint8_t node)
 {
         const struct document *d = &c->state.document;
@@ -51,9 +52,10 @@ bool fencing_is_node_off(const struct cluster *c, uint8_t node)
         return m->fenced != 0 && m->fenced >= highest_known_boot(c, node);
 }
 
-/* Returns whether the cluster may assume that the node's watchdog resets this boot of the node after its
- * lease has expired. With a weak arbiter it may not, because an isolated node can remain a leader and keep
- * sending keepalives to its watchdog. */
+/* Returns whether the cluster may assume that the node's watchdog resets the node after its lease has
+ * expired. The watchdog must be recorded for the run of havend that has the counter `boot`. With a weak
+ * arbiter the result is false, because an isolated node can remain a leader and keep sending keepalives to
+ * its watchdog. */
 static bool can_rely_on_watchdog(const struct cluster *c, uint8_t node, uint64_t boot)
 {
         const struct member *m = &c->state.document.member[node];
@@ -123,7 +125,7 @@ static bool uses_unfencing(const struct cluster *c, uint8_t node)
  * (rule 38). It waits in two cases:
  *  - It has not been unfenced yet. Fencing a node without access to the storage revokes nothing, and the
  *    unfencing could complete afterwards.
- *  - It is recorded as fenced or as being fenced. That record would wrongly clear the node's next debt. */
+ *  - It is recorded as fenced or as being fenced. If the node failed later, that old record would be mistaken for proof that it has stopped the group. */
 bool fencing_awaits_unfencing(const struct cluster *c, uint8_t g)
 {
         const struct cluster_group *group = &c->settings->group[g];
@@ -144,10 +146,10 @@ static bool has_unconfirmed_stop(const struct cluster *c, const struct cluster_g
         return false;
 }
 
-/* Records a debt for a node that may have started the group without this node's knowledge. If the node is the
- * owner and has not released the group, the debt names the owner's epoch. Otherwise it names a new epoch, so
- * that reports that the node sent before it fell silent cannot clear the debt. The node must first learn of
- * the new epoch and seal it. */
+/* Records an unconfirmed stop for a node that may have started the group without this node's knowledge. If
+ * the node is the owner and has not released the group, the record names the owner's epoch. Otherwise it
+ * names a new epoch, so that reports that the node sent before it fell silent cannot clear the record. The
+ * node must first learn of the new epoch, and promise never to start the group under it. */
 static void add_unconfirmed_stop(const struct cluster *c, uint8_t g, struct assignment *a, uint8_t node)
 {
         struct version v = c->state.document.version;
@@ -161,16 +163,17 @@ static void add_unconfirmed_stop(const struct cluster *c, uint8_t g, struct assi
                 (struct unconfirmed_stop){.node = node, .boot = highest_known_boot(c, node), .epoch = epoch};
 }
 
-/* Returns whether the group is still waiting for FEATURE_MAINTENANCE. Such a group is recorded only when all
- * nodes are online (leader_find_or_add_group()), and cannot start before that. */
+/* Returns whether the group is configured to begin in maintenance, but the cluster has not reached the
+ * feature level FEATURE_MAINTENANCE yet. Such a group is added to the replicated state only when all nodes
+ * are online (leader_find_or_add_group()), and cannot start before that. */
 static bool awaits_feature_level(const struct cluster *c, uint8_t g)
 {
         return !group_assignment(c, g) && c->settings->group[g].initial == CLUSTER_INITIAL_MAINTENANCE &&
                c->state.document.feature_level < FEATURE_MAINTENANCE;
 }
 
-/* Records debts for the node, on the assumption that it may be running any group with exclusive data that
- * this node is not running. Also discards the record that the node is off. */
+/* Records unconfirmed stops for the node, on the assumption that it may be running any group with exclusive
+ * data that this node is not running. Also discards the record that the node is off. */
 static void assume_node_runs_groups(struct cluster *c, uint8_t node)
 {
         struct document *d = &c->state.document;
@@ -187,9 +190,10 @@ static void assume_node_runs_groups(struct cluster *c, uint8_t node)
         }
 }
 
-/* Records debts for all silent nodes, after an election in which a weak arbiter replaced their votes. This
- * node's replicated state may be long outdated, and a newer version may assign exclusive data to a silent
- * node. This node's records of which nodes are off are equally unreliable, and are discarded. */
+/* Records that every silent node may be running groups with exclusive data. Called after an election in which
+ * a weak arbiter replaced their votes. This node's replicated state may be long outdated, and a newer version
+ * may assign exclusive data to a silent node. This node's records of which nodes are off are equally
+ * unreliable, and are discarded. */
 void fencing_suspect_silent_nodes(struct cluster *c)
 {
         for (uint8_t i = 0; i < c->settings->node_count; i++)
@@ -197,10 +201,10 @@ void fencing_suspect_silent_nodes(struct cluster *c)
                         assume_node_runs_groups(c, i);
 }
 
-/* Records debts for the silent nodes among the former voters (`nodes`), after a membership change was
- * committed with a weak arbiter's vote in place of theirs. These nodes may continue with the old membership
- * and their own weak arbiter, even if the new membership has no arbiter. They would keep feeding their
- * watchdogs, so the records of those watchdogs are removed. */
+/* Records that the silent nodes among the former voters (`nodes`) may be running groups with exclusive data.
+ * Called after a membership change was committed with a weak arbiter's vote in place of theirs. These nodes
+ * may continue with the old membership and their own weak arbiter, even if the new membership has no arbiter.
+ * They would keep feeding their watchdogs, so the records of those watchdogs are removed. */
 void fencing_suspect_former_voters(struct cluster *c, uint64_t nodes)
 {
         for (uint8_t i = 0; i < c->settings->node_count; i++)
@@ -210,10 +214,10 @@ void fencing_suspect_former_voters(struct cluster *c, uint64_t nodes)
                 }
 }
 
-/* Returns whether `node` could start the group's exclusive data without this node's knowledge, by becoming a
- * leader with its own weak arbiter. A node that has left cleanly cannot: if it returns alone, it records a
- * debt for this node, which blocks the start. The result is also false if the node is fenced or already has a
- * debt. */
+/* Returns whether `node` could start a group with exclusive data without this node's knowledge, by becoming a
+ * leader with its own weak arbiter. A node that has left cleanly cannot: if it returns alone, it assumes that
+ * this node still runs the group, which blocks the start. The result is also false if the node is fenced, or
+ * if an unconfirmed stop is already recorded for it. */
 static bool may_start_unnoticed(const struct cluster *c, uint8_t g, uint8_t node)
 {
         const struct cluster_group *group = &c->settings->group[g];
@@ -223,9 +227,9 @@ static bool may_start_unnoticed(const struct cluster *c, uint8_t g, uint8_t node
                !has_unconfirmed_stop(c, group, node);
 }
 
-/* Records debts for silent nodes after this leader has committed a version with a weak arbiter's vote. Such a
- * node may not know the committed version. Like this node, it may therefore assign to itself any group that
- * it has seen released. */
+/* Records that silent nodes may be running groups with exclusive data. Called after this leader has committed
+ * a version with a weak arbiter's vote. Such a node may not know the committed version. Like this node, it
+ * may therefore assign to itself any group that it has seen released. */
 void fencing_suspect_after_commit(struct cluster *c)
 {
         if (c->weak_commit.n == 0 || arbiter_active_type(c) != CLUSTER_ARBITER_WEAK)
@@ -441,7 +445,9 @@ void fencing_update(struct cluster *c)
                         continue;
                 if (!f->manual && !should_fence(c, i) &&
                     (fencing_is_node_off(c, i) || !failure_policy_fence_reason(c, i))) {
-                        set_fencing(c, i, false); /* The previous leader may have begun to fence it. */
+                        /* Clear the flag, which the previous leader may have set when it began to fence the
+                         * node. */
+                        set_fencing(c, i, false);
                         f->due = INSTANT_LONG_AGO;
                         f->failures = 0;
                         continue;

@@ -15,10 +15,13 @@ static span add_clock_drift(span s)
 
 static void mark_committed(struct cluster *c)
 {
-        assert(version_compare(c->committed.version, c->state.document.version) <= 0); /* rule 7 */
+        /* rule 7: the committed version never decreases */
+        assert(version_compare(c->committed.version, c->state.document.version) <= 0);
         document_copy(&c->committed, &c->state.document);
         c->state.committed = c->state.document.version;
-        c->commit_after = INSTANT_LONG_AGO; /* Whatever a new leader has inherited is now committed. */
+        /* Changes inherited from an earlier leader are now committed too, so no later commit needs to be
+         * delayed. */
+        c->commit_after = INSTANT_LONG_AGO;
         c->changed = true;
         cluster_request_save(c);
 }
@@ -30,10 +33,11 @@ static void accept_readmission(struct cluster *c, uint8_t from, const struct mes
 {
         const struct sent_message *heard = peer_find_sent_message(&c->peer[from], m->echo.seq);
 
-        /* This node must first wait until everything that it may have promised before losing its state has
-         * expired. The length of that wait comes from the replicated state, so the node needs that state
-         * first. The leader's permission counts only if it answers a message that this node sent after the
-         * wait. Before then, the leader's lease may depend on promises that this node has forgotten. */
+        /* This node must first wait until all leases have expired that it may have supported before it lost
+         * its state. The length of that wait comes from the replicated state, so the node needs that state
+         * first. The leader's permission to vote again counts only if it answers a message that this node
+         * sent after the wait. Before then, the leader's lease may depend on votes or acknowledgments that
+         * this node has forgotten. */
         if (c->valid || !m->readmits || c->state.document.version.n == 0 || !heard ||
             instant_before(heard->at, instant_add(c->started, c->timing.dead_with_drift)))
                 return;
@@ -58,8 +62,8 @@ static bool accept_lease_grant(struct cluster *c, struct peer *leader, const str
         if (!g->present || !s || !c->valid || unconfigured_any_running(c) ||
             !membership_own_index_matches(c, &c->state.document))
                 return false;
-        /* Reject the grant until this node has the version that the grant names. That version may have taken
-         * a group away from this node (rule 10). */
+        /* Reject the grant until this node has the version of the replicated state that the grant names. That
+         * version may have taken a group away from this node (rule 10). */
         if (version_compare(c->state.document.version, g->version) < 0)
                 return false;
         c->shared.lease_end =
@@ -79,8 +83,8 @@ static void acknowledge_leader(struct cluster *c, struct peer *leader, const str
 }
 
 /* Returns whether this node accepts `from` as the leader of the current term. A term has two leaders only
- * after a network partition with a weak arbiter. The higher node index then wins, as in the order of versions
- * (rule 25). */
+ * after a network partition with a weak arbiter. The higher node index then wins, as it does when two
+ * versions of the replicated state are compared (rule 25). */
 static bool accept_leader(struct cluster *c, uint8_t from)
 {
         if (c->role == ROLE_LEADER) {
@@ -123,8 +127,8 @@ void follower_on_leader_message(struct cluster *c, uint8_t from, const struct me
          * version. */
         c->has_newest_state = c->state.document.version.term == m->term &&
                               version_compare(m->committed, c->state.document.version) <= 0;
-        /* A grant ends the retransmission of this node's last acknowledgment. A grant that comes with a
-         * heartbeat does not, because it is not the reply to that acknowledgment. */
+        /* A lease grant is the leader's reply to this node's last acknowledgment, so stop retransmitting the
+         * acknowledgment. A grant that is part of a heartbeat (`wants_ack`) is not such a reply. */
         if (accept_lease_grant(c, leader, &m->grant) && !m->wants_ack)
                 peer_record_reply(c, leader, peer_find_sent_message(leader, m->grant.seq));
         acknowledge_leader(c, leader, m, first);
@@ -211,8 +215,9 @@ void leader_start_term(struct cluster *c)
 {
         struct document *d = &c->state.document;
 
-        assert(c->valid);                                               /* rule 6 */
-        assert(version_compare(c->committed.version, d->version) <= 0); /* rule 7 */
+        assert(c->valid); /* rule 6: a node that has lost its state cannot lead */
+        /* rule 7: a leader has every committed version */
+        assert(version_compare(c->committed.version, d->version) <= 0);
         c->leader = c->settings->self;
         c->elected = c->lease_missed_since = c->now;
         c->leader_lease_end = INSTANT_LONG_AGO;
@@ -227,8 +232,9 @@ void leader_start_term(struct cluster *c)
                 fencing_suspect_silent_nodes(c);
         if (!c->has_newest_state)
                 replication_clear_sync_sets(c);
-        /* The state now counts as the newest, because replication_clear_sync_sets() has recorded any
-         * uncertainty in it (K3). */
+        /* The state now counts as the newest. If it might have been outdated, replication_clear_sync_sets()
+         * has cleared its lists of synchronous replicas, so that no stale replica is promoted (replication
+         * rule K3). */
         c->has_newest_state = true;
         for (uint8_t i = 0; i < c->settings->node_count; i++) {
                 c->peer[i].acked_send_time = INSTANT_LONG_AGO;
@@ -334,8 +340,8 @@ static void renew_lease(struct cluster *c)
                         c->state.term);
                 c->quorum_logged = false;
         }
-        /* Step down after the failure timeout without a lease. While a slow arbiter is still responding, its
-         * own, longer timeout applies. */
+        /* Step down if this leader has had no lease for the failure timeout. While a slow arbiter is still
+         * responding, the arbiter's longer timeout applies instead. */
         span timeout = c->arbiter.outage_logged ? c->timing.dead : arbiter_failure_timeout(c);
         if (span_between(c->lease_missed_since, c->now).us > timeout.us)
                 election_step_down(
@@ -381,7 +387,8 @@ void leader_update(struct cluster *c)
 
 span leader_grant_duration(const struct cluster *c, instant now)
 {
-        return span_min(c->timing.lease, span_between(now, c->leader_lease_end)); /* rule 9 */
+        /* rule 9: a grant never outlasts the leader's own lease */
+        return span_min(c->timing.lease, span_between(now, c->leader_lease_end));
 }
 
 instant leader_node_lease_expiry(const struct cluster *c, uint8_t node)

@@ -2,8 +2,9 @@
  * expiry of timed standby and maintenance. */
 #include "cluster/cluster_internal.h"
 
-/* Returns the feature level that the cluster needs, up to the level `known` that all members support. A
- * cluster that does not use a feature can thus still be downgraded to a release that lacks it. */
+/* Returns the feature level that the cluster needs, up to the level `known` that all members support. The
+ * level is kept as low as possible, so that a cluster that does not use a feature can still be downgraded to
+ * a release without that feature. */
 static uint8_t required_feature_level(const struct cluster *c, uint8_t known)
 {
         bool copies = false;
@@ -131,9 +132,9 @@ static bool may_have_left_running(const struct assignment *a, uint8_t node, uint
         return a->from == node || (a->owner == node && a->owner_boot != boot);
 }
 
-/* Returns whether the node may have left a group with exclusive data running, and does not report on that
- * group (rule 15). A havend whose configuration lacks the group keeps sending keepalives to its watchdog,
- * although the data is still in use. */
+/* Returns whether the node may have left a group with exclusive data running, but no longer has the group in
+ * its configuration. The node's watchdog then cannot be relied on to stop the group (rule 15), because havend
+ * keeps sending keepalives although the data is still in use. */
 static bool ignores_leftover_data(const struct cluster *c, uint8_t node)
 {
         if (is_self(c, node) || c->peer[node].heard.us == 0)

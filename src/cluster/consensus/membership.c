@@ -5,10 +5,10 @@
  * changes the values in effect to the configured ones. It does so in steps, each of which is safe together
  * with the previous one, because some nodes learn of a step earlier than others.
  *
- * No lease may last longer than any node waits before it takes over (L <= D, less the margins in
- * timing/timing.c). When `dead` increases, all nodes therefore first wait longer, and only then do leases
- * become longer. When `dead` decreases, leases first become shorter, and the nodes shorten their wait only
- * after the last long lease has expired. */
+ * No lease may last longer than any node waits before it takes over (the lease is at most the failure
+ * timeout, less the margins in timing/timing.c). When the failure timeout `dead` increases, all nodes
+ * therefore first wait longer, and only then do leases become longer. When `dead` decreases, leases first
+ * become shorter, and the nodes shorten their wait only after the last long lease has expired. */
 #include "cluster/cluster_internal.h"
 
 #include "base/duration.h"
@@ -105,7 +105,7 @@ static bool next_timing_step(struct cluster *c, const struct document_timing *no
 
         *ret_next = *now;
         if (file->dead.us > now->dead.us) {
-                ret_next->dead = file->dead; /* A longer wait is always safe. */
+                ret_next->dead = file->dead; /* Increasing the failure timeout is always safe. */
                 return true;
         }
         if (file->dead.us != now->lease_dead.us || file->heartbeat.us != now->heartbeat.us) {
@@ -122,8 +122,9 @@ static bool next_timing_step(struct cluster *c, const struct document_timing *no
         return common && instant_reached(c->now, instant_add(c->timing_common, c->timing.dead_with_drift));
 }
 
-/* Logs why a change is deferred, once this has lasted for DEFERRAL_LOG_DELAY. Nodes are reloaded one after
- * another, so brief differences are normal. */
+/* Logs why a change of the voters or of the timing is deferred, once the deferral has lasted for
+ * DEFERRAL_LOG_DELAY. Nodes are reloaded one after another, so brief differences between their configurations
+ * are normal. */
 static void log_deferred_change(struct cluster *c, const char *why, uint8_t node, const char *what)
 {
         if (c->deferred_since.us == INSTANT_LONG_AGO.us) {
@@ -142,7 +143,8 @@ static void log_deferred_change(struct cluster *c, const char *why, uint8_t node
 }
 
 /* Returns whether automatic tuning wants only a shorter heartbeat interval. That change is safe even while a
- * voter is offline, and an older release that does not retransmit unanswered messages depends on it. */
+ * voter is offline. A node with an older release needs the shorter interval, because it does not retransmit
+ * unanswered messages. */
 static bool only_shortens_heartbeat(const struct cluster *c, const struct timing *wanted)
 {
         const struct document_timing *now = &c->state.document.timing;
@@ -200,7 +202,7 @@ bool membership_own_index_matches(const struct cluster *c, const struct document
 void membership_record_members(struct cluster *c)
 {
         struct document *d = &c->state.document;
-        /* Without a replicated state, these are the configured nodes. */
+        /* If there is no replicated state yet, the voters are the nodes in the configuration file. */
         struct voter_sets v = voters_current_sets(c);
 
         if (d->version.n == 0) {
@@ -255,7 +257,8 @@ static uint64_t nodes_ready_to_vote(const struct cluster *c, uint64_t nodes)
         return found;
 }
 
-/* Returns whether no group is assigned to any of `nodes`, or is moving away from them. Debts may remain. */
+/* Returns whether no group is assigned to any of `nodes`, or is moving away from them. Unconfirmed stops that
+ * are recorded for these nodes are ignored. */
 static bool are_nodes_drained(const struct cluster *c, uint64_t nodes)
 {
         const struct document *d = &c->state.document;
@@ -274,8 +277,8 @@ static void log_voter_changes(struct cluster *c, uint64_t nodes, enum reason_cod
                             "%s", what);
 }
 
-/* Completes a change of the voters. Both majorities have stored the change, so from now on only the new
- * voters count. */
+/* Completes a change of the voters. Majorities of both the old and the new voters have stored the change, so
+ * from now on only the new voters count. */
 static void finish_voter_change(struct cluster *c)
 {
         struct document *d = document_edit(c);

@@ -8,8 +8,8 @@
 
 #include <errno.h>
 
-#define REELECTION_INTERVAL                                                                                  \
-        span_s(2) /* interval between attempts, which the arbiter or other nodes may refuse */
+/* interval between attempts to replace a leader that cannot write its state */
+#define REELECTION_INTERVAL span_s(2)
 
 const char *cluster_disk_error_remedy(uint8_t error)
 {
@@ -104,9 +104,9 @@ bool persistence_must_withhold_term(const struct cluster *c)
                c->saved_term != c->state.term;
 }
 
-/* Logs that a node cannot write its state, or can again, once this has lasted for `dead`. Shorter errors are
- * not worth reporting, and by then a leader that cannot write has been replaced. A new error also schedules
- * the attempt to replace such a leader. */
+/* Logs that a node cannot write its state, or can again, once this has lasted for the failure timeout.
+ * Shorter errors are not worth reporting, and by then a leader that cannot write has been replaced. A new
+ * error also schedules the attempt to replace such a leader. */
 static void log_disk_state_change(struct cluster *c, uint8_t node)
 {
         uint8_t error = node_disk_error(c, node);
@@ -118,7 +118,8 @@ static void log_disk_state_change(struct cluster *c, uint8_t node)
         }
         if (told->since.us == 0) {
                 told->since = c->now;
-                if (error) /* Stagger by node index, so that the first node usually wins. */
+                /* Stagger the candidacies by node index, so that the first node usually wins the election. */
+                if (error)
                         c->persistence.replace_leader_due =
                                 instant_add(c->now, span_multiply(c->timing.stagger, c->settings->self));
         }

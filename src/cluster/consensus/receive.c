@@ -35,7 +35,8 @@ static bool has_valid_echo(const struct cluster *c, const struct peer *p, const 
 }
 
 /* Handles a restart of the peer's haven-core or supervisor. The sequence numbers, votes and pending replies
- * of the previous incarnation no longer apply. After a restart of the supervisor, neither do its reports. */
+ * of the previous incarnation no longer apply. After a restart of the supervisor (havend), the peer's status
+ * and group reports are discarded too. */
 static void handle_peer_restart(struct cluster *c, uint8_t from, struct incarnation incarnation)
 {
         struct peer *p = &c->peer[from];
@@ -96,7 +97,8 @@ static void store_peer_status(struct cluster *c, struct peer *p, const struct me
 
 static void store_group_reports(struct cluster *c, const struct message *m)
 {
-        /* Add the lock first, so that the sender's report about it is not skipped. */
+        /* If the message requests a lock, create the lock's group first. Otherwise the loop below would skip
+         * the sender's report about that group as unknown. */
         lock_on_peer_request(c, m->lock);
         for (uint8_t g = 0; g < c->settings->group_count; g++)
                 c->facts[g][m->from].configured = c->facts[g][m->from].not_ready = false;
@@ -146,7 +148,8 @@ static void process_proven_message(struct cluster *c, uint8_t from, const struct
         store_group_reports(c, m);
         for (uint8_t i = 0; i < c->settings->link_count; i++)
                 p->link[i].peer_receives = m->working_links & 1U << i;
-        /* Votes, commands and leases from another membership do not count (rule 26). */
+        /* Ignore votes, commands and leases from a sender whose digest of the cluster's members differs from
+         * this node's (rule 26). */
         if (m->members != cluster_membership_digest(c)) {
                 if (c->state.document.version.n == 0 && m->has_document)
                         membership_join(c, &m->document, from);
@@ -167,9 +170,10 @@ static void process_proven_message(struct cluster *c, uint8_t from, const struct
                 leader_on_message(c, from, m);
 }
 
-/* Returns whether a message to the peer was sent just now, in which case an unproven message gets no
- * immediate reply. If the round trip takes longer than `dead`, no message is ever proven, and without this
- * limit the nodes would answer each other's replies forever. */
+/* Returns whether a message to the peer was sent just now. A message that does not echo a recent message of
+ * this node normally gets an immediate reply, but not in this case. If the round trip takes longer than the
+ * failure timeout, no echo is ever recent enough, and without this limit the nodes would answer each other's
+ * replies forever. */
 static bool has_just_sent(const struct cluster *c, const struct peer *p)
 {
         const struct sent_message *s = peer_find_sent_message(p, p->next_seq - 1);

@@ -77,7 +77,9 @@ static span send_interval(const struct cluster *c, uint8_t to, instant now)
 
         if (c->role == ROLE_CANDIDATE)
                 return t->retransmit;
-        /* A valid voter waits for longer than one interval, so that the leader's heartbeat comes first. */
+        /* A follower waits for longer than one heartbeat interval, unless it has lost its right to vote. The
+         * leader's heartbeat then arrives first, and the acknowledgment serves as the follower's
+         * heartbeat. */
         if (is_follower_of(c, to))
                 return span_min(span_us(t->heartbeat.us * 3 / 2),
                                 c->valid ? span_add(t->heartbeat, span_multiply(t->retransmit, 2))
@@ -140,7 +142,8 @@ static void fill_lease_grant(struct cluster *c, instant now, uint8_t to, struct 
         struct peer *p = &c->peer[to];
         span length = leader_grant_duration(c, now);
 
-        assert(length.us <= span_between(now, c->leader_lease_end).us); /* rule 9 */
+        /* rule 9: a grant never outlasts the leader's own lease */
+        assert(length.us <= span_between(now, c->leader_lease_end).us);
         if (c->role != ROLE_LEADER || length.us <= 0 || p->acked_send_time.us == 0 ||
             !peer_is_valid_voter(c, to) || p->status.term != c->state.term)
                 return;
@@ -160,7 +163,7 @@ static void fill_lease_grant(struct cluster *c, instant now, uint8_t to, struct 
 }
 
 /* Returns whether the replicated state must be withheld from the node. After a network partition with a weak
- * arbiter, the node may still run a group for which it has a debt. resolve_split_brain() in
+ * arbiter, the node may still run a group that the leader has taken from it. resolve_split_brain() in
  * placement/assignment.c is about to return that group to the node, and the current version would make the
  * node stop it. */
 static bool must_withhold_document(const struct cluster *c, uint8_t to)

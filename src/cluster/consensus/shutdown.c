@@ -13,8 +13,8 @@ static bool holds_no_groups(const struct cluster *c)
 static bool owns_no_groups(const struct cluster *c)
 {
         if (c->state.document.member[c->settings->self].detached)
-                /* Unless the node is detaching, wait until its mark is removed, because the mark would
-                 * prevent a failover. */
+                /* Unless the node is detaching, wait until the leader has cleared its `detached` flag in the
+                 * replicated state, because that flag would prevent a failover. */
                 return c->shared.detached;
         if (c->state.document.maintenance)
                 /* In maintenance mode, the groups stay assigned to this node, because no other node takes
@@ -46,8 +46,9 @@ void cluster_advance_shutdown(struct cluster *c)
 
         if (!c->leaving || c->left || (!detaches && !holds_no_groups(c)))
                 return;
-        /* The groups cannot fail over before the leader has removed the mark. A node that has just returned
-         * may not have heard the leader yet. */
+        /* The groups cannot fail over before the leader has cleared this node's `detached` flag in the
+         * replicated state. Wait for that, because a node whose havend has just restarted may not have heard
+         * from the leader yet. */
         if (marked && !detaches && !instant_reached(c->now, c->detach.deadline))
                 return;
         if (c->role == ROLE_LEADER && has_remaining_voter(c)) {

@@ -4,7 +4,7 @@
  * While the voters change, every election, lease and commit needs a majority of the old set and a majority of
  * the new set (joint consensus; Raft, section 6). Any two quorums therefore share a voter. An old quorum and
  * a joint quorum share a voter of the old set, and a joint quorum and a new quorum share one of the new set.
- * The new set counts alone only in a version that follows one that both majorities have stored.
+ * The old set is dropped only after majorities of both sets have stored the change.
  *
  * A set with an even number of nodes also includes the arbiter's vote; a set with an odd number does not. */
 #include "cluster/cluster_internal.h"
@@ -55,7 +55,8 @@ uint8_t voters_quorum_size(const struct cluster *c, uint64_t set)
         return (uint8_t)((__builtin_popcountll(set) + has_arbiter(c, set)) / 2 + 1);
 }
 
-/* Returns how many votes `nodes`, plus the strong arbiter if `strong` is set, lack for a quorum of `set`. */
+/* Returns how many more votes are needed for a quorum of the voters in `set`. The votes of `nodes` are
+ * counted, and also the strong arbiter's vote if `strong` is set. */
 static int count_missing_votes(const struct cluster *c, uint64_t set, uint64_t nodes, bool strong)
 {
         int votes =
@@ -87,8 +88,8 @@ bool voters_have_weak_quorum(const struct cluster *c, uint64_t nodes, span silen
         return true;
 }
 
-/* Returns the end of the lease that results from a granted request sent at `asked`, or LONG_AGO if there was
- * none. */
+/* Returns the end of a lease that was requested at `asked` and then granted. Returns LONG_AGO if `asked` is
+ * not set. */
 static instant lease_end(instant asked, span lease)
 {
         return asked.us ? instant_add(asked, lease) : INSTANT_LONG_AGO;

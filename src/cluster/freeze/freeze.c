@@ -4,7 +4,8 @@
 #include "base/duration.h"
 #include "cluster/groups/policies.h"
 
-/* A group that is still being frozen keeps other nodes from starting it, so the time is limited. */
+/* Time limit for freezing a group, after which the group is stopped instead. No other node can start the
+ * group while the freezing is in progress. */
 #define PENDING_TIMEOUT span_s(2)
 /* How long a node that is ready to resume a group waits for the leader to allow it. */
 #define DECISION_TIMEOUT span_s(3)
@@ -115,7 +116,8 @@ void freeze_track_group(struct cluster *c, uint8_t g, const struct assignment *a
 {
         struct group_ownership *t = &c->ownership[g];
 
-        /* The move that the loss of the network causes can begin and end after the network is back. */
+        /* Remember the network loss for as long as the group is moving away, because a move that was caused
+         * by the loss can begin and end after the network is back. */
         bool moves = a && is_self(c, a->from) && instant_before(c->now, t->freezing.disconnected_until);
         if (t->state == OWNERSHIP_STARTED && (moves || is_disconnected(c, g)))
                 t->freezing.disconnected_until = instant_add(c->now, span_multiply(c->timing.dead, 2));
@@ -149,7 +151,8 @@ bool freeze_refuses_handback(const struct cluster *c, uint8_t g, const struct as
 {
         if (!c->settings->group[g].freeze_timeout.us || !freeze_is_handback(a) || has_never_served(c, g, a))
                 return false;
-        /* An owner that has kept running through a network partition does get the group back (rule 25). */
+        /* Refuse only if the former owner has frozen the group or is stopping it. A former owner that has
+         * kept the group running through a network partition does get it back (rule 25). */
         struct group_report owner = cluster_group_report(c, a->owner, g);
         return freeze_is_reported(&owner) || owner.state == OWNERSHIP_STOPPING;
 }
@@ -158,7 +161,8 @@ bool freeze_releases_early(const struct cluster *c, uint8_t g, const struct assi
 {
         const struct cluster_group *group = &c->settings->group[g];
 
-        /* A group that this group depends on could otherwise stop here before this group has stopped. */
+        /* Do not report the release early while this node holds a group that this group depends on. That
+         * dependency could then stop before this group has finished stopping. */
         for (uint64_t left = group->after; left; left &= left - 1)
                 if (c->ownership[__builtin_ctzll(left)].state != OWNERSHIP_NONE &&
                     !c->settings->group[__builtin_ctzll(left)].everywhere)
@@ -188,7 +192,8 @@ static bool is_taken_over(const struct cluster *c, uint8_t g)
         return false;
 }
 
-/* Returns whether the entry assigns the frozen epoch to this node, or may do so again. */
+/* Returns whether the assignment `a` gives the group to this node under the epoch in which it was frozen, or
+ * whether the leader may still give the group back to this node. */
 static bool may_regain_group(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
         if (is_self(c, a->owner))
@@ -204,7 +209,8 @@ static bool is_dependency_stopping(const struct cluster *c, uint8_t g)
              left &= left - 1) {
                 uint8_t other = (uint8_t)__builtin_ctzll(left);
                 const struct group_ownership *t = &c->ownership[other];
-                /* The frozen group has never used a group whose start on this node is being canceled. */
+                /* Ignore a dependency whose start on this node is being canceled. That instance never ran, so
+                 * the frozen group has not used it. */
                 bool canceled = !epoch_is_none(t->epoch) && epoch_equal(t->freezing.unserved, t->epoch);
                 if ((t->state == OWNERSHIP_STOPPING || t->state == OWNERSHIP_STOP_FAILED) &&
                     !is_parked(c, other) && !canceled)
@@ -248,8 +254,8 @@ static const char *epoch_end_reason(const struct cluster *c, uint8_t g, const st
         return NULL;
 }
 
-/* Parks or stops the frozen group if it cannot be resumed under its epoch. Returns whether that is the
- * case. */
+/* If the frozen group cannot be resumed under its epoch, stops it or parks it (releases it but keeps it
+ * frozen), and returns true. Returns false if the group may still be resumed. */
 static bool end_epoch_if_unresumable(struct cluster *c, uint8_t g, const struct assignment *a)
 {
         const char *ended = epoch_end_reason(c, g, a), *must_stop = freeze_end_reason(c, g);
@@ -268,15 +274,16 @@ static bool is_ready_to_resume(const struct cluster *c, uint8_t g, const struct 
 {
         bool successor_stops = a && freeze_is_handback(a) && peer_holds_epoch(c, a->from, g, a->from_epoch) &&
                                cluster_group_report(c, a->from, g).freeze == FREEZE_YIELDED;
-        /* A group cannot be frozen while it is resuming, so a lease that is about to end would cause a
-         * restart. */
+        /* Require a lease that will still be valid when the group has resumed. A group cannot be frozen while
+         * it is resuming, so it would have to be stopped if the lease ended in that time. */
         instant resumed = instant_add(c->now, span_us(c->timing.lease.us / 8));
 
         return cluster_has_lease(c, resumed) && !c->ownership[g].not_ready && !successor_stops &&
                !start_order_pending_dependency(c, g);
 }
 
-/* Returns whether all other voters have saved this leader's newest version, so that none of them leads. */
+/* Returns whether all other voters have saved this leader's newest replicated state, which proves that none
+ * of them is a second leader. */
 static bool all_voters_follow(const struct cluster *c)
 {
         for (uint8_t i = 0; i < c->settings->node_count; i++)
@@ -290,8 +297,9 @@ static bool all_voters_follow(const struct cluster *c)
 /* Returns whether the replicated state allows this node to resume the group (rule 41). */
 static bool may_resume(const struct cluster *c, const struct assignment *a)
 {
-        /* An earlier committed version does not suffice, although it names the same epoch. The group may have
-         * been taken from this node since, and a later leader may not know that it was given back. */
+        /* The newest version of the replicated state must be committed, even if an earlier committed version
+         * names the same epoch. The group may have been taken from this node in between, and a later leader
+         * may not know that it was given back. */
         if (!version_equal(c->committed.version, c->state.document.version))
                 return false;
         if (c->role == ROLE_LEADER && c->weakly_elected && instant_before(c->now, c->failover_after) &&

@@ -1,16 +1,18 @@
 /* The leader's decisions about frozen groups (freeze.h; docs/rules.md, rule 42).
  *
- * A failover does not wait for a frozen owner. If that owner returns while its successor is still starting
- * the group, the leader hands the group back. A handback is recorded like a switchover from the successor,
- * except that the owner keeps its earlier epoch. */
+ * A failover does not wait for an owner that has frozen the group. If that owner returns while its successor
+ * is still starting the group, the leader hands the group back. A handback is recorded like a switchover from
+ * the successor, except that the owner keeps its earlier epoch. */
 #include "cluster/freeze/freeze.h"
 
-/* Each handback aborts the successor's start. Without this limit, a flapping node could prevent the failover
- * indefinitely. The count starts over after HANDBACK_WINDOW without a handback. */
+/* Maximum number of handbacks, in which a failover is canceled and the group returns to the node where it is
+ * frozen. Each handback aborts the start on the new owner. Without this limit, a flapping node could prevent
+ * the failover indefinitely. The count starts over after HANDBACK_WINDOW without a handback. */
 #define HANDBACKS_MAX   3
 #define HANDBACK_WINDOW span_s(60)
 
-/* Returns whether the node's last report was sent after it had saved the leader's present version. */
+/* Returns whether the node's last report was sent after the node had saved the leader's latest committed
+ * version of the replicated state. */
 static bool report_is_current(const struct cluster *c, uint8_t node)
 {
         return is_self(c, node) ||
@@ -25,7 +27,8 @@ void freeze_record_successor(struct cluster *c, uint8_t g, const struct assignme
 
 bool freeze_source_is_frozen(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
-        /* An older report does not suffice: the source may have resumed before it learned of the move. */
+        /* The report must date from after the source learned of the move. The source may have resumed the
+         * group after an earlier report. */
         return freeze_allows_handback(c, g) && report_is_current(c, a->from) &&
                peer_holds_epoch(c, a->from, g, a->from_epoch) &&
                cluster_group_report(c, a->from, g).freeze == FREEZE_DONE;
@@ -47,13 +50,15 @@ struct handback_state freeze_inherited_handback(const struct cluster *c, uint8_t
         const struct assignment *a = group_assignment(c, g);
         struct handback_state h = c->tracking[g].handback;
 
-        /* Without an owner, the epoch may have been served and ended under another leader. */
+        /* Discard the record if the group has no owner now. Under another leader, a node may have run the
+         * group in the recorded epoch and then stopped it. */
         return a && a->owner != NODE_NONE && epoch_equal(a->epoch, h.successor) ? h
                                                                                 : (struct handback_state){0};
 }
 
 /* Returns whether the reports prove that, since this node froze the group, no node has held it under any
- * epoch but the present one. A node seals each epoch that it gives up, and forgets that only in a restart. */
+ * epoch but the present one. A node that had held and released the group in that time would have raised
+ * `sealed` in its report. Only a restart of the node could hide that, so restarts are checked too. */
 static bool reports_prove_succession(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
         instant frozen = c->ownership[g].freezing.since;
@@ -140,8 +145,9 @@ static bool count_handback(struct handback_state *h, instant now)
         return true;
 }
 
-/* Returns whether a group in `restart-with` has failed over too, and has not gone back. The frozen group
- * would have to restart, so a handback would only abort the successor's start. */
+/* Returns whether a group that `g` names in `restart-with` has failed over too, and has not returned to its
+ * former node. The frozen group `g` would then have to restart anyway, so canceling its failover would gain
+ * nothing. */
 static bool provider_has_moved(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
         for (uint64_t left = c->settings->group[g].restart_with & ~freeze_colocated_groups(c, g); left;
@@ -155,7 +161,8 @@ static bool provider_has_moved(const struct cluster *c, uint8_t g, const struct 
         return false;
 }
 
-/* Returns whether the node can resume all groups that run with `g`, and none of them is in a switchover. */
+/* Returns whether the node can resume `g` and all groups that are colocated with it, and none of them is in a
+ * switchover. */
 static bool unit_can_return(const struct cluster *c, uint8_t g, uint8_t node)
 {
         for (uint64_t unit = freeze_colocated_groups(c, g); unit; unit &= unit - 1) {
@@ -169,7 +176,8 @@ static bool unit_can_return(const struct cluster *c, uint8_t g, uint8_t node)
         return true;
 }
 
-/* Assigns the group to the frozen owner again, under that owner's epoch (rule 42). */
+/* Assigns the group again to the former owner on which it is frozen, under the epoch in which it ran there
+ * (rule 42). */
 static void restore_epoch(struct cluster *c, uint8_t g, const struct assignment *a,
                           struct unconfirmed_stop former)
 {
@@ -186,8 +194,8 @@ static void restore_epoch(struct cluster *c, uint8_t g, const struct assignment 
         freeze_record_successor(c, g, edit, (struct epoch){0});
 }
 
-/* Returns whether the group's data is still as the frozen owner left it, because the group has had no owner
- * since, and no operator has chosen other data. */
+/* Returns whether the group's data is unchanged since the former owner froze the group. This is the case if
+ * the group has had no other owner, and no operator has chosen another copy of the data. */
 static bool is_data_unchanged(const struct assignment *a)
 {
         return a->owner == NODE_NONE && a->from == NODE_NONE && a->initial_data == INITIAL_DATA_MARKED;

@@ -38,7 +38,8 @@ static struct placement place_after_recovery(const struct cluster *c, uint8_t g)
         return p[g];
 }
 
-/* Returns whether the leader may still cancel the failover of the groups that run with `g` (rule 44). */
+/* Returns whether the leader may still cancel the failover of the groups that are colocated with `g` (rule
+ * 44). */
 static bool unit_may_return(const struct cluster *c, uint8_t g)
 {
         for (uint64_t others = freeze_colocated_groups(c, g) & ~(1ULL << g); others; others &= others - 1)
@@ -80,7 +81,8 @@ void park_begin(struct cluster *c, uint8_t g)
 
 void park_stop(struct cluster *c, uint8_t g, const char *why)
 {
-        /* From OWNERSHIP_WARM, ownership_stop_group() keeps reporting the group as released. */
+        /* Enter OWNERSHIP_WARM first. ownership_stop_group() then keeps reporting the group as released, so
+         * that no other node waits for this stop. */
         ownership_set_state(c, g, OWNERSHIP_WARM);
         ownership_stop_group(c, g, why);
 }

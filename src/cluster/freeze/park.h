@@ -10,7 +10,7 @@
 
 #include "cluster/cluster_internal.h"
 
-/* Returns whether the report is about a parked group. */
+/* Returns whether the report is about a parked group, which the node has released but keeps frozen. */
 static inline bool park_is_reported(const struct group_report *h)
 {
         return h->freeze == FREEZE_DONE && h->state < OWNERSHIP_STARTING;
@@ -18,13 +18,17 @@ static inline bool park_is_reported(const struct group_report *h)
 
 /* Returns whether the settings let the group, and all groups that run with it, resume under a later epoch. */
 bool park_is_possible(const struct cluster *c, uint8_t g);
-/* Returns whether this node should park the frozen group instead of stopping it. */
+/* Returns whether this node should keep the group frozen after releasing it (park it), because the group is
+ * likely to move back here. */
 bool park_is_useful(const struct cluster *c, uint8_t g);
-/* Ends the epoch of a group in FREEZE_DONE, but keeps its processes. */
+/* Parks a group that is completely frozen (FREEZE_DONE): releases the group to the other nodes and ends its
+ * epoch, but keeps its frozen processes. */
 void park_begin(struct cluster *c, uint8_t g);
-/* Stops the parked group if it can no longer be resumed, or if this node no longer expects to get it back. */
+/* Stops a parked (released but still frozen) group if it can no longer be resumed, or if this node no longer
+ * expects to get it back. */
 void park_update_group(struct cluster *c, uint8_t g);
-/* Stops a parked group. `why` is for the event log. */
+/* Stops a parked (released but still frozen) group. `why` is for the event log. */
 void park_stop(struct cluster *c, uint8_t g, const char *why);
-/* Prepares the start that resumes the parked group. */
+/* Prepares to start a parked (released but still frozen) group under a new epoch. The start then only resumes
+ * the frozen processes. */
 void park_resume(struct cluster *c, uint8_t g);

@@ -7,7 +7,8 @@ void cluster_set_unfreezable(struct cluster *c, uint8_t group, bool unfreezable)
         c->ownership[group].restart.unfreezable = unfreezable;
 }
 
-/* A peer's report counts only if that peer has the same configuration, and thus the same group indices. */
+/* Returns whether the node has reported that it cannot freeze the group. A peer's report counts only if that
+ * peer has the same configuration, and thus the same group indices. */
 static bool is_unfreezable_on(const struct cluster *c, uint8_t g, uint8_t node)
 {
         if (is_self(c, node))

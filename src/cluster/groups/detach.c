@@ -27,8 +27,9 @@ static void set_state(struct cluster *c, enum detach_state state)
 
 /* --- The leader --- */
 
-/* Returns whether the node has withdrawn its request to be detached. A peer must have done so under the
- * current version, because it might otherwise have made another request since. */
+/* Returns whether the node has withdrawn its request to be detached. A peer's report counts only if it names
+ * the current committed version of the replicated state. After an older report, the peer might have made
+ * another request. */
 static bool has_withdrawn_request(const struct cluster *c, uint8_t node)
 {
         const struct peer *p = &c->peer[node];
@@ -46,7 +47,8 @@ static bool has_requested_detach(const struct cluster *c, uint8_t node)
                                 : peer_is_online(c, node) && c->peer[node].status.detached;
 }
 
-/* The entry of a removed group keeps its last owner, so an assignment to an earlier boot does not count. */
+/* Returns whether the node owns a group that is not in this node's configuration. The replicated state keeps
+ * the last owner of a removed group, so an assignment to an earlier boot of the node does not count. */
 static bool owns_unconfigured_group(const struct cluster *c, uint8_t node)
 {
         const struct document *d = &c->state.document;
@@ -60,8 +62,8 @@ static bool owns_unconfigured_group(const struct cluster *c, uint8_t node)
         return false;
 }
 
-/* After a reload has restored a group, the leader would move it away from an owner that has not reported on
- * it yet. */
+/* Returns whether the node has reported on every group that it owns. The node stays detached until then.
+ * Otherwise, after a reload has added a group back, the leader would move that group away from the node. */
 static bool has_reported_its_groups(const struct cluster *c, uint8_t node)
 {
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
@@ -72,8 +74,9 @@ static bool has_reported_its_groups(const struct cluster *c, uint8_t node)
         return true;
 }
 
-/* The mark stays while a node that has returned may run an unconfigured group, because detach_blocking_node()
- * needs it. */
+/* Returns whether the leader may clear the node's `detached` flag. The flag stays set while the node may run
+ * a group that is missing from the configuration, so that detach_blocking_node() keeps other groups from
+ * starting with the same resources. */
 static bool may_attach(const struct cluster *c, uint8_t node)
 {
         if (!has_withdrawn_request(c, node))
@@ -98,8 +101,9 @@ void detach_update_as_leader(struct cluster *c)
         }
 }
 
-/* A group that already has an entry is suspect too. Fencing adds entries, and a former name keeps its
- * entry. */
+/* A group is blocked even if it already has an entry in the replicated state, because it may still be a
+ * renamed group that runs on the detached node. Fencing adds entries, and a name that was used in the past
+ * keeps its entry. */
 uint8_t detach_blocking_node(const struct cluster *c, uint8_t g)
 {
         const struct assignment *a = group_assignment(c, g);
@@ -125,8 +129,8 @@ static bool refuse_detach(struct cluster *c, enum command_error error, const cha
 }
 
 /* Returns true, and records the reason, if the state of any node prevents the detach. All voters must be
- * online and store the mark, because a weak arbiter lets a node act on its own copy of the replicated
- * state. */
+ * online and save this node's `detached` flag, because a weak arbiter lets a node act on its own copy of the
+ * replicated state. */
 static bool is_blocked_by_nodes(struct cluster *c)
 {
         for (uint8_t i = 0; i < c->settings->node_count; i++) {
@@ -157,7 +161,8 @@ static bool is_blocked_by_quorum(struct cluster *c)
 {
         struct quorum_status s = cluster_quorum_status(c, c->now);
 
-        /* A new haven-core does not know that its peer has left, and fences the peer to regain its quorum. */
+        /* With the fence arbiter, detaching is unsafe. If haven-core restarted on the other node, it would
+         * not know that this node has detached, and would power this node off to regain its quorum. */
         if (c->settings->arbiter_stateless)
                 return refuse_detach(
                         c, COMMAND_ERR_NOT_POSSIBLE, "", "",
@@ -219,8 +224,8 @@ static bool is_detach_blocked(struct cluster *c)
         return is_blocked_by_nodes(c) || is_blocked_by_quorum(c) || is_blocked_by_groups(c);
 }
 
-/* The request is refused while the node is still marked from an earlier detach, because the leader may be
- * about to remove that mark. */
+/* The request is refused while the node's `detached` flag is still set from an earlier detach, because the
+ * leader may be about to clear that flag. */
 void detach_request(struct cluster *c)
 {
         if (c->detach.state == DETACH_REQUESTED || c->detach.state == DETACH_EXITING)
@@ -271,9 +276,10 @@ static bool has_stopped_everything(const struct cluster *c)
         return c->leaving && !unconfigured_any_running(c);
 }
 
-/* The groups would stop if the first lease ended before the next heartbeat, so such a lease is not accepted.
- * A node that has stopped its groups to shut down needs no lease. It waits for the removal of the mark until
- * `deadline` (consensus/shutdown.c). */
+/* Ends the detached state when this node has a lease again. A lease that ends before the next heartbeat is
+ * not accepted, because the groups would stop when it expired. A node that has stopped its groups to shut
+ * down needs no lease. It waits until `deadline` for the leader to clear its `detached` flag
+ * (consensus/shutdown.c). */
 static void advance_rejoin(struct cluster *c)
 {
         if (is_marked_detached(c, c->settings->self) && !has_stopped_everything(c) &&
@@ -294,8 +300,8 @@ void detach_update(struct cluster *c)
                 advance_rejoin(c);
 }
 
-/* Like any node that starts, a returning node neither fences nor outvotes a node that it has not heard yet
- * (rule 23). */
+/* Forgets which peers were heard before the node detached. Like any node that starts, this node then neither
+ * fences nor outvotes a peer that it has not heard yet (rule 23). */
 void detach_resume(struct cluster *c)
 {
         if (!c->shared.detached)

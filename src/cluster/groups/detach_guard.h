@@ -4,6 +4,6 @@
 
 #include "cluster/cluster.h"
 
-/* Returns the detached node because of which the group must not get an owner, or NODE_NONE. Such a node owns
- * a group that is not in this node's configuration. */
+/* Returns a detached node that keeps group `g` from getting an owner, or NODE_NONE. Such a node runs a group
+ * that is not in this node's configuration, and that might be `g` under an earlier name. */
 uint8_t detach_blocking_node(const struct cluster *c, uint8_t g);

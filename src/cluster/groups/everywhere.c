@@ -2,10 +2,11 @@
  *
  * Nothing in such a group is exclusive, so it needs no lease and has no owner. The replicated state holds
  * only the effects of commands, the recorded failures and an epoch. A node starts the group under any epoch
- * that it has not sealed, and keeps a running instance under the epoch in which it was started. The leader
- * issues a new epoch when a node that has sealed the last one must start the group again.
+ * that it has not sealed (ended permanently, as every stop does), and keeps a running instance under the
+ * epoch in which it was started. The leader issues a new epoch when a node that has sealed the last one must
+ * start the group again.
  *
- * The setting can change. The replicated state records the mode in effect (`spread`), and only the leader
+ * The setting can change. The replicated state records the mode in effect (`run_mode`), and only the leader
  * changes it. A group changes to `everywhere` when all of its former owners have stopped it. It changes to a
  * single owner when every node has reported that it runs no part of the group. */
 #include "cluster/cluster_internal.h"

@@ -2,8 +2,8 @@
  *
  * A program on any node requests a lock by name. Its node repeats the name in its messages until the leader
  * has added the lock to the replicated state. From then on, the lock has epochs, an entry in shared memory,
- * releases and debts like any other group. Only its placement differs: it goes to the requesting nodes in
- * turn.
+ * releases and unconfirmed stops like any other group. Only its placement differs: it goes to the requesting
+ * nodes in turn.
  *
  * A lock is appended to the groups in this node's settings for as long as it is recorded, held or requested.
  * For a lock, `degraded` means that no program on the node requests it. */
@@ -13,7 +13,9 @@
 
 #include <string.h>
 
-#define IDLE_TIMEOUT span_s(1) /* an unused lock is kept this long, so that reuse needs fewer new versions */
+/* An unused lock stays in the replicated state for this long, so that taking it again needs fewer changes of
+ * that state. */
+#define IDLE_TIMEOUT span_s(1)
 
 /* Returns whether all members support locks. Until then, no lock is granted. */
 static bool are_locks_supported(const struct cluster *c)
@@ -41,9 +43,9 @@ static bool is_requested_by_any_node(const struct cluster *c, uint8_t g)
 /* --- The list of locks --- */
 
 /* Returns whether a program might still rely on a lock that an earlier havend granted. Such a program keeps
- * the lock until the lease of that havend ends, which takes at most `dead`, even while the timing changes.
- * The wait counts from the start of this haven-core, because a restarted haven-core does not know when the
- * earlier havend ended. */
+ * the lock until the lease of that havend ends, which takes at most the failure timeout, even while the
+ * timing changes. The wait counts from the start of this haven-core, because a restarted haven-core does not
+ * know when the earlier havend ended. */
 static bool old_lease_may_be_valid(const struct cluster *c)
 {
         return instant_before(c->now, instant_add(c->started, c->timing.dead_with_drift));
@@ -81,9 +83,9 @@ static int find_or_add_lock(struct cluster *c, const char *name)
         return g;
 }
 
-/* Records the sealed epoch of a lock that is being removed. Every lock that is added later starts with this
- * epoch sealed, so an ended epoch is never accepted again (rule 12). New assignments are not blocked, because
- * their epochs are higher than all earlier ones. */
+/* Remembers the last ended (sealed) epoch of a lock that is being removed. Every lock that is added later
+ * inherits this value, so an ended epoch is never accepted again (rule 12). New assignments are not blocked,
+ * because their epochs are higher than all earlier ones. */
 static void seal_epoch_for_all_locks(struct cluster *c, struct epoch sealed)
 {
         if (epoch_compare(sealed, c->locks_sealed) > 0)
@@ -180,7 +182,9 @@ void lock_add_request_to_message(const struct cluster *c, struct message *m)
         for (uint8_t g = 0; g < c->settings->group_count; g++)
                 if (is_lock(c, g) && !c->ownership[g].degraded && !group_assignment(c, g)) {
                         text_copy(m->lock, sizeof(m->lock), c->settings->group[g].name);
-                        return; /* The next name is sent once this lock is in the replicated state. */
+                        /* A message carries only one lock name. The next lock is requested once this one is
+                         * in the replicated state. */
+                        return;
                 }
 }
 
@@ -214,8 +218,9 @@ static uint8_t next_owner(const struct cluster *c, uint8_t g, uint8_t last)
         return NODE_NONE;
 }
 
-/* Removes a lock that no node holds or requests from the replicated state. Its debts are dropped too, because
- * the expiry of a lease is enough to free a lock. */
+/* Removes a lock that no node holds or requests from the replicated state. Its records of former holders that
+ * have not confirmed their release are dropped too, because the expiry of a lease is enough to free a
+ * lock. */
 static void remove_idle_lock(struct cluster *c, uint8_t g, const struct assignment *a)
 {
         instant *since = &c->tracking[g].idle_since;

@@ -109,9 +109,10 @@ bool maintenance_must_stop_group(const struct cluster *c, uint8_t g)
                 (maintenance_is_suspended(c, g) && !start_order_has_active_dependent(c, g, true)));
 }
 
-/* Returns the initial state of a group that no haven-core of this boot has known. This is OWNERSHIP_STOPPING,
- * so that leftover resources are stopped, unless haven has never managed the group. A node without a valid
- * state file cannot know whether it has run the group, so it always stops them. */
+/* Returns the initial state of a group that haven-core sees for the first time since havend started. This is
+ * OWNERSHIP_STOPPING, so that leftover resources are stopped, unless haven has never managed the group. A
+ * node without a valid state file cannot know whether it has run the group, so it always stops the
+ * resources. */
 struct group_ownership ownership_initial_state(const struct cluster *c, const struct cluster_group *group)
 {
         if (c->valid && maintenance_was_never_managed(group, &c->state.document))

@@ -15,12 +15,14 @@ struct suspension {
         uint8_t index; /* of the group or node that is in maintenance */
 };
 
-/* Returns the cause for which group `g` is suspended, or SUSPENSION_NONE. A group is suspended if it is in
- * maintenance, or if its node is in maintenance or detached. It is also suspended if it must run on the same
- * node as a suspended group that is assigned to a node. */
+/* Returns the cause for which group `g` is suspended (not started, stopped or moved by the leader), or
+ * SUSPENSION_NONE. A group is suspended if it is in maintenance, or if its node is in maintenance or
+ * detached. It is also suspended if it must run on the same node as a suspended group that is assigned to a
+ * node. */
 struct suspension maintenance_suspension_cause(const struct cluster_settings *s, const struct document *d,
                                                uint8_t g);
-/* Returns a mask in which bit i is set if group i is suspended. */
+/* Returns a mask in which bit i is set if group i is suspended, that is, left alone because of maintenance or
+ * a detached node. */
 uint64_t maintenance_suspended_groups(const struct cluster_settings *s, const struct document *d);
 /* Returns whether the group has been in maintenance from the beginning (setting `initial-state`). haven did
  * not start any running resources of such a group, so havend does not clean them up when it starts. */

@@ -243,7 +243,8 @@ void migration_resume(struct cluster *c, uint8_t g, enum ownership_state was)
         } else if (is_self(c, m->target) && was == OWNERSHIP_STOPPING) {
                 t->migration = (struct migration_progress){.record = *m, .may_arrive = true};
                 if (epoch_compare(m->epoch, t->sealed) > 0)
-                        /* The sealed epoch tells the source not to wait for this node. */
+                        /* Declare the migration's epoch ended on this node (`sealed`). The source sees this
+                         * in the next report, and stops waiting for this node. */
                         t->sealed = m->epoch;
         }
 }

@@ -8,7 +8,7 @@
 /* Returns the phase that the node reports for the migration `m`. */
 enum migration_phase migration_phase_on(const struct cluster *c, uint8_t node, uint8_t g,
                                         const struct migration *m);
-/* Returns whether the source has delivered the resource, or never will. */
+/* Returns whether the source node has finished sending the migrating resource, or will never send it. */
 bool migration_source_is_done(const struct cluster *c, uint8_t g, const struct migration *m);
 /* Returns the phase that this node reports. */
 enum migration_phase migration_reported_phase(const struct cluster *c, uint8_t g);
@@ -24,8 +24,8 @@ void migration_on_group_stopping(struct cluster *c, uint8_t g);
 /* Returns whether this node, as the source, must keep the group running for a live migration instead of
  * stopping it for the switchover. */
 bool migration_keeps_source_running(const struct cluster *c, uint8_t g);
-/* Returns whether this node, as the target, must not yet report that its warm part is ready. That report
- * would make the source stop the group instead of migrating it. */
+/* Returns whether this node, as the target, must not yet report that it is ready to take over the group
+ * (OWNERSHIP_WARM). That report would make the source stop the group instead of migrating it. */
 bool migration_delays_target(const struct cluster *c, uint8_t g);
 /* Prepares this node, as the target, to receive the resource. Returns false if that is not possible now.
  * After a result of true, the caller enters OWNERSHIP_STARTING. */
@@ -38,7 +38,8 @@ bool migration_awaits_start(const struct cluster *c, uint8_t g);
 /* Records a live migration, if one is possible, after the leader has assigned the group to a node. `previous`
  * is the epoch before that assignment. */
 void migration_begin_if_possible(struct cluster *c, uint8_t g, struct assignment *a, struct epoch previous);
-/* Ends the migration when that is safe. Returns whether the group must not be placed now. */
+/* Removes the record of a live migration from the assignment when that is safe. Returns true if the leader
+ * must not move the group yet. */
 bool migration_update_as_leader(struct cluster *c, uint8_t g, const struct assignment *a);
 /* Describes a migration in progress for the status. */
 void migration_status(const struct cluster *c, uint8_t g, const struct assignment *a, struct state_reason *r);

@@ -42,8 +42,8 @@ static bool may_still_hold_epoch(const struct cluster *c, uint8_t g, const struc
                !peer_has_released(c, node, g, a->owner_boot, epoch);
 }
 
-/* Makes the group prefer the source, as after `haven move`, so that failback does not repeat the attempt. The
- * target stays eligible for a failover. */
+/* After a failed migration, makes the group prefer the source node, as `haven move` would. A failback then
+ * does not repeat the migration. The target stays eligible for a failover. */
 static void prefer_source(struct cluster *c, uint8_t g, uint8_t source)
 {
         for (uint64_t unit = c->settings->group[g].with | 1ULL << g; unit; unit &= unit - 1) {

@@ -2,12 +2,12 @@
  * through these states (enum ownership_state):
  *
  *     NONE -> WARM -> STARTING -> STARTED -> STOPPING -> NONE
- *                                    |-> FAILED --^ |-> STUCK (a stop failed, and is retried)
+ *                                    |-> FAILED --^ |-> STOP_FAILED (a stop failed, and is retried)
  *
- * An epoch is sealed before its stop begins, and is never started again (rule 12). When its lease expires,
- * the node stops or freezes its groups, whatever the replicated state says, unless the node is detached (rule
- * 39). A frozen group is in the state STARTING (freeze/freeze.h). A parked group goes from STOPPING to WARM
- * (freeze/park.h). */
+ * Before a stop begins, its epoch is sealed: the group is never started under that epoch again (rule 12).
+ * When its lease expires, the node stops or freezes its groups, whatever the replicated state says, unless
+ * the node is detached (rule 39). A frozen group is in the state STARTING (freeze/freeze.h). A parked group
+ * (released but still frozen) goes from STOPPING to WARM (freeze/park.h). */
 #include "cluster/groups/ownership.h"
 
 #include "cluster/groups/migration.h"
@@ -38,7 +38,7 @@ static const unsigned allowed_transitions[] = {
                               STATE_BIT(OWNERSHIP_STOPPING) | STATE_BIT(OWNERSHIP_STOP_FAILED),
         [OWNERSHIP_FAILED] = STATE_BIT(OWNERSHIP_STOPPING) | STATE_BIT(OWNERSHIP_STOP_FAILED),
         [OWNERSHIP_STOPPING] = STATE_BIT(OWNERSHIP_STOP_FAILED) | STATE_BIT(OWNERSHIP_NONE) |
-                               STATE_BIT(OWNERSHIP_WARM), /* WARM: only if parked */
+                               STATE_BIT(OWNERSHIP_WARM), /* WARM: only if still frozen */
         [OWNERSHIP_STOP_FAILED] = STATE_BIT(OWNERSHIP_STOP_FAILED) | STATE_BIT(OWNERSHIP_NONE),
 };
 
@@ -92,8 +92,8 @@ static bool declines_switchover(const struct cluster *c, uint8_t g)
         return false;
 }
 
-/* Returns this node's report on the group. The state is reported as OWNERSHIP_NONE while the warm part is not
- * ready, and also during a stop once nothing exclusive is left running. */
+/* Returns this node's report on the group. The state is reported as OWNERSHIP_NONE while this node is still
+ * preparing to take over the group, and also during a stop once nothing exclusive is left running. */
 struct group_report ownership_build_report(const struct cluster *c, uint8_t g)
 {
         const struct group_ownership *t = &c->ownership[g];
@@ -127,7 +127,8 @@ static struct cluster_action *begin_stop(struct cluster *c, uint8_t g, const cha
         struct group_ownership *t = &c->ownership[g];
 
         ownership_seal_epoch(t, t->epoch);
-        /* The warm part is not exclusive, so other nodes need not wait for it to stop. */
+        /* In OWNERSHIP_WARM, only services that may run on several nodes at once have been started, so other
+         * nodes need not wait for the stop. */
         t->released = t->state == OWNERSHIP_WARM;
         cluster_log(c, EVENT_TRACE, CODE_NONE, group_name_at(c, g), "stopping the group: %s", why);
         t->stop_reason = why;
@@ -200,16 +201,16 @@ static bool is_epoch_assigned(struct local_assignment claim, struct epoch epoch)
         return (claim.is_owner || claim.is_source) && epoch_equal(claim.epoch, epoch);
 }
 
-/* Returns whether the newest version still assigns the running epoch to this node (rule 10). The committed
- * version needs no check. The group was started under a committed version that assigned it, and every version
- * that was committed since was checked while it was the newest. */
+/* Returns whether the newest version of the replicated state still assigns the running epoch to this node
+ * (rule 10). The committed version needs no check. The group was started under a committed version that
+ * assigned it, and every version that was committed since was checked while it was the newest. */
 static bool is_still_assigned(const struct cluster *c, uint8_t g)
 {
         return is_epoch_assigned(get_local_assignment(c, &c->state.document, g), c->ownership[g].epoch);
 }
 
-/* Returns true, with the epoch, if both the newest and the committed version assign the group to this node
- * under an epoch that is not sealed. */
+/* Returns true, and sets *ret_epoch, if both the newest and the committed replicated state assign the group
+ * to this node. The epoch must be one that this node has not already ended (sealed). */
 static bool find_epoch_to_start(const struct cluster *c, uint8_t g, struct epoch *ret_epoch)
 {
         struct local_assignment newest = get_local_assignment(c, &c->state.document, g);
@@ -226,9 +227,9 @@ static bool waits_for_release(const struct cluster *c, uint8_t g, const struct a
         return a && a->from != NODE_NONE && !peer_has_released(c, a->from, g, BOOT_ANY, a->from_epoch);
 }
 
-/* Returns why the exclusive part must not start here yet, or NULL (rules 11, 14 and 15). The decision to stop
- * waiting for a silent old owner counts only when it is committed. Until then, another node may have become
- * the leader, and may renew the old owner's lease. */
+/* Returns why the group's exclusive resources, which may run on only one node, must not start here yet, or
+ * NULL (rules 11, 14 and 15). The decision to stop waiting for a silent old owner counts only when it is
+ * committed. Until then, another node may have become the leader, and may renew the old owner's lease. */
 const char *ownership_start_obstacle(struct cluster *c, uint8_t g, const struct assignment *a)
 {
         const struct cluster_group *group = &c->settings->group[g];
@@ -243,9 +244,13 @@ const char *ownership_start_obstacle(struct cluster *c, uint8_t g, const struct 
                         return "another node reports that it still runs the group";
         if (is_replicated(c, g) &&
             !(document_find_group_const(&c->committed, group->id)->sync_set & 1ULL << c->settings->self))
-                return "this node's copy of the data is not in sync"; /* K3 */
+                /* Replication rule K3: only a node that has every acknowledged write may become the
+                 * primary. */
+                return "this node's copy of the data is not in sync";
         if (c->ownership[g].unmanaged_on_disk)
-                return "this node has not saved the end of the group's maintenance yet"; /* rule 13 */
+                /* Rule 13: after a crash, havend must know from the state file that it has to stop the
+                 * group's leftover resources. */
+                return "this node has not saved the end of the group's maintenance yet";
         /* With a weak arbiter, `accept-split` allows the assumption that a silent peer has stopped the
          * group. */
         bool presumed = arbiter_active_type(c) == CLUSTER_ARBITER_WEAK && group->accept_split;
@@ -303,8 +308,9 @@ static void try_start_group(struct cluster *c, uint8_t g, const struct assignmen
                 log_start_blocked(c, g, a, obstacle);
         if (obstacle || start_order_pending_dependency(c, g) || fencing_awaits_unfencing(c, g) ||
             awaits_address_expiry(c, g, a)) {
-                /* Start the warm part while waiting, unless this node is also the source of the move. The
-                 * source must report OWNERSHIP_NONE to prove its release. */
+                /* While waiting, start the group's warm services, which may run on both nodes at once. Do not
+                 * do so if this node is also the source of the move, because the source must report
+                 * OWNERSHIP_NONE to prove its release. */
                 if (t->state == OWNERSHIP_NONE && a->from != NODE_NONE && !is_self(c, a->from)) {
                         t->warm_ready = false;
                         ownership_set_state(c, g, OWNERSHIP_WARM);
@@ -316,9 +322,9 @@ static void try_start_group(struct cluster *c, uint8_t g, const struct assignmen
                 }
                 return;
         }
-        assert(has_lease(c));                           /* rule 10 */
-        assert(epoch_compare(t->epoch, t->sealed) > 0); /* rule 12 */
-        assert(a->owner_boot == c->self.boot);          /* rule 13 */
+        assert(has_lease(c));                           /* rule 10: a start needs a lease */
+        assert(epoch_compare(t->epoch, t->sealed) > 0); /* rule 12: an ended epoch is never started again */
+        assert(a->owner_boot == c->self.boot);          /* rule 13: an assignment applies to one boot only */
         bool handed_over = (t->state == OWNERSHIP_WARM || a->from != NODE_NONE) &&
                            (a->unconfirmed_count == 0 || freeze_covers_unconfirmed_stops(c, g, a));
         c->tracking[g].blocked_logged = false;
@@ -339,7 +345,7 @@ void ownership_start_group(struct cluster *c, uint8_t g, struct epoch epoch)
 {
         struct group_ownership *t = &c->ownership[g];
 
-        assert(epoch_compare(epoch, t->sealed) > 0); /* rule 12 */
+        assert(epoch_compare(epoch, t->sealed) > 0); /* rule 12: an ended epoch is never started again */
         t->epoch = epoch;
         t->start_failed = t->refused = t->adopted = false;
         t->providers = restart_with_provider_digests(c, g);
@@ -433,8 +439,9 @@ void ownership_retry_stop(struct cluster *c, uint8_t g)
         cluster_add_action(c, ACTION_STOP, g, t->epoch, false);
 }
 
-/* Returns whether this node has a debt for the group. The debt blocks the start, and is cleared only when the
- * node reports OWNERSHIP_NONE, so even the warm part must stop. */
+/* Returns whether the replicated state lists this node as a former owner that has not confirmed its stop.
+ * That record blocks the start, and is cleared only when the node reports OWNERSHIP_NONE, so even the group's
+ * warm services must stop. */
 static bool has_own_unconfirmed_stop(const struct cluster *c, const struct assignment *a)
 {
         for (uint8_t i = 0; i < a->unconfirmed_count; i++)
@@ -443,8 +450,8 @@ static bool has_own_unconfirmed_stop(const struct cluster *c, const struct assig
         return false;
 }
 
-/* Remembers an address conflict. A node's next attempt clears `refused`, but the status must name the cause
- * during the retries too. */
+/* Remembers that the group could not start because another host uses its address. The next start attempt
+ * clears `refused` in the node's report, but the status must name the cause during the retries too. */
 static void track_address_conflict(struct cluster *c, uint8_t g, const struct assignment *a)
 {
         struct group_ownership *t = &c->ownership[g];
@@ -463,8 +470,9 @@ static void track_address_conflict(struct cluster *c, uint8_t g, const struct as
                 t->address_conflict = h.refused;
 }
 
-/* Makes a parked group the warm part of a new assignment. The node first waits until the leader has recorded
- * the release of the earlier epoch, because only a report of OWNERSHIP_NONE proves that release. */
+/* Moves a parked (released but still frozen) group to OWNERSHIP_WARM when it is assigned to this node again.
+ * The node first waits until the leader has recorded the release of the earlier epoch, because only a report
+ * of OWNERSHIP_NONE proves that release. */
 static void update_parked_group(struct cluster *c, uint8_t g, const struct assignment *a)
 {
         struct group_ownership *t = &c->ownership[g];

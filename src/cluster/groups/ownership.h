@@ -11,8 +11,9 @@ static inline const char *group_name_at(const struct cluster *c, uint8_t g)
         return c->settings->group[g].name;
 }
 
-/* The reason for a stop in a switchover. It is recognized by its address. */
+/* The reason text for stopping a group in a switchover. log_group_stopped() recognizes it by comparing
+ * pointers. */
 extern const char ownership_switchover_reason[];
 
-/* Records that `epoch` and all earlier ones are never started again (rule 12). */
+/* Records that this node must never again start the group under `epoch` or an earlier epoch (rule 12). */
 void ownership_seal_epoch(struct group_ownership *t, struct epoch epoch);

@@ -15,9 +15,9 @@ static bool is_in_shared_state(const struct cluster *c, uint32_t group)
  * the stops that had begun. */
 void ownership_adopt_groups(struct cluster *c)
 {
-        /* When this boot reports that it does not hold a group, the other nodes conclude that earlier boots
-         * have released the group too (rule 13). Leftover resources must therefore be stopped before that
-         * report. The first haven-core whose configuration has the group does this. */
+        /* When this node reports that it does not hold a group, the other nodes conclude that nothing from an
+         * earlier run of havend is left running either (rule 13). Leftover resources must therefore be
+         * stopped before that report. The first haven-core whose configuration has the group does this. */
         for (uint8_t g = 0; g < c->settings->group_count; g++)
                 if (!is_in_shared_state(c, c->settings->group[g].id)) {
                         c->ownership[g] = ownership_initial_state(c, &c->settings->group[g]);

@@ -75,8 +75,9 @@ static void on_eligibility_changed(struct cluster *c, uint8_t g, const struct cl
                             : " now");
 }
 
-/* Stops the group because its primary has exited, or because its lock was released. The epoch ends, but no
- * failure is recorded for this node (K5). */
+/* Stops the group because its primary database server has exited, or because its lock was released. The epoch
+ * ends, but no failure is recorded for this node. The server needs a new assignment to become the primary
+ * again (replication rule K5). */
 static void on_epoch_ended(struct cluster *c, uint8_t g, const char *text)
 {
         if (is_lock(c, g)) {

@@ -5,17 +5,20 @@
 #include "cluster/cluster_internal.h"
 
 /* restart_with.c */
-/* Returns whether the provider has started and is not about to stop. */
+/* Returns whether `provider`, a group that another group names in `restart-with`, has started and is not
+ * about to stop. */
 bool restart_with_is_provider_ready(const struct cluster *c, uint8_t provider);
 struct provider_digests restart_with_provider_digests(const struct cluster *c, uint8_t g);
-/* Stops the running group if it has to restart. */
+/* Stops the running group if a group that it names in `restart-with` has stopped, restarted or moved. */
 void restart_with_stop_if_needed(struct cluster *c, uint8_t g);
-/* Returns why a frozen or parked group must be stopped instead of being resumed, or NULL. */
+/* Returns why the setting `restart-with` requires a frozen group to be stopped instead of resumed, or
+ * NULL. */
 const char *restart_with_frozen_reason(struct cluster *c, uint8_t g);
-/* Records that the provider, which was frozen in the epoch `was`, resumes in the epoch `is`. A dependent that
- * was frozen with it, and has no other provider, then needs no restart. */
+/* Records that the group `provider`, which was frozen in the epoch `was`, resumes in the epoch `is`. A group
+ * that was frozen with it, and names only `provider` in `restart-with`, then needs no restart. */
 void restart_with_on_provider_resumed(struct cluster *c, uint8_t provider, struct epoch was, struct epoch is);
-/* Returns whether a planned stop of the provider must wait for a dependent. */
+/* Returns whether a planned stop of the group `provider` must wait until the groups that name it in
+ * `restart-with` have stopped. */
 bool restart_with_delays_stop(const struct cluster *c, uint8_t provider);
 void restart_with_update_announcement(struct cluster *c, uint8_t provider);
 
@@ -31,9 +34,10 @@ void failure_policy_apply(struct cluster *c, uint8_t g, uint8_t node);
 bool failure_policy_fences_failed_stop(const struct cluster *c, uint8_t g, uint8_t node);
 /* Returns whether the failed group stays on its owner until an operator acts. */
 bool failure_policy_blocks_group(const struct cluster *c, uint8_t g, const struct assignment *a);
-/* Restarts a group for which failure_policy_blocks_group() is true. */
+/* Restarts a failed group that `on-failure = block` has left on its owner. */
 void failure_policy_unblock_group(struct cluster *c, uint8_t g);
-/* Returns whether a failure policy forbids moving the groups of `unit` now for the reason `why`. */
+/* Returns whether a failure policy forbids moving the colocated groups in the bit mask `unit` now for the
+ * reason `why`. */
 bool failure_policy_forbids_move(const struct cluster *c, uint64_t unit, enum placement_reason why);
 /* Returns why a node that is online must be fenced, or NULL. */
 const char *failure_policy_fence_reason(const struct cluster *c, uint8_t node);

@@ -21,8 +21,8 @@ bool group_report_is_released(const struct group_report *h, struct epoch epoch)
         return h->state == OWNERSHIP_NONE && epoch_compare(h->sealed, epoch) >= 0;
 }
 
-/* Returns whether the node has reported that it has stopped the group in `epoch`, which it held under `boot`
- * (or BOOT_ANY). */
+/* Returns whether the node has reported that it has stopped the group that it ran under `epoch`. `boot` is
+ * the node's boot counter at the time when it held the group, or BOOT_ANY. */
 bool peer_has_released(const struct cluster *c, uint8_t node, uint8_t group, uint64_t boot,
                        struct epoch epoch)
 {
@@ -36,7 +36,8 @@ bool peer_has_released(const struct cluster *c, uint8_t node, uint8_t group, uin
         }
         if (p->heard.us == 0)
                 return false;
-        /* Rule 13: a later boot reports OWNERSHIP_NONE only after it has stopped all leftover resources. */
+        /* Rule 13: if havend has restarted on the node since it held the group, a report of OWNERSHIP_NONE
+         * suffices. The new havend sends that report only after it has stopped all leftover resources. */
         if (boot && p->incarnation.boot > boot)
                 return is->configured && is->report.state == OWNERSHIP_NONE;
         return is->configured && group_report_is_released(&is->report, epoch);

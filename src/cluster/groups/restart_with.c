@@ -8,7 +8,8 @@
 #include "cluster/freeze/freeze.h"
 #include "cluster/groups/policies.h"
 
-/* The node and the epoch in which a provider with a single owner is running. */
+/* Where a provider (a group that another group names in `restart-with`) is running. Used only for providers
+ * with a single owner. */
 struct provider_location {
         uint8_t node; /* NODE_NONE: the provider has no owner */
         struct epoch epoch;
@@ -20,10 +21,10 @@ static bool is_restarting(const struct group_report *h)
         return h->state == OWNERSHIP_STARTED && h->start_failed;
 }
 
-/* Returns where the provider is running. During a switchover, this is the old owner until the target has
- * begun to start the provider, because the target may still decline. `moving` is set as soon as the target is
- * ready. A target that this node cannot reach is treated as ready; otherwise the old owner would wait forever
- * for this node's dependents to stop. */
+/* Returns where the provider (a group that others name in `restart-with`) is running. During a switchover,
+ * this is the old owner until the target has begun to start the provider, because the target may still
+ * decline. `moving` is set as soon as the target is ready. A target that this node cannot reach is treated as
+ * ready; otherwise the old owner would wait forever for this node's dependents to stop. */
 static struct provider_location locate_provider(const struct cluster *c, uint8_t provider)
 {
         const struct assignment *a =
@@ -43,8 +44,8 @@ static struct provider_location locate_provider(const struct cluster *c, uint8_t
                                                     (current && target.state == OWNERSHIP_WARM)};
 }
 
-/* Returns whether the node reports that its instance is down or restarting. A new haven-core reports
- * OWNERSHIP_STARTING for a group that has kept running, so that state proves nothing. */
+/* Returns whether the node reports that its instance of the group `provider` is down or restarting. A new
+ * haven-core reports OWNERSHIP_STARTING for a group that has kept running, so that state proves nothing. */
 static bool is_down_on(const struct cluster *c, uint8_t node, uint8_t provider)
 {
         struct group_report h = cluster_group_report(c, node, provider);
@@ -121,7 +122,7 @@ static bool is_moving_away(const struct cluster *c, uint8_t g)
         return a && a->from != NODE_NONE && is_self(c, a->from);
 }
 
-/* Returns why this node must stop the running group, or NULL. */
+/* Returns why the setting `restart-with` requires this node to stop the running group, or NULL. */
 static const char *restart_reason(struct cluster *c, uint8_t g)
 {
         struct provider_digests *known = &c->ownership[g].providers;
@@ -134,15 +135,16 @@ static const char *restart_reason(struct cluster *c, uint8_t g)
                 uint8_t provider = (uint8_t)__builtin_ctzll(left);
                 if (is_provider_down(c, provider))
                         return "a group that it depends on has stopped or is restarting (setting 'restart-with')";
-                /* A dependent that is moving too keeps serving until its own target is ready. */
+                /* If this group is moving too, it is not stopped here. It keeps serving until its own target
+                 * node is ready. */
                 if (!c->settings->group[provider].everywhere && locate_provider(c, provider).moving &&
                     !is_moving_away(c, g))
                         return "a group that it depends on is moving to another node (setting 'restart-with')";
         }
         struct provider_digests now = restart_with_provider_digests(c, g);
-        /* If the set of providers has changed, the recorded epochs cannot be compared, so record the present
-         * ones. This happens if a reload has changed the setting, or if this haven-core has adopted the
-         * group. */
+        /* If the set of groups in `restart-with` has changed, the recorded epochs cannot be compared, so
+         * record the present ones. This happens if a reload has changed the setting, or if this haven-core
+         * has adopted the group. */
         if (now.groups != known->groups)
                 *known = now;
         return now.epochs == known->epochs
@@ -160,8 +162,9 @@ void restart_with_stop_if_needed(struct cluster *c, uint8_t g)
 
 const char *restart_with_frozen_reason(struct cluster *c, uint8_t g)
 {
-        /* A provider that was frozen together with the dependent may resume too, so its failover proves
-         * nothing yet. The dependent cannot resume before the provider has (setting `after`). */
+        /* Keep the group frozen while a group in its `restart-with` is frozen here too. That group's failover
+         * may still be canceled, and then no restart is needed. This group cannot resume before that one has
+         * (setting `after`). */
         for (uint64_t left = c->settings->group[g].restart_with; left; left &= left - 1) {
                 uint8_t provider = (uint8_t)__builtin_ctzll(left);
                 const struct group_ownership *t = &c->ownership[provider];
@@ -183,8 +186,7 @@ void restart_with_on_provider_resumed(struct cluster *c, uint8_t provider, struc
         }
 }
 
-/* Returns a bit for the state of the group on the node. A frozen group has the bit FROZEN_STATE_BIT
- * instead. */
+/* state_bit() returns this bit for a frozen group, in place of the bit for the group's ownership state. */
 #define FROZEN_STATE_BIT (1U << 31)
 static unsigned state_bit(const struct cluster *c, uint8_t node, uint8_t g)
 {
@@ -193,8 +195,8 @@ static unsigned state_bit(const struct cluster *c, uint8_t node, uint8_t g)
         return h.freeze == FREEZE_DONE && h.state == OWNERSHIP_STARTING ? FROZEN_STATE_BIT : 1U << h.state;
 }
 
-/* Returns whether a dependent is in one of the `states` (a mask). Nodes with a different configuration are
- * skipped, because they might lack the setting. */
+/* Returns whether any group that names `provider` in `restart-with` is in one of the `states` (a mask). Nodes
+ * with a different configuration are skipped, because they might lack the setting. */
 static bool has_dependent_in_states(const struct cluster *c, uint8_t provider, unsigned states)
 {
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
@@ -221,7 +223,8 @@ bool restart_with_delays_stop(const struct cluster *c, uint8_t provider)
 }
 
 /* Decides whether this node tells its peers that the provider is restarting. A restart can be over before a
- * heartbeat gets through, so the node keeps reporting it until the dependents have begun to stop. */
+ * heartbeat gets through, so the node keeps reporting it until the groups that name the provider in
+ * `restart-with` have begun to stop. */
 void restart_with_update_announcement(struct cluster *c, uint8_t provider)
 {
         struct group_ownership *t = &c->ownership[provider];

@@ -1,6 +1,7 @@
 /* Start and stop order of groups (setting `after`): a dependent group starts after the groups that it depends
  * on, and stops before them. The functions in this file only delay starts and stops, and never cause one. The
- * order applies to the exclusive part of a group; warm services may run earlier and later. */
+ * order applies to the resources that run on only one node at a time. Warm services, which may also run on a
+ * standby node, can start earlier and stop later. */
 #include "cluster/cluster_internal.h"
 #include "cluster/groups/policies.h"
 
@@ -33,8 +34,8 @@ static bool is_started(const struct cluster *c, uint8_t g)
 }
 
 /* Returns whether a detached node has left the group running. A node detaches only while the groups that it
- * owns are started. With `instances`, the node may have been a spare, and another node starts an instance in
- * its place. */
+ * owns are started. The result is false for a group with `instances`: the detached node may not have had an
+ * instance, and if it had one, another node starts an instance in its place. */
 static bool is_running_detached(const struct cluster *c, uint8_t g)
 {
         const struct assignment *a = group_assignment(c, g);

@@ -6,7 +6,8 @@
  * While such a group is held, this node therefore accepts no more leases. When the current lease expires, the
  * supervisor releases all resources that are listed in shared memory, and ends this haven-core. The next
  * haven-core finds that the group is not held, and reports it as released, so that other nodes may start it
- * (rule 17). Sealed epochs stay sealed in case the group is configured again (rule 12). */
+ * (rule 17). The node remembers which epochs it must never start again, in case the group is configured again
+ * (rule 12). */
 #include "cluster/cluster_internal.h"
 
 #include <assert.h>

@@ -16,7 +16,7 @@ static struct assignment *edit_group(struct cluster *c, uint8_t g)
 {
         struct assignment *a = maintenance_add_group(document_edit(c), &c->settings->group[g]);
 
-        assert(a); /* The document has space for as many groups as a configuration can have. */
+        assert(a); /* The replicated state has space for as many groups as a configuration can have. */
         if (is_lock(c, g))
                 memcpy(a->lock, c->settings->group[g].name, sizeof(a->lock));
         return a;
@@ -34,8 +34,8 @@ static void add_unconfirmed_stop(struct cluster *c, struct assignment *a, uint8_
                                  struct epoch epoch)
 {
         if (a->unconfirmed_count == UNCONFIRMED_STOPS_MAX) {
-                /* Dropping the oldest debt could lead to a second owner. Replace only debts of the same node,
-                 * and keep all others. */
+                /* The list is full. Dropping another node's record could let the group start while that node
+                 * still runs it. Therefore replace only records of the same node. */
                 for (uint8_t i = 0; i < a->unconfirmed_count; i++)
                         if (a->unconfirmed[i].node == node)
                                 a->unconfirmed[i] =
@@ -93,7 +93,8 @@ static bool has_source_released(const struct cluster *c, uint8_t g, const struct
 }
 
 /* Clears `from` when the source of a switchover has released the group. If the source has failed instead and
- * its lease has expired, or if it has frozen the group, replaces `from` with a debt. */
+ * its lease has expired, or if it has frozen the group, clears `from` too, but records an unconfirmed stop
+ * for the source. */
 static void update_switchover_source(struct cluster *c, uint8_t g, const struct assignment *a)
 {
         uint8_t from = a->from;
@@ -105,8 +106,8 @@ static void update_switchover_source(struct cluster *c, uint8_t g, const struct 
                 edit_group(c, g)->from = NODE_NONE;
         } else if ((failed || freeze_source_is_frozen(c, g, a)) && leader_can_add_unconfirmed_stop(a, from)) {
                 struct assignment *edit = edit_group(c, g);
-                /* The boot under which the source held the group is not recorded, but it cannot be later than
-                 * the newest known one. */
+                /* The source's boot counter at the time when it held the group is not recorded. Use the
+                 * highest known counter, which is an upper bound. */
                 uint64_t boot = cluster_node_boot_count(c, from), known = c->state.document.member[from].boot;
                 add_unconfirmed_stop(c, edit, from, boot > known ? boot : known, edit->from_epoch);
                 if (epoch_compare(edit->from_epoch, edit->epoch) <= 0)
@@ -142,7 +143,9 @@ static bool resolve_split_brain(struct cluster *c, uint8_t g, const struct assig
                 if (!peer_holds_epoch(c, d.node, g, d.epoch) || cluster_node_boot_count(c, d.node) != d.boot)
                         continue;
                 if (cluster_group_report(c, d.node, g).freeze != FREEZE_NONE)
-                        continue; /* The group does not run there, so rule 42 applies. */
+                        /* The group is frozen on that node, so this is no split brain. freeze_hand_back()
+                         * decides whether the group returns there (rule 42). */
+                        continue;
                 if (eligibility_of_node(c, g, d.node) != ELIGIBILITY_OK &&
                     eligibility_of_node(c, g, d.node) != ELIGIBILITY_MAINTENANCE)
                         /* The former owner runs the group but is not eligible, so the newer owner keeps
@@ -175,8 +178,8 @@ void leader_resolve_split_before_commit(struct cluster *c)
         }
 }
 
-/* Cancels an operator's move to `node` for the group and for those that run with it, because the group has
- * failed there or the node has failed. */
+/* Cancels an operator's move to `node` for the group and for the groups that are colocated with it. Called
+ * when the group has failed on that node, or the node has failed. */
 static void clear_move_target(struct cluster *c, uint8_t g, uint8_t node)
 {
         uint64_t unit = c->settings->group[g].with | 1ULL << g;
@@ -298,7 +301,8 @@ static bool is_switchover_declined(const struct cluster *c, uint8_t g, const str
         return false;
 }
 
-/* Returns whether the frozen owner has stopped the group during a handback, and the successor runs it. */
+/* Returns whether the return of a frozen group to its former owner has failed: that owner has stopped the
+ * group instead of resuming it, and the node that was taking over still holds it. */
 static bool handback_has_failed(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
         return freeze_is_handback(a) && peer_has_released(c, a->owner, g, a->owner_boot, a->epoch) &&
@@ -336,8 +340,9 @@ void leader_begin_switchover(struct cluster *c, uint8_t g, uint8_t to, enum plac
         leader_assign_group(c, g, to, why);
 }
 
-/* Frees an entry if the document is full, and returns whether one is free. Groups that were removed from the
- * configuration keep their entry, with their last epoch, until the space is needed. */
+/* Frees a group entry if the replicated state has no free one, and returns whether an entry is free now.
+ * Groups that were removed from the configuration keep their entry, with their last epoch, until the space is
+ * needed. */
 static bool ensure_free_entry(struct cluster *c)
 {
         struct document *d = &c->state.document;
@@ -361,7 +366,8 @@ const struct assignment *leader_find_or_add_group(struct cluster *c, uint8_t g)
                 return a;
         if (c->settings->group[g].initial == CLUSTER_INITIAL_MAINTENANCE &&
             !leader_require_feature_level(c, FEATURE_MAINTENANCE))
-                return NULL; /* An older release would start the group. */
+                /* A node with an older release would ignore the maintenance and start the group. */
+                return NULL;
         if (detach_blocking_node(c, g) != NODE_NONE)
                 return NULL;
         if (ensure_free_entry(c))
@@ -372,9 +378,10 @@ const struct assignment *leader_find_or_add_group(struct cluster *c, uint8_t g)
         return NULL;
 }
 
-/* The group is not placed if it has just been returned to its owner from before a network partition, is being
- * migrated, or is suspended. Nor is it placed while it runs everywhere or is changing back to a single owner.
- * A group that is to run everywhere is still placed until no owner and no debt is left. */
+/* Returns false if the caller must not choose a node for the group now. This applies if the group has just
+ * been returned to a former owner, is being migrated, or is suspended for maintenance. It also applies while
+ * the group runs everywhere or is changing back to a single owner. For a group that is changing to
+ * `everywhere`, the result is true until it has no owner and no unconfirmed stop. */
 bool leader_reconcile_group(struct cluster *c, uint8_t g, const struct assignment *a)
 {
         bool everywhere = c->settings->group[g].everywhere, suspended = maintenance_is_suspended(c, g);

@@ -3,8 +3,9 @@
  * failover. */
 #include "cluster/cluster_internal.h"
 
-/* A probe begins at most this long before the failure timeout expires. With a long `dead`, the result of an
- * earlier probe would be outdated by the time of the failover. */
+/* The probe for other hosts that use a group's virtual IPs begins at most this long before the failure
+ * timeout expires. With a long timeout, the result of an earlier probe would be outdated by the time of the
+ * failover. */
 #define PROBE_LEAD_TIME span_s(1)
 
 static span probe_start_delay(const struct cluster *c)
@@ -30,7 +31,8 @@ static const struct assignment *failover_candidate(const struct cluster *c, uint
         return a;
 }
 
-/* Starts probes for the groups that would fail over to this node if all silent nodes were offline. */
+/* Starts probing for address conflicts of the groups that would fail over to this node if all silent nodes
+ * were offline. */
 static void start_probes(struct cluster *c)
 {
         struct placement_query q;

@@ -1,8 +1,8 @@
 /* Determines each node's eligibility for each group, which is the input for placement (placement.h). */
 #include "cluster/cluster_internal.h"
 
-/* Returns whether the node is online: it is this node, or a proven message from it arrived within the failure
- * timeout. */
+/* Returns whether the node is online. This node always is. A peer is online if, within the failure timeout,
+ * it has sent a message that proves that it hears this node. */
 bool peer_is_online(const struct cluster *c, uint8_t node)
 {
         return is_self(c, node) || peer_heard_within(c, node, c->timing.dead);
@@ -89,9 +89,9 @@ enum eligibility eligibility_of_node(const struct cluster *c, uint8_t g, uint8_t
 }
 
 /* Returns whether the node has been stable for long enough to allow a failback. Each further failure within
- * ten minutes doubles the wait, so that a flapping node causes few moves (docs/safety.md, I5). For the same
- * reason, the node must also wait after its penalty has decreased, that is, after one of its health checks
- * has recovered. */
+ * ten minutes doubles the wait, so that a flapping node causes few moves (docs/safety.md, invariant I5). For
+ * the same reason, the node must also wait after its penalty has decreased, that is, after one of its health
+ * checks has recovered. */
 static bool is_stable_for_failback(const struct cluster *c, const struct cluster_group *g, uint8_t node)
 {
         const struct peer *p = &c->peer[node];
@@ -112,7 +112,8 @@ static bool is_stable_for_failback(const struct cluster *c, const struct cluster
         return p->up && instant_reached(c->now, instant_add(p->up_since, wait));
 }
 
-/* Returns whether the group, or one that runs with it, has recently been disturbed on the node too often. */
+/* Returns whether the node has recently lost its network or its lease too often while it held the group or a
+ * colocated group. */
 static bool is_flapping(const struct cluster *c, uint8_t g, uint8_t node)
 {
         for (uint64_t unit = c->settings->group[g].with | 1ULL << g; unit; unit &= unit - 1)

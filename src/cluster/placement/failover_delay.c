@@ -5,9 +5,10 @@
 /* The number of heartbeat intervals within which a running node is heard after a disturbance has ended. */
 #define RECONNECT_HEARTBEATS 3
 
-/* If this node was without a lease too, the disturbance may have affected the whole cluster, and the owner
- * may be about to return. The wait is no longer than the time without a lease. That time is normally zero
- * when only the owner fails, except with the fence arbiter, which has then powered the owner off. */
+/* Delays failovers briefly after this node has regained its own lease. The disturbance may then have affected
+ * the whole cluster, and an unreachable owner may be about to return. The delay is no longer than the time
+ * for which this node had no lease, which is normally zero when only the owner has failed. There is no delay
+ * with the fence arbiter, which has powered the owner off by then. */
 void failover_delay_track_lease(struct cluster *c)
 {
         if (!instant_before(c->now, c->shared.lease_end)) {

@@ -3,8 +3,10 @@
  * carrier on any node, and the lost lease of this node. */
 #include "cluster/freeze/freeze.h"
 
-#define FIRST_DELAY       span_s(2)   /* after the second disturbance; each further one doubles the delay */
-#define COUNT_RESET_AFTER span_s(600) /* the count starts over after this long without a disturbance */
+/* failback delay after a node's second disturbance; each further one doubles the delay */
+#define FIRST_DELAY span_s(2)
+/* a node's count of disturbances is reset after this long without one */
+#define COUNT_RESET_AFTER span_s(600)
 
 void flapping_track(struct cluster *c, uint8_t g, uint8_t node, bool disturbed, bool holds)
 {
@@ -14,7 +16,8 @@ void flapping_track(struct cluster *c, uint8_t g, uint8_t node, bool disturbed, 
                 return;
         if (disturbed && instant_reached(c->now, instant_add(f->changed, COUNT_RESET_AFTER)))
                 f->count = 0;
-        /* A disturbance of a standby node costs clients nothing, so it only restarts the delay. */
+        /* Count the disturbance only if the node holds the group. Otherwise clients are not affected, and the
+         * failback delay merely starts again. */
         if (disturbed && holds && f->count < FLAPS_MAX)
                 f->count++;
         f->disturbed = disturbed;

@@ -25,8 +25,9 @@ struct document *document_edit(struct cluster *c)
         return d;
 }
 
-/* Returns the epoch for the version that is being created. Epochs must never repeat. After a network
- * partition, two leaders may share a term, so the number includes the author's index. */
+/* Returns the epoch for assignments in the version of the replicated state that is being created. Epochs must
+ * never repeat. After a network partition, two leaders may share a term, so the epoch includes the leader's
+ * node index. */
 struct epoch leader_next_epoch(struct cluster *c)
 {
         struct version v = document_edit(c)->version;
@@ -146,8 +147,9 @@ static bool has_pending_switchover(const struct cluster *c, uint64_t unit, uint8
         return false;
 }
 
-/* Returns whether an owner is starting a group of the unit by requests to a cloud provider. A failback must
- * not interrupt that start, because the owner's request could complete after that of the next owner. */
+/* Returns whether an owner is starting one of the colocated groups in the mask `unit` by requests to a cloud
+ * provider. A failback must not interrupt that start, because the owner's request could complete after that
+ * of the next owner. */
 static bool has_cloud_start_in_progress(const struct cluster *c, uint64_t unit)
 {
         for (; unit; unit &= unit - 1) {
@@ -159,9 +161,9 @@ static bool has_cloud_start_in_progress(const struct cluster *c, uint64_t unit)
         return false;
 }
 
-/* Returns whether the unit may move to its target now. The groups that it must not share the node with, or
- * whose capacity it needs, must have left first. A unit that does not have to leave its node waits until all
- * of its groups can move. */
+/* Returns whether the colocated groups in the mask `unit` may move to their target node now. Groups that must
+ * not share a node with them, or whose capacity they need, must have left the target first. An optional move
+ * (a failback or `haven move`) also waits until all groups in the mask can move. */
 static bool may_move_now(const struct cluster *c, const struct placement_query *q, uint64_t unit,
                          const struct placement *p)
 {
@@ -192,11 +194,14 @@ static void place_group(struct cluster *c, const struct placement_query *q, uint
                  * it. */
                 to = NODE_NONE;
         if (idle) {
-                /* A node that is still freezing the group may be about to get its epoch back. */
+                /* Do not issue a new epoch while the target node is still freezing the group. That node may
+                 * soon be able to resume the group under its old epoch. */
                 if (to == NODE_NONE || cluster_group_report(c, to, g).freeze == FREEZE_PENDING ||
                     should_await_preferred_node(c, q, p))
                         return;
-                /* If no node was ready, the source of a failed switchover may still be running the group. */
+                /* If the group has waited because no node was ready, the source of a failed switchover may
+                 * still be running it. If that source is the target now, cancel the switchover instead of
+                 * restarting the group. */
                 bool waited = c->tracking[p->main_group].ready_since.us != INSTANT_LONG_AGO.us;
                 if (!waited || !freeze_is_supported(c) || !leader_cancel_switchover(c, g, to))
                         leader_assign_group(c, g, to, p->reason);
@@ -219,7 +224,7 @@ void leader_assign_lock(struct cluster *c, uint8_t g, uint8_t to, enum placement
 {
         struct placement p = {.to = to, .reason = why, .main_group = g, .unit = 1ULL << g};
 
-        /* Only a group without a node list can be placed without a placement query. */
+        /* A lock has no node list, so place_group() does not use the placement query, which may be NULL. */
         assert(c->settings->group[g].node_count == 0);
         place_group(c, NULL, g, &p, true);
 }
@@ -234,7 +239,7 @@ static bool is_frozen_on(const struct cluster *c, uint64_t unit, uint8_t node)
         return false;
 }
 
-/* Places the groups of a unit, which either all move or all wait. */
+/* Applies the placement `p` to the colocated groups in the mask `unit`, which either all move or all wait. */
 static void place_unit(struct cluster *c, const struct placement_query *q, uint64_t unit,
                        const struct placement *p)
 {
@@ -244,7 +249,8 @@ static void place_unit(struct cluster *c, const struct placement_query *q, uint6
                 return;
         if (failure_policy_forbids_move(c, unit, p->reason))
                 return;
-        /* A move would end the epoch of a frozen group that may be about to be handed back (rule 42). */
+        /* The group is frozen on the target node, and its failover may be about to be canceled (rule 42). Do
+         * not begin an ordinary move, which would keep the group from resuming under its old epoch. */
         if (p->to != NODE_NONE && is_frozen_on(c, unit, p->to) &&
             (p->reason == PLACEMENT_FAILBACK || freeze_awaits_successor(c, p->main_group, p->to)))
                 return;
@@ -297,7 +303,9 @@ void leader_make_decisions(struct cluster *c)
          * to this node. */
         if (c->weakly_elected && instant_before(c->now, c->failover_after))
                 return;
-        bool listens = instant_before(c->now, c->listen_until) && arbiter_may_be_split(c); /* rule 47 */
+        /* Rule 47: after a loss of the network, first listen for a leader on the other side of a possible
+         * partition. */
+        bool listens = instant_before(c->now, c->listen_until) && arbiter_may_be_split(c);
         if (!c->state.document.maintenance && !listens)
                 update_assignments(c);
         /* Locks are also granted during maintenance, because programs keep running. */

@@ -91,22 +91,23 @@ const char *placement_reason_text(enum placement_reason r)
 
 #define BIT(i) (1ULL << (i))
 
-/* A set of groups that is placed as a whole. */
+/* A set of groups that must run on the same node, and are therefore placed together. */
 struct colocation_unit {
         uint64_t groups;
         uint8_t main_group;
-        uint8_t owner;       /* the node that currently owns the unit, or NODE_NONE */
+        uint8_t owner;       /* the node that currently owns these groups, or NODE_NONE */
         uint8_t move_target; /* the target of `haven move`, or NODE_NONE */
         int16_t priority;
-        bool in_maintenance; /* one of its resources is in maintenance */
+        bool in_maintenance; /* a resource of one of the groups is in maintenance */
         enum { RANK_ELIGIBLE, RANK_DEGRADED, RANK_NOT_READY, RANK_INELIGIBLE } rank;
 };
 
-/* The groups on each node while the units are placed one after another. */
+/* The working state of placement_compute(), which places one set of colocated groups after another. */
 struct placement_context {
         const struct placement_query *q;
-        uint64_t placed[CLUSTER_NODES_MAX]; /* groups that this computation has placed there */
-        /* groups that are not placed yet, and whose current owner is this node and is still eligible */
+        uint64_t placed[CLUSTER_NODES_MAX]; /* for each node, the groups that have been placed on it so far */
+        /* For each node, the groups that it currently owns and is still eligible for, but that have not been
+         * placed yet. */
         uint64_t resident[CLUSTER_NODES_MAX];
         uint8_t unit_count;
         struct colocation_unit unit[CLUSTER_GROUPS_MAX];
@@ -209,7 +210,8 @@ enum eligibility placement_unit_eligibility(const struct placement_query *q, uin
         return worst;
 }
 
-/* Returns the group whose node list, failback setting and name count for the whole unit. */
+/* Returns the one among the colocated `groups` whose node list, failback setting and name apply to all of
+ * them. */
 static uint8_t find_main_group(const struct cluster_settings *s, uint64_t groups)
 {
         uint8_t lead = (uint8_t)__builtin_ctzll(groups);
@@ -269,15 +271,15 @@ static void add_unit(struct placement_context *s, struct colocation_unit u)
 
 /* --- Choosing a node --- */
 
-/* Returns whether the unit fits on the node without displacing another unit. */
+/* Returns whether the colocated groups `u` fit on the node without displacing other groups. */
 static bool fits_without_displacing(const struct placement_context *s, const struct colocation_unit *u,
                                     uint8_t node)
 {
         return placement_unit_fits(s->q, u->groups, s->placed[node] | s->resident[node], node, NULL);
 }
 
-/* Returns whether the unit fits on the node if it displaces the units that come later in the order of
- * placement. */
+/* Returns whether the colocated groups `u` fit on the node if they displace the groups that come later in the
+ * order of placement. */
 static bool fits_by_displacing(const struct placement_context *s, const struct colocation_unit *u,
                                uint8_t node)
 {
@@ -292,7 +294,8 @@ static bool always_fits(const struct placement_context *s, const struct colocati
 typedef bool capacity_check_fn(const struct placement_context *s, const struct colocation_unit *u,
                                uint8_t node);
 
-/* Returns the score of the i-th node in the list of `lead`. Callers break ties by the order of the list. */
+/* Returns the preference score of the i-th node in the node list of the group `lead`. Callers break ties by
+ * the order of the list. */
 static int32_t preference_score(const struct placement_context *s, const struct cluster_group *lead,
                                 uint8_t i)
 {
@@ -397,8 +400,8 @@ static void place_unit(struct placement_context *s, const struct colocation_unit
                 ret[__builtin_ctzll(left)] = p;
 }
 
-/* Places a suspended group on its current owner, unless that node is offline. The group thus keeps its share
- * of the node's capacity, whatever its priority is. */
+/* Places a group that is suspended for maintenance on its current owner, unless that node is offline. The
+ * group thus keeps its share of the node's capacity, whatever its priority is. */
 static struct placement keep_in_place(struct placement_context *s, uint8_t g)
 {
         const struct assignment *a = find_assignment(s->q, g);

@@ -26,15 +26,16 @@ enum eligibility {
         ELIGIBILITY_FAILED,           /* the group has failed there; `haven clear` removes the record */
         ELIGIBILITY_STOPPED,          /* the group failed on another node, and has `on-failure = stop` */
         ELIGIBILITY_COMPANION_FAILED, /* an `everywhere` group that this group needs has failed there */
-        /* The node is not in the group's list. It may still be considered, for another group of the same
-         * unit. */
+        /* The node is not in the group's list of nodes. Placement can encounter such a node, because it may
+         * be in the list of a colocated group. */
         ELIGIBILITY_NOT_LISTED,
         ELIGIBILITY_ADDRESS_CONFLICT, /* another host uses the group's address; the start is retried soon */
         ELIGIBILITY_DEGRADED,  /* degraded but usable: a node health check is failing, or a disk is full */
         ELIGIBILITY_NOT_READY, /* not ready yet: it lacks a carrier, an interface or its own address */
         /* The remaining values are for groups with replicated data. */
         ELIGIBILITY_OUT_OF_SYNC, /* the node's copy is not up to date */
-        ELIGIBILITY_PROBING_DATA, /* the node has not examined its data yet; treated as ELIGIBILITY_NOT_READY */
+        /* the node has not examined its copy of the data yet; treated as ELIGIBILITY_NOT_READY */
+        ELIGIBILITY_PROBING_DATA,
         ELIGIBILITY_PRIMARY_EXITED, /* the primary has just exited there; treated as ELIGIBILITY_DEGRADED */
         ELIGIBILITY_OLD_RELEASE,    /* a node runs a release that does not support replicated data */
         ELIGIBILITY_NEVER_PROMOTED, /* its replica is asynchronous, delayed or never promoted */
@@ -59,7 +60,8 @@ struct placement_query {
         const struct document *document;
         uint8_t eligibility[CLUSTER_GROUPS_MAX][CLUSTER_NODES_MAX]; /* enum eligibility */
         uint16_t penalty[CLUSTER_NODES_MAX]; /* how much each node's preference score is lowered */
-        uint64_t stable[CLUSTER_GROUPS_MAX]; /* bit i: node i has been stable long enough for failback */
+        /* per group; bit i: node i has been stable long enough for failback */
+        uint64_t stable[CLUSTER_GROUPS_MAX];
 };
 
 enum placement_reason {
@@ -84,26 +86,25 @@ const char *placement_reason_text(enum placement_reason r);
 struct placement {
         uint8_t to; /* NODE_NONE: the group should have no owner */
         enum placement_reason reason;
-        /* the group whose node list, failback setting and name count for the whole unit */
+        /* the group whose node list, failback setting and name apply to all groups in `unit` */
         uint8_t main_group;
         uint64_t unit; /* the groups that are placed together: this one, and those linked by `with` */
 };
 
-/* Fills one entry of `ret` for each group in the settings. */
+/* Computes on which node each group should run. Fills one entry of `ret` for each group in the settings. */
 void placement_compute(const struct placement_query *q, struct placement ret[static CLUSTER_GROUPS_MAX]);
 
 /* Returns the groups that must be stopped, because an operator has stopped them or a group that they depend
  * on. */
 uint64_t placement_stopped_groups(const struct cluster_settings *settings, const struct document *document);
-/* Returns the unit of `g`: the group itself, and those linked to it by `with` that are neither stopped nor
- * suspended. */
+/* Returns a bit mask of the groups that are placed together with `g`: the group itself, and those linked to
+ * it by `with` that are neither stopped nor suspended for maintenance. */
 uint64_t placement_colocated_groups(const struct placement_query *q, uint8_t g);
-/* Returns the node's eligibility for a whole unit, which is its worst eligibility for any group of the
- * unit. */
+/* Returns the node's worst eligibility for any of the colocated groups in the bit mask `unit`. */
 enum eligibility placement_unit_eligibility(const struct placement_query *q, uint64_t unit, uint8_t node);
-/* Returns whether capacity and `apart` allow `unit` to run on `node` next to the groups `others`. If not,
- * *ret_stranger is the group that the unit must be kept apart from, or CLUSTER_GROUPS_MAX if capacity is
- * lacking. `ret_stranger` may be NULL. */
+/* Returns whether the node's capacity and the setting `apart` allow the groups in the mask `unit` to run on
+ * `node` next to the groups in `others`. If not, *ret_stranger is the group that conflicts by `apart`, or
+ * CLUSTER_GROUPS_MAX if capacity is lacking. `ret_stranger` may be NULL. */
 bool placement_unit_fits(const struct placement_query *q, uint64_t unit, uint64_t others, uint8_t node,
                          uint8_t *ret_stranger);
 /* Returns the capacity that `groups` use on the node, together with the groups that run everywhere. */

@@ -11,8 +11,8 @@
 #include <assert.h>
 
 /* How long a replica may remain in the synchronous set while its data lacks the marker, the value by which
- * haven recognizes the data (K7). A replica normally writes the marker as soon as it learns that it has
- * joined the set. */
+ * haven recognizes the data (replication rule K7). A replica normally writes the marker as soon as it learns
+ * that it has joined the set. */
 #define MARKER_TIMEOUT span_s(5)
 
 static uint64_t node_bit(uint8_t node)
@@ -39,7 +39,7 @@ static bool holds_group(const struct cluster *c, uint8_t g)
 /* --- The owner's requests --- */
 
 /* Sets up the replicas to wait for when this node becomes the primary. From its first write on, the primary
- * waits for all other members of the synchronous set (K4). */
+ * waits for all other members of the synchronous set (replication rule K4). */
 void replication_init_primary(struct cluster *c, uint8_t g)
 {
         struct group_replication *k = &c->replication[g];
@@ -57,10 +57,10 @@ void replication_init_primary(struct cluster *c, uint8_t g)
         k->primary_reported = false;
 }
 
-/* Repeats the previous haven-core's request for a synchronous set (K6). The leader may still accept the old
- * request, so the primary must wait for the replicas in that request, and for those that it was already
- * waiting for. The request gets a new serial number, so that it replaces the old one at whatever point the
- * previous haven-core exited. */
+/* After a restart of haven-core, repeats the last request to the leader to change the set of synchronous
+ * replicas (replication rule K6). The leader may still accept the old request, so the primary must wait for
+ * the replicas in that request, and for those that it was already waiting for. The request gets a new serial
+ * number, so that it replaces the old one at whatever point the previous haven-core exited. */
 void replication_restore_request(struct cluster *c, uint8_t g, const struct sync_set_request *promise)
 {
         struct group_replication *k = &c->replication[g];
@@ -88,7 +88,7 @@ static void request_sync_set(struct cluster *c, uint8_t g, uint64_t set)
 }
 
 /* Applies the committed synchronous set. The primary may wait for fewer replicas only if the committed set
- * answers this node's newest request (K2). Returns true if no request is pending. */
+ * answers this node's newest request (replication rule K2). Returns true if no request is pending. */
 static bool apply_committed_sync_set(struct cluster *c, uint8_t g)
 {
         struct group_replication *k = &c->replication[g];
@@ -117,7 +117,7 @@ static bool is_group_member(const struct cluster *c, uint8_t g, uint8_t node)
         return is_in_node_list(group, node) && !(c->settings->vacant & node_bit(node));
 }
 
-/* Returns whether the node's replica is configured never to be synchronous (K9). */
+/* Returns whether the node's replica is configured never to be synchronous (replication rule K9). */
 static bool is_asynchronous(const struct cluster *c, uint8_t g, uint8_t node)
 {
         return c->settings->group[g].asynchronous & node_bit(node);
@@ -129,15 +129,16 @@ static bool is_leaving(const struct cluster *c, uint8_t node)
 }
 
 /* Returns whether the node must be removed from the synchronous set. A replica that does not respond is
- * removed after the failure timeout. A replica whose data lacks the marker (K7) is removed after the failure
- * timeout or MARKER_TIMEOUT, whichever is longer. */
+ * removed after the failure timeout. A replica whose data lacks the marker by which haven recognizes the
+ * group's data (replication rule K7) is removed after the failure timeout or MARKER_TIMEOUT, whichever is
+ * longer. */
 static bool is_replica_lost(const struct cluster *c, uint8_t g, uint8_t node)
 {
         const struct group_replication *k = &c->replication[g];
 
         if (!is_group_member(c, g, node) || is_asynchronous(c, g, node) || is_leaving(c, node))
                 return true;
-        /* Do not wait for the previous owner, which must first stop its engine and restart it as a
+        /* Do not wait for the previous owner, which must first stop its database server and restart it as a
          * replica. */
         if (node == k->former_owner && !(k->report.responsive & node_bit(node)))
                 return true;
@@ -184,18 +185,18 @@ static uint64_t find_join_candidates(const struct cluster *c, uint8_t g)
         return joining;
 }
 
-/* Returns the joining replicas that may now enter the synchronous set (K1). Such a replica meets three
- * conditions:
+/* Returns the joining replicas that may now enter the synchronous set (replication rule K1). Such a replica
+ * meets three conditions:
  *  - The primary has been waiting for the replica throughout its current attempt to join.
  *  - The replica has confirmed all earlier writes.
  *  - The replica's node has the committed version, and so knows that it was outside the set.
- *    Only then may its data receive a new marker (K7). */
+ *    Only then may its data receive a new marker, the value by which haven recognizes the group's data (rule K7). */
 static uint64_t find_caught_up_replicas(const struct cluster *c, uint8_t g)
 {
         const struct group_replication *k = &c->replication[g];
         uint64_t found = 0;
 
-        /* Consider only replicas that the engine has already been told about. For a replica that began to
+        /* Consider only replicas that haven-data has already been told about. For a replica that began to
          * join in this step, the entry in `join_revision` still belongs to an earlier attempt. */
         uint64_t told = k->joining & k->instructions.may_join;
 
@@ -218,8 +219,8 @@ static void update_sync_set_request(struct cluster *c, uint8_t g)
         if (!k->primary_reported || c->ownership[g].state == OWNERSHIP_STOPPING ||
             c->ownership[g].state == OWNERSHIP_STOP_FAILED)
                 return;
-        /* A frozen primary is cut off itself. If it dropped its replicas, it would return as the only node
-         * that can run the group. */
+        /* Keep all replicas while the primary is frozen, because it is this node that has lost contact. If it
+         * removed them from the synchronous set, no other node could run the group afterwards. */
         if (c->ownership[g].freezing.phase != FREEZE_NONE) {
                 for (uint8_t i = 0; i < c->settings->node_count; i++)
                         k->responded_at[i] = k->marked_at[i] = c->now;
@@ -237,7 +238,8 @@ static void update_sync_set_request(struct cluster *c, uint8_t g)
 /* --- This node's own copy --- */
 
 /* Sets `was_out_of_sync` when this node sees that it is outside the synchronous set. If the node is in the
- * set later, it must have joined with its present data, so that data may receive the marker (K7).
+ * set later, it must have joined with its present data, so that data may receive the marker that identifies a
+ * valid copy (replication rule K7).
  *
  * Only a version that a current leader has committed proves that the node is outside the set. The version on
  * this node's disk may date from before the node joined the set, and the data may have been replaced since. A
@@ -306,12 +308,12 @@ void replication_update_groups(struct cluster *c)
 
 /* --- Instructions for the engine --- */
 
-/* Returns the node to replicate from (K8). During a switchover, this is the old owner until it has released
- * the group.
+/* Returns the node to replicate from (replication rule K8). During a switchover, this is the old owner until
+ * it has released the group.
  *
- * The replica switches to a new primary only when the version that names it is on this node's disk. If the
- * node forgot that version in a crash, it would return to the old primary and discard writes that it has
- * confirmed to the new one. */
+ * The replica switches to a new primary only when the version of the replicated state that names that primary
+ * is on this node's disk. If the node forgot that version in a crash, it would return to the old primary and
+ * discard writes that it has confirmed to the new one. */
 static uint8_t choose_upstream_node(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
         const struct replication_instructions *said = &c->replication[g].instructions;
@@ -323,10 +325,11 @@ static uint8_t choose_upstream_node(const struct cluster *c, uint8_t g, const st
         return is_self(c, a->owner) ? NODE_NONE : a->owner;
 }
 
-/* Returns whether this node's data may receive the group's first marker (K7). Only the first primary may
- * write that marker, while `initial_data` in the replicated state still allows it. This node must also hold
- * the group under the epoch of `a`. Otherwise the node may know the assignment only from its state file, and
- * its data may have been restored from a backup since. */
+/* Returns whether this node's data may receive the group's first marker, the value by which haven later
+ * detects restored or replaced data (replication rule K7). Only the first primary may write that marker,
+ * while `initial_data` in the replicated state still allows it. This node must also hold the group under the
+ * epoch of `a`. Otherwise the node may know the assignment only from its state file, and its data may have
+ * been restored from a backup since. */
 static bool may_write_first_marker(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
         const struct group_replication *k = &c->replication[g];
@@ -358,7 +361,7 @@ static struct replication_instructions build_instructions(const struct cluster *
         s.asynchronous = c->settings->group[g].asynchronous & ~s.sync_set;
         if (holds_group(c, g)) {
                 /* A node that holds the group must not become a replica, because clients still reach it at
-                 * the group's address (K8). */
+                 * the group's address (replication rule K8). */
                 s.upstream = NODE_NONE;
                 s.wait = k->request.wait | k->joining;
                 s.may_join = k->joining;

@@ -24,8 +24,8 @@ static void append_nodes(const struct cluster *c, uint64_t nodes, char *text, si
         }
 }
 
-/* Returns the node with the highest replication position among those that could take over the group if the
- * loss were accepted, or NODE_NONE. */
+/* Returns the node with the highest replication position among those that could take over the group if an
+ * operator accepted the loss of data, or NODE_NONE. */
 static uint8_t most_advanced_replica(const struct cluster *c, uint8_t g)
 {
         const struct cluster_group *group = &c->settings->group[g];
@@ -49,8 +49,8 @@ static uint8_t most_advanced_replica(const struct cluster *c, uint8_t g)
         return found;
 }
 
-/* Describes the loss if the group continues on `node`. The estimate uses the last positions that the
- * synchronous nodes reported, and they may have advanced further before they fell silent. */
+/* Describes how much data is lost if the group continues on `node`. The estimate uses the last positions that
+ * the synchronous nodes reported, and they may have advanced further before they fell silent. */
 static void append_data_loss(const struct cluster *c, uint8_t g, const struct assignment *a, uint8_t node,
                              char *text, size_t size)
 {
@@ -113,7 +113,7 @@ static void explain_latest_data_unknown(const struct cluster *c, uint8_t g, char
         append_accept_loss_command(c, g, node, text, size);
 }
 
-/* Explains a group whose initial data has not been chosen yet. */
+/* Explains why a group waits when it has not been decided yet which node's data the group starts with. */
 static enum reason_code explain_no_initial_data(const struct cluster *c, uint8_t g, char *text, size_t size)
 {
         uint64_t unheard = 0, with = 0;
@@ -140,7 +140,7 @@ static enum reason_code explain_no_initial_data(const struct cluster *c, uint8_t
 }
 
 /* Explains the case in which an online replica has all acknowledged writes, but only an operator may promote
- * it (K10). Returns false if there is no such replica. */
+ * it (replication rule K10). Returns false if there is no such replica. */
 static bool explain_manual_promotion(const struct cluster *c, uint8_t g, const struct assignment *a,
                                      char *text, size_t size)
 {

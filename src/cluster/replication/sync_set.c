@@ -39,9 +39,10 @@ static bool may_keep_group(const struct cluster *c, uint8_t g, const struct assi
                cluster_group_report(c, node, g).state <= OWNERSHIP_STARTED;
 }
 
-/* Returns whether the node must not be promoted, because its replica is configured that way (K10). There are
- * two exceptions. A node that is already the primary may remain the primary. The only node with the latest
- * data may also be promoted, because it was the primary before or an operator has chosen it. */
+/* Returns whether the node must not be promoted, because its replica is configured that way (replication rule
+ * K10). There are two exceptions. A node that is already the primary may remain the primary. The only node
+ * with the latest data may also be promoted, because it was the primary before or an operator has chosen
+ * it. */
 static bool is_promotion_forbidden(const struct cluster *c, uint8_t g, const struct assignment *a,
                                    uint8_t node)
 {
@@ -51,7 +52,8 @@ static bool is_promotion_forbidden(const struct cluster *c, uint8_t g, const str
 }
 
 /* Returns ELIGIBILITY_OK if the node's copy of the data allows it to become the primary, and otherwise the
- * obstacle (K3, K7 and K10). */
+ * obstacle. The copy must have every acknowledged write, must not have been replaced, and must not be
+ * excluded from promotion (replication rules K3, K7 and K10). */
 enum eligibility replication_eligibility(const struct cluster *c, uint8_t g, const struct assignment *a,
                                          uint8_t node)
 {
@@ -114,7 +116,7 @@ static void set_data_source(struct cluster *c, uint8_t g, uint8_t node, enum ini
 
         a->sync_set = node_bit(node);
         a->initial_data = begin;
-        a->serial++; /* Invalidate all earlier requests. */
+        a->serial++; /* Invalidate all earlier requests to change the synchronous set. */
         cluster_log(c, EVENT_REPLICATION, CODE_DATA_SOURCE_CHOSEN, c->settings->group[g].name,
                     "the group now uses %s %s",
                     begin == INITIAL_DATA_EMPTY ? "new, empty data created on" : "the existing data on",
@@ -158,7 +160,7 @@ static void choose_initial_data(struct cluster *c, uint8_t g, const struct assig
 }
 
 /* Applies the owner's request to change the synchronous set. Only the owner may make a request, only for its
- * current epoch, and each request is applied once (K2, K6). */
+ * current epoch, and each request is applied once (replication rules K2 and K6). */
 static void apply_sync_set_request(struct cluster *c, uint8_t g, const struct assignment *a)
 {
         struct replica_report said = replication_node_report(c, a->owner, g);
@@ -180,10 +182,10 @@ static void apply_sync_set_request(struct cluster *c, uint8_t g, const struct as
                             "the copy on %s is in sync", cluster_node_name(c, (uint8_t)__builtin_ctzll(new)));
 }
 
-/* Clears the synchronous sets, because this new leader's replicated state may be outdated (K3). The leader
- * was elected with an arbiter that stores no state, so other nodes may have accepted writes without it. An
- * operator must then choose the data. Groups that this node has been running all along are exempt, because no
- * other node can have taken them over. */
+/* Clears the synchronous sets, because this new leader's replicated state may be outdated (replication rule
+ * K3). The leader was elected with an arbiter that stores no state, so other nodes may have accepted writes
+ * without it. An operator must then choose the data. Groups that this node has been running all along are
+ * exempt, because no other node can have taken them over. */
 void replication_clear_sync_sets(struct cluster *c)
 {
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
@@ -194,7 +196,7 @@ void replication_clear_sync_sets(struct cluster *c)
                     hold == OWNERSHIP_STARTED)
                         continue;
                 a->sync_set = 0;
-                a->serial++; /* Invalidate all earlier requests. */
+                a->serial++; /* Invalidate all earlier requests to change the synchronous set. */
                 cluster_log(
                         c, EVENT_REPLICATION, CODE_DATA_IN_DOUBT, c->settings->group[g].name,
                         "it is unknown which node has the latest data, because other nodes might have accepted writes while this node was offline; 'haven status' shows what the group is waiting for");
@@ -202,8 +204,9 @@ void replication_clear_sync_sets(struct cluster *c)
 }
 
 /* Returns whether the initialization of the data is complete. This is the case when the primary's data has
- * the marker, or when a replica has joined. The caller then resets `begin`, which lets the first owner start
- * with unmarked data. Otherwise any data that this owner had later could replace the data of the replicas. */
+ * the marker by which haven recognizes it, or when a replica has joined. The caller then resets
+ * `initial_data`, which ends the first owner's permission to start with unmarked data. If that permission
+ * remained, data that was later restored on this owner could overwrite the replicas. */
 static bool is_data_initialized(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
         bool alone = (a->sync_set & (a->sync_set - 1)) == 0;

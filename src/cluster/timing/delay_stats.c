@@ -2,7 +2,7 @@
  * (delay_stats.h). */
 #include "cluster/timing/delay_stats.h"
 
-/* The values of `dead` that tuning chooses from, in milliseconds. Round numbers are familiar to operators,
+/* The failure timeouts that tuning chooses from, in milliseconds. Round numbers are familiar to operators,
  * and keep the choice from changing with every fluctuation of the network. */
 static const uint16_t timeout_steps_ms[] = {30, 40, 60, 80, 100, 150, 170, 200, 300, 500, 700, 1000};
 
@@ -62,13 +62,13 @@ static uint64_t integer_sqrt(uint64_t x)
         return r;
 }
 
-/* Returns the statistics of a source over all periods. expected_worst_delay() derives the worst expected
- * delay from them as follows.
+/* Returns the statistics of one source of delays over all periods. expected_worst_delay() derives the worst
+ * expected delay from them as follows.
  *
- * The maxima of the rounds are assumed to follow a Gumbel distribution, whose tail resembles that of idle
- * networks and schedulers. Ten years have 3e7 rounds, so once in that time a round's maximum is 13 standard
- * deviations above the mean. If the real tail is heavier, it first shows up as a single outlier. The estimate
- * is therefore at least twice the worst delay that has been seen. */
+ * The worst delays of the ten-second sampling intervals (rounds) are assumed to follow a Gumbel distribution,
+ * whose tail resembles that of idle networks and schedulers. Ten years have 3e7 rounds, so once in that time
+ * a round's maximum is 13 standard deviations above the mean. If the real tail is heavier, it first shows up
+ * as a single outlier. The estimate is therefore at least twice the worst delay that has been seen. */
 static struct delay_period merge_periods(const struct delay_source *s, uint32_t at)
 {
         struct delay_period all = {.worst = s->worst, .node = s->node, .when = s->when};

@@ -5,7 +5,8 @@
 
 #include <string.h>
 
-#define GAP_RETENTION span_s(8 * 86400LL) /* as for the delays of delay_stats.h */
+/* how long a heartbeat gap is remembered; the same as for the delays of delay_stats.h */
+#define GAP_RETENTION span_s(8 * 86400LL)
 
 static const uint16_t timeouts_ms[LONG_TIMEOUT_COUNT] = {1000, 1500, 2000, 3000, 5000, 7000, 10000};
 
@@ -18,7 +19,8 @@ span pauses_timeout_at_most(span most)
         return found;
 }
 
-/* Returns the index of the timeout that the gap needs, or LONG_TIMEOUT_COUNT if none suffices. */
+/* Returns the index in timeouts_ms[] of the shortest failure timeout that tolerates the heartbeat gap, or
+ * LONG_TIMEOUT_COUNT if none does. */
 static size_t timeout_index(span gap)
 {
         size_t i = 0;

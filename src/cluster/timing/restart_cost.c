@@ -10,12 +10,15 @@
 
 #include <assert.h>
 
-#define REPORT_INTERVAL        span_s(1)
-#define FLOOR_MAX_WITHOUT_GAPS span_s(5) /* the highest limit without repeated gaps */
-#define RECORDED_PAUSE_MIN                                                                                   \
-        span_ms(500) /* shorter pauses and gaps are left to the statistics of delay_stats.h */
-#define LONG_PAUSE_THRESHOLD span_s(1) /* a pause of this length counts even if the lease has outlasted it */
-#define STARTUP_GRACE        span_s(5) /* a new haven-core may be busy for this long without being paused */
+#define REPORT_INTERVAL span_s(1)
+/* the most to which a slow restart raises the failure timeout, unless heartbeat gaps repeat */
+#define FLOOR_MAX_WITHOUT_GAPS span_s(5)
+/* shorter pauses and gaps are left to the statistics of delay_stats.h */
+#define RECORDED_PAUSE_MIN span_ms(500)
+/* a pause of this node of at least this length is recorded, even if the lease has survived it */
+#define LONG_PAUSE_THRESHOLD span_s(1)
+/* delays within this time after haven-core starts are not recorded as pauses */
+#define STARTUP_GRACE span_s(5)
 
 /* --- Measuring --- */
 
@@ -28,7 +31,8 @@ void restart_cost_track(struct cluster *c, uint8_t g, enum ownership_state next)
         if (next == t->state)
                 return;
         if (w->running && next == OWNERSHIP_STARTED)
-                /* A start after a warm start is only a part of what a failover would have to do. */
+                /* If some services were already running (OWNERSHIP_WARM), this start took less time than a
+                 * failover would. Do not let it lower the recorded time. */
                 w->times.start = w->warm ? span_max(w->times.start, took) : took;
         else if (w->running && next == OWNERSHIP_NONE && t->state == OWNERSHIP_STOPPING)
                 w->times.stop = took;
@@ -69,7 +73,8 @@ void restart_cost_on_message(struct cluster *c, const struct message *m)
 
         if (m->restart.present)
                 p->restart = m->restart;
-        /* The silence before a new incarnation's first message was a failure, not a disturbance. */
+        /* Do not record the gap if the peer has restarted in between. Such a gap was a real failure, which a
+         * longer timeout should not hide. */
         if (gap.us >= span_add(RECORDED_PAUSE_MIN, c->timing.heartbeat).us &&
             !instant_before(p->last_received, p->first_heard))
                 pauses_record_gap(&c->restarts.pauses, gap, c->now);
@@ -98,7 +103,8 @@ static const struct restart_report *node_restart_report(const struct cluster *c,
         return is_self(c, node) ? &c->restarts.own : peer_is_online(c, node) ? &c->peer[node].restart : NULL;
 }
 
-/* Returns the slowest group of all reports, without `dead` and `gap`. */
+/* Returns the group with the longest restart time that any node reports. The fields `dead` and `gap` of the
+ * result are not set. */
 static struct timeout_floor slowest_group(const struct cluster *c)
 {
         struct timeout_floor slowest = {0};
@@ -112,8 +118,9 @@ static struct timeout_floor slowest_group(const struct cluster *c)
         return slowest;
 }
 
-/* Returns whether this node runs the group, and would stop it on losing the lease. The release of a peer is
- * ignored: it is briefly unknown after each reboot, and an earlier release rules out the limit anyway. */
+/* Returns whether this node runs the group, and would stop it on losing the lease. Whether the peers' haven
+ * versions support freezing is ignored. A version is briefly unknown after each reboot, and with an old
+ * version the failure timeout is not raised anyway (all_voters_report()). */
 static bool would_stop_on_lease_loss(const struct cluster *c, uint8_t g)
 {
         const struct cluster_group *group = &c->settings->group[g];
@@ -147,8 +154,8 @@ void restart_cost_update(struct cluster *c)
 
 /* --- The limit --- */
 
-/* Returns whether all voters send reports. An earlier release does not, and would undo the limit whenever it
- * became the leader. */
+/* Returns whether all voters report their restart times. A node with an older release does not, and would
+ * lower the failure timeout again whenever it became the leader. */
 static bool all_voters_report(const struct cluster *c)
 {
         for (uint8_t i = 0; i < c->settings->node_count; i++)

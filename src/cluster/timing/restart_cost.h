@@ -9,9 +9,10 @@
 
 #include "cluster/cluster.h"
 
-#define RESTART_SLOW_THRESHOLD span_s(2) /* a faster restart does not affect the failure timeout */
-#define RESTART_FAILURE_TIMEOUT_MAX                                                                          \
-        span_s(10) /* the longest failure timeout that a restart time can justify */
+/* a group that restarts faster than this does not raise the failure timeout */
+#define RESTART_SLOW_THRESHOLD span_s(2)
+/* the longest failure timeout that a restart time can justify */
+#define RESTART_FAILURE_TIMEOUT_MAX span_s(10)
 
 /* --- restart_cost.c --- */
 
@@ -25,13 +26,13 @@ void cluster_restart_times_restore(struct cluster *c, uint8_t group, struct rest
 
 /* The lower limit of the failure timeout that follows from restart times. */
 struct timeout_floor {
-        span dead;           /* 0: there is no such limit, and the other fields are meaningless */
+        span dead; /* the lowest failure timeout; 0: no limit, and the other fields are meaningless */
         uint8_t group, node; /* the slowest group that cannot be frozen, and the node that runs it */
         span cost;           /* the restart time of that group */
         span gap;            /* the repeated heartbeat gap that has raised `dead` further; 0: none */
 };
 struct timeout_floor cluster_timeout_floor(const struct cluster *c);
-/* Describes the cause of a limit, as a clause that can follow "because". */
+/* Describes the cause of the lower limit on the failure timeout, as a clause that can follow "because". */
 void cluster_timeout_floor_text(const struct cluster *c, const struct timeout_floor *limit, char *text,
                                 size_t size);
 
@@ -43,7 +44,7 @@ enum freeze_obstacle {
         FREEZE_OBSTACLE_ARBITER, /* the group has a database, and the arbiter is weak */
         FREEZE_OBSTACLE_NODE,    /* the node cannot freeze one of the group's resources */
         FREEZE_OBSTACLE_DEPENDENCY, /* the group depends on one that cannot be frozen on the same node */
-        FREEZE_OBSTACLE_RELEASE,    /* a voter runs an earlier or unknown release */
+        FREEZE_OBSTACLE_RELEASE,    /* a voter runs a haven version that is unknown or too old for freezing */
 };
 struct freeze_prediction {
         enum freeze_obstacle obstacle;
@@ -52,7 +53,7 @@ struct freeze_prediction {
 /* Predicts whether `node` would freeze the group on losing its lease. freeze/freeze.c makes the actual
  * decision. */
 struct freeze_prediction cluster_predict_freeze(const struct cluster *c, uint8_t group, uint8_t node);
-/* Records whether this node cannot freeze the group because of its kernel, its systemd or a unit. */
+/* Records whether this node cannot freeze the group because of its kernel, its systemd or a systemd unit. */
 void cluster_set_unfreezable(struct cluster *c, uint8_t group, bool unfreezable);
 
 /* --- pauses.c --- */

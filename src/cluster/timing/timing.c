@@ -5,7 +5,8 @@
  * delay. */
 #define RETRANSMIT_INTERVAL_MIN span_ms(5)
 
-/* Returns x / (1 + rho), the least true time that has passed when a fast clock has counted `x`. */
+/* Returns x / (1 + rho), where rho is the maximum clock drift. At least this much real time has passed when a
+ * fast clock has counted `x`. */
 static span subtract_drift(span x)
 {
         return span_us(x.us * 100 / (100 + DRIFT_PERCENT));
@@ -18,7 +19,8 @@ span timing_add_drift(span x)
 }
 
 /* Returns the longest lease that, together with the margin, ends before any node's failure timeout does,
- * despite clock drift. It solves L / (1 - rho) + M <= D / (1 + rho) for L. */
+ * despite clock drift. It solves L / (1 - rho) + M <= D / (1 + rho) for the lease L, with the margin M, the
+ * failure timeout D and the maximum drift rho. */
 static span longest_safe_lease(span dead, span margin)
 {
         return span_us(span_sub(subtract_drift(dead), margin).us * (100 - DRIFT_PERCENT) / 100);

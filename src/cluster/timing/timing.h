@@ -16,7 +16,7 @@
 
 struct timing {
         span heartbeat;  /* H: heartbeat interval */
-        span dead;       /* D: failure timeout, after which a silent node's promises have expired */
+        span dead;       /* D: failure timeout, after which all leases of a silent node have expired */
         span lease;      /* L: lease duration, measured from when the lease was requested */
         span margin;     /* M: time for releasing all resources after the lease has expired */
         span election;   /* E: how long a leader must be silent before another may be elected */
@@ -25,7 +25,7 @@ struct timing {
         /* Interval between messages to a peer with which this node exchanges no acknowledgments, such as
          * between two followers. */
         span peer_interval;
-        span arbiter_after;   /* how long a voter must be silent before the arbiter replaces it */
+        span arbiter_after;   /* how long a voter must be silent before the arbiter votes in its place */
         span dead_with_drift; /* D plus the allowance for clock drift */
         span failback_settle; /* how long a node must have been healthy before groups return to it */
 };
@@ -34,8 +34,8 @@ struct timing {
  * two heartbeat intervals, the result enables retransmission of lost messages. */
 struct timing timing_derive(span heartbeat, span dead);
 
-/* Returns the timing during a change of `dead`. Leases are derived from `lease_dead`, which is at most
- * `dead`, and all waits for leases to expire are derived from `dead`. */
+/* Returns the timing during a change of the failure timeout. Leases are derived from `lease_dead`, which is
+ * at most `dead`, and all waits for leases to expire are derived from `dead`. */
 struct timing timing_derive_transitional(span heartbeat, span dead, span lease_dead);
 /* Returns whether the resulting timing passes timing_check(), and `dead` is at most an hour. */
 bool timing_is_feasible(span heartbeat, span dead, span lease_dead);

@@ -8,15 +8,18 @@
 
 _Static_assert(DELAY_LINKS_MAX == CLUSTER_LINKS_MAX, "each link is a source");
 
-#define TIMER_RESOLUTION    span_ms(1) /* shorter delays are ignored, because this is the timer resolution */
-#define STARTUP_GRACE       span_s(5) /* delays are ignored for this long after either haven-core has started */
+#define TIMER_RESOLUTION span_ms(1) /* shorter delays are ignored, because this is the timer resolution */
+/* delays are ignored for this long after this node's or the peer's haven-core has started */
+#define STARTUP_GRACE       span_s(5)
 #define RESTART_REPORT_WAIT span_s(3) /* a measured restart time has reached the leader after this long */
-#define OUTAGE_THRESHOLD    span_s(1) /* longer delays are left to restart_cost.c */
-#define REPORT_INTERVAL     span_s(1)
-#define STABLE_ROUNDS       6 /* rounds without a change before `dead` may be lowered */
-#define OLD_INTERVAL_GRACE                                                                                   \
-        span_s(2)                /* how long peers may still use the previous, longer heartbeat interval */
-#define REPORT_TIMEOUT span_s(5) /* a peer that sends no delay report for this long does not support tuning */
+/* longer delays count as outages, which restart_cost.c records separately */
+#define OUTAGE_THRESHOLD span_s(1)
+#define REPORT_INTERVAL  span_s(1)
+/* sampling intervals for which the failure timeout must be unchanged before it may be lowered */
+#define STABLE_ROUNDS 6
+/* how long peers may still use the previous, longer heartbeat interval */
+#define OLD_INTERVAL_GRACE span_s(2)
+#define REPORT_TIMEOUT     span_s(5) /* a peer that sends no delay report for this long does not support tuning */
 
 static bool is_tuning_enabled(const struct cluster *c)
 {
@@ -308,9 +311,10 @@ void tuning_start(struct cluster *c)
         c->tuning.changed = c->now;
 }
 
-/* Returns whether a timeout that was raised for a slow group must not be lowered yet. No node reports the
- * restart time of a group that is between two owners, and a new owner knows that time only after the start.
- * While a group is starting, this function restarts the waiting period by updating pacing.changed. */
+/* Returns whether a failure timeout that was raised for a slowly restarting group must not be lowered yet. No
+ * node reports the restart time of a group that is between two owners, and a new owner knows that time only
+ * after the start. While a group is starting, this function restarts the waiting period by updating
+ * tuning.changed. */
 static bool awaits_restart_times(struct cluster *c)
 {
         for (uint8_t g = 0; g < c->settings->group_count; g++) {

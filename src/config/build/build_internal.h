@@ -1,12 +1,12 @@
-/* Declarations that are private to build.c and the other build_*.c files. */
+/* Declarations that are private to the files in config/build. */
 #pragma once
 
 #include "config/schema/schema.h"
 
 /* Defined in settings.c. */
-/* Stores the settings of one section in `to`, and applies the defaults. The caller handles nested sections.
- * `name` and `kind` select the rows of the settings table, for example "check" and "tcp"; `kind` may be
- * NULL. */
+/* Stores the settings of one section in the struct that `to` refers to, and applies the defaults. The caller
+ * handles nested sections. `name` and `kind` select the rows of the settings table, for example "check" and
+ * "tcp"; `kind` may be NULL. */
 void config_build_settings(struct config_tree *t, const struct config_entry *section, const char *name,
                            const char *kind, const struct setting_target *to);
 /* Copies the section's title to `name` and validates it. An invalid name is stored too, so that references to
@@ -35,7 +35,8 @@ struct config_entry *config_clone_check_for_host(const struct config_entry *chec
  * settings that default to the host are omitted. The caller frees the string. */
 char *config_format_check_template(const struct config_entry *check, const struct config_check *built,
                                    const struct config *c);
-/* Returns true if the check's target depends on the host, so that each host is checked separately. */
+/* Returns true if the check's target depends on the host, so that it differs for each host of a watch or each
+ * server of a pool. */
 bool config_check_is_per_host(const struct config_entry *check);
 void config_build_watch(struct config_tree *t, const struct config_entry *e, struct config *c);
 void config_build_alert(struct config_tree *t, const struct config_entry *e, struct config *c);

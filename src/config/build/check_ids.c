@@ -12,7 +12,7 @@
 
 struct check_id_entry {
         struct config_check *check;
-        size_t position; /* Position in the configuration, which breaks ties. */
+        size_t position; /* Position in the configuration, which orders checks with the same hash. */
 };
 
 static void assign_hashed_id(struct check_id_entry *to, size_t place, struct config_check *check,

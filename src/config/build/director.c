@@ -218,7 +218,8 @@ static void build_virtual_service(struct config_tree *t, const struct config_ent
         }
         d->virtual_count++;
         config_build_settings(t, e, "virtual", NULL, &to);
-        /* The default is wlc, except with nftables, which lacks the connection counts that wlc needs. */
+        /* The default scheduler is wlc (weighted least connections). The nftables backend lacks connection
+         * counts, and uses wrr (weighted round robin). */
         if (!config_entry_find(e, "scheduler"))
                 text_copy(v->scheduler, sizeof(v->scheduler), d->backend == BACKEND_NFT ? "wrr" : "wlc");
         v->has_fallback = v->fallback.ip.family != 0;

@@ -72,7 +72,7 @@ static void store_default(const struct config_setting *w, const struct setting_t
         if (!w->default_value || !w->default_value[0] || w->default_value[0] == '<')
                 return;
         int error = w->type->parse(w, to, w->default_value, why, sizeof(why));
-        assert(!error); /* A failure means that a default in the table is invalid. */
+        assert(!error); /* A failure means that a default in the schema is invalid. */
 }
 
 static const struct config_setting *find_setting(const char *section, const char *kind, const char *name)
@@ -170,7 +170,8 @@ void config_report_unknown_entry(struct config_tree *t, const struct config_entr
                              format_section_label(section, what, sizeof(what)), e->keyword, advice);
 }
 
-/* Returns true if the section accepts settings that are not in the table. */
+/* Returns true if the section accepts settings that the schema does not list, such as the parameters of an
+ * OCF agent. */
 static bool section_takes_parameters(const char *section)
 {
         enum resource_type_id kind = config_parse_resource_type(section);

@@ -132,7 +132,8 @@ char *config_format_check_template(const struct config_entry *check, const struc
                 abort();
         for (size_t i = 0; (w = schema_next_setting("check", check->title, &i));) {
                 const struct config_entry *setting = config_entry_find(check, w->name);
-                /* Omit a setting that was filled in from the host. */
+                /* Omit a setting that the user did not write, and that was set to the monitored host's
+                 * name. */
                 if (!setting && (w->defaults_to_host || w->required))
                         continue;
                 if (setting &&

@@ -382,8 +382,8 @@ int config_diff(const struct config *old, const struct config *fresh, FILE *to)
         int count = diff_settings("cluster", NULL, &x, &y, "cluster", to);
 
         if (old->timing_unset != fresh->timing_unset &&
-            /* Skip this line if the timing values differ too, because diff_settings() has then printed
-             * them. */
+            /* Do not print this message if the timing values differ too, because diff_settings() has then
+             * printed them. */
             has_same_timing(old, fresh)) {
                 fprintf(to, "cluster: heartbeat and dead are %s\n",
                         fresh->timing_unset ? "no longer set explicitly" : "now set explicitly");

@@ -33,9 +33,9 @@ static bool is_default_value(const struct config_setting *w, const char *value, 
         return *value == '}';
 }
 
-/* Adds one line of the canonical text to the hash. An unchanged file must keep its digest across releases, so
- * a setting at its default value is hashed as the first release printed it (`original_default`). If the first
- * release did not have the setting, the line is skipped. */
+/* Adds one line of the canonical configuration text to the hash. An unchanged file must keep its digest
+ * across haven releases, so a setting at its default value is hashed with the default that it had in the
+ * first release (`original_default`). If the first release did not have the setting, that line is skipped. */
 static void hash_line(void *user, const struct config_line *line)
 {
         uint64_t *hash = user;

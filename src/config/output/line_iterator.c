@@ -6,7 +6,7 @@
 #include <assert.h>
 #include <string.h>
 
-/* The stack of enclosing sections. For "check http", the name is "check" and the kind is "http". */
+/* The stack of enclosing sections. For "check http", the name is "check" and the type is "http". */
 struct section_stack {
         int depth;
         char name[SCAN_DEPTH_MAX + 1][NAME_SIZE], type[SCAN_DEPTH_MAX + 1][NAME_SIZE];

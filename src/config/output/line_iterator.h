@@ -1,5 +1,5 @@
-/* Iterates over the lines of a configuration's canonical text, and finds the table row of each setting. Used
- * for digests and for masking secrets. */
+/* Iterates over the lines of a configuration's canonical text, and finds the schema entry of each setting.
+ * Used for digests and for masking secrets. */
 #pragma once
 
 #include "config/schema/schema.h"
@@ -8,7 +8,7 @@
 struct config_line {
         const char *text;
         size_t length;
-        const struct config_setting *setting; /* NULL if the line is not a setting in the table. */
+        const struct config_setting *setting; /* NULL if the line is not a setting that the schema lists. */
         const char *value; /* A setting's value, up to the end of the line; NULL for other lines. */
 };
 

@@ -141,8 +141,8 @@ static size_t find_secret_offset(const char *word, size_t n)
                        : 0;
 }
 
-/* Returns the end of an argument that may contain quoted spaces. A quote that is not closed belongs to an
- * enclosing argument. */
+/* Returns the end of a command-line argument, which may contain quoted spaces. If a quote is not closed, it
+ * is taken to end an enclosing string, as in sh -c '...', and the argument ends at the first space. */
 static const char *find_argument_end(const char *word)
 {
         bool in_single = false, in_double = false;
@@ -281,7 +281,9 @@ char *secret_mask_setting(const struct config_setting *w, const char *text)
                 text = unquote_value(text, raw);
                 char *hidden = masked_copy(hide, raw);
                 if (strstr(hidden, REDACT_PLACEHOLDER))
-                        fputs(hidden, to); /* Unquoted, so that the parser rejects it. */
+                        /* Print without quotes, so that the parser rejects the masked value if this output is
+                         * loaded. */
+                        fputs(hidden, to);
                 else
                         config_print_quoted(raw, to);
                 free(hidden);
@@ -305,7 +307,9 @@ static bool print_secret_parameter(const struct config_line *line, FILE *to)
         char *shown = secret_mask_parameter(name, value + (value[0] == '"'));
         bool secret = strcmp(shown, value + (value[0] == '"')) != 0 || secret_is_sensitive_name(name);
         if (secret)
-                fprintf(to, "%s%s\n", name, shown); /* Unquoted, so that the parser rejects it. */
+                /* Print without quotes, so that the parser rejects the masked value if this output is
+                 * loaded. */
+                fprintf(to, "%s%s\n", name, shown);
         free(name);
         free(value);
         free(shown);
@@ -338,9 +342,9 @@ void config_print_masked(const struct config *c, FILE *to)
 
 /* Registering the secrets that other programs might print. */
 
-/* Registers the parts of a secret, because a program may print only one part, such as the token in "Bearer
- * TOKEN". A part must have at least SECRET_PART_MIN bytes, and must either come first or not look like an
- * ordinary word. The host name after a login is not registered. */
+/* Registers the parts of a secret for masking in the output of other programs, because a program may print
+ * only one part, such as the token in "Bearer TOKEN". A part must have at least SECRET_PART_MIN bytes, and
+ * must either come first or not look like an ordinary word. The host name after a login is not registered. */
 static void register_secret_parts(const char *text, size_t length)
 {
         const char *at = memrchr(text, '@', length), *end = at ? at : text + length;
@@ -368,8 +372,8 @@ static void register_secret(const char *text, size_t length)
         register_secret_parts(text, length);
 }
 
-/* Registers the secrets in `raw`. They are found by masking `raw` with `hide`, and then locating the text
- * that each *** has replaced. */
+/* Registers the secrets in `raw` with redact_add_secret(). They are found by masking `raw` with `hide`, and
+ * then locating the text that each *** has replaced. */
 static void register_masked_parts(mask_fn *hide, const char *raw)
 {
         char *hidden = masked_copy(hide, raw), *kept = hidden;
@@ -392,9 +396,9 @@ static void register_masked_parts(mask_fn *hide, const char *raw)
         free(hidden);
 }
 
-/* Registers the value of a variable, header or parameter if its name suggests a secret, and otherwise only
- * the secrets within the value. Most such values are not secret, and masking them would make a program's
- * output hard to understand. */
+/* Registers for masking the whole value of a variable, header or parameter if its name suggests a secret, and
+ * otherwise only the secrets within the value. Most such values are not secret, and masking them would make a
+ * program's output hard to understand. */
 static void register_named_value(const char *name, size_t length, const char *value)
 {
         char text[64];

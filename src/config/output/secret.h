@@ -16,8 +16,8 @@ bool secret_is_sensitive_name(const char *name);
 /* Returns the value of an OCF agent's parameter with its secrets masked, including those within a list of
  * options. The caller frees the result. */
 char *secret_mask_parameter(const char *name, const char *value);
-/* Returns a masked copy of a word that a syntax error quotes. The word follows the value of `setting`, and
- * may be the rest of that value. The caller frees the result. */
+/* Returns a copy of an unexpected word, with secrets masked, for quoting in a syntax error. The word follows
+ * the value of `setting`, so it may be the rest of an unquoted password. The caller frees the result. */
 char *secret_mask_stray_token(const char *setting, const char *word);
 /* Registers each secret in the configuration with redact_add_secret(), so that the secret is masked if
  * another program prints it. */

@@ -1,4 +1,5 @@
-/* The tokenizer and the recursive descent parser for configuration files, including process_include(). */
+/* The tokenizer and the recursive descent parser for configuration files, with the handling of
+ * include("FILE"). */
 #include "config/parser/parser.h"
 
 #include "config/output/secret.h"
@@ -25,7 +26,7 @@ enum token_type {
         TOKEN_END,
         TOKEN_WORD,
         TOKEN_APPEND,     /* The operator +=. */
-        TOKEN_PUNCTUATION /* One of PUNCTUATION, which is stored in `word`. */
+        TOKEN_PUNCTUATION /* One of PUNCTUATION, which is stored in `token_text`. */
 };
 
 /* The parser state for one file. config_scan_text() has already verified that quotes and braces are closed,
@@ -197,7 +198,8 @@ static bool is_setting_with_colon(const char *section, const char *word)
 }
 
 /* Reports a keyword that is followed by neither "=" nor "[TITLE] {". The advice depends on the keyword.
- * `section` is the enclosing section's name in the settings table, or NULL if the table does not apply. */
+ * `section` is the enclosing section's name in the settings table, or NULL for a file that does not use that
+ * table, such as a witness configuration. */
 static void report_incomplete_entry(struct config_parser *r, const char *section, const char *word, int line,
                                     bool has_title)
 {
@@ -300,7 +302,7 @@ static void skip_section(struct config_parser *r)
 
 static void parse_section(struct config_parser *r, struct config_entry *parent, const char *section);
 
-/* Parses one setting, section or process_include(). The current token is its keyword. */
+/* Parses one setting, section or include("FILE") directive. The current token is its keyword. */
 static void parse_entry(struct config_parser *r, struct config_entry *parent, const char *section)
 {
         char *word = config_xstrdup(r->token_text), *title = NULL;
@@ -405,7 +407,7 @@ static bool is_same_file(const char *a, const char *b)
         return stat(a, &x) == 0 && stat(b, &y) == 0 && x.st_dev == y.st_dev && x.st_ino == y.st_ino;
 }
 
-/* Parses an included file as if its contents were at the position of the process_include(). */
+/* Parses an included file as if its contents were at the position of the include directive. */
 static void include_file(struct config_tree *t, struct config_location place, const char *name,
                          const char *path)
 {

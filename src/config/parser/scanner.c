@@ -18,12 +18,14 @@ struct scanner {
         int file;
         bool valid;
         bool in_word; /* The previous character belongs to an unquoted word. */
-        /* Last line with an error about a misleading character; one per line is enough. */
+        /* The last line for which a look-alike Unicode character was reported. Only one is reported per
+         * line. */
         int confusable_line;
         int invisible_char_line; /* Last line with a warning about an invisible character. */
         int depth;
         int open_brace_line[SCAN_DEPTH_MAX]; /* The line of each open brace. */
-        int hidden_brace_line;               /* Last line on which a '#' within a word hides a '}', or 0. */
+        /* Last line on which a '#' within a word has turned a later '}' into part of a comment, or 0. */
+        int hidden_brace_line;
 };
 
 static void report_scan_error(struct scanner *s, int line, const char *format, ...)

@@ -13,8 +13,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* Keeps a wrong file from exhausting memory. A thousand virtual services with ten servers each take 650 KiB,
- * or 3.7 MiB with all defaults as config_print() writes them. */
+/* Maximum size of a configuration file, which keeps a wrong file from exhausting memory. A thousand virtual
+ * services with ten servers each take 650 KiB, or 3.7 MiB with all defaults as config_print() writes them. */
 #define FILE_SIZE_MAX (8 * 1024 * 1024)
 
 /* Returns true if the file is a regular file of acceptable size. When root reads the file, it must also not

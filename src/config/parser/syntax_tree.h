@@ -20,9 +20,9 @@ struct config_entry {
         char *title;   /* The section's title, or NULL. */
         bool is_section;
         struct config_location place; /* place.file is an index into tree.file. */
-        size_t value_count;           /* For a setting. */
+        size_t value_count;           /* Number of values, if the entry is a setting. */
         struct config_value *value;
-        size_t child_count; /* For a section. */
+        size_t child_count; /* Number of nested entries, if the entry is a section. */
         struct config_entry **child;
 };
 

@@ -7,7 +7,7 @@
 
 size_t unicode_decode_utf8(const char *text, uint32_t *ret_code)
 {
-        /* Smallest code point for each length. */
+        /* The smallest code point for each sequence length, for rejecting overlong encodings. */
         static const uint32_t least[] = {0, 0, 0x80, 0x800, 0x10000};
         const uint8_t *b = (const uint8_t *)text;
         size_t n = b[0] >= 0xf0 ? 4 : b[0] >= 0xe0 ? 3 : b[0] >= 0xc0 ? 2 : 1;

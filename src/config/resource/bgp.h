@@ -8,8 +8,9 @@ enum bgp_daemon_type { BGP_NONE, BGP_BIRD, BGP_FRR };
 
 struct config_bgp {
         enum bgp_daemon_type daemon;
-        char socket[108];   /* The daemon's control socket; "" for its default. */
-        char sessions[256]; /* The names of the sessions that count, separated by commas; "" for all. */
+        char socket[108]; /* The daemon's control socket; "" for its default. */
+        /* The BGP sessions through which clients reach the address, separated by commas; "" for all. */
+        char sessions[256];
 };
 
 static inline const char *config_bgp_daemon_name(enum bgp_daemon_type daemon)

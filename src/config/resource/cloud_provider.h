@@ -3,10 +3,12 @@
 
 #include "base/instant.h"
 
-#define PROVIDER_TEXT_SIZE    256 /* A path or a URL. */
-#define PROVIDER_ID_SIZE      64  /* A region, or the ID of one of the provider's objects. */
-#define PROVIDER_TABLES_MAX   8
-#define PROVIDER_COMMAND_SIZE 1024 /* All words of the command, each with its NUL. */
+#define PROVIDER_TEXT_SIZE 256 /* Buffer size for a path or a URL in the provider settings. */
+/* Buffer size for a region name, or for the ID of a cloud object such as a route table. */
+#define PROVIDER_ID_SIZE    64
+#define PROVIDER_TABLES_MAX 8
+/* Maximum total size of the words of `provider-command`, each with its NUL. */
+#define PROVIDER_COMMAND_SIZE 1024
 
 enum provider_type {
         PROVIDER_NONE,
@@ -20,17 +22,17 @@ enum provider_type {
         PROVIDER_TYPE_COUNT
 };
 
-/* A string or list that is not set is NULL. */
+/* The cloud provider settings of a virtual IP. A string or list that is not set is NULL. */
 struct config_provider {
         enum provider_type type;
-        char *credentials; /* The path of a file that only root can read. */
+        char *credentials; /* The path of the file with the API credentials, which only root can read. */
         char *url;
         char *metadata_url;
         char *region;
         char *ca;
         char **route_tables;
         char **command;
-        span interval; /* How often the active node reads the provider's view. */
+        span interval; /* How often the active node asks the provider where the address is assigned. */
         span timeout;  /* How long a node tries to obtain the address before other nodes are preferred. */
 };
 
@@ -43,8 +45,9 @@ extern const struct value_type value_type_provider_file, type_provider_region, t
 
 /* Returns the value of the setting `provider`, such as "aws-route". */
 const char *config_provider_type_name(enum provider_type kind);
-/* Returns true if a readiness check can prove that the provider would permit the assignment. */
+/* Returns true if haven can test in advance, without moving the address, that the cloud provider would permit
+ * this node to take it. */
 bool config_provider_can_test_access(enum provider_type kind);
 void config_provider_free(struct config_provider *p);
-/* Validates the provider settings of all virtual IPs. Called by judge(). */
+/* Validates the provider settings of all virtual IPs. Called by config_validate(). */
 void config_validate_providers(struct config_tree *t, const struct config *c);

@@ -35,7 +35,7 @@ struct config_real_server {
         uint16_t port; /* 0 uses the virtual service's port. */
         enum forward_method forward;
         enum tunnel_type tunnel;
-        int tunnel_port; /* For GUE. */
+        int tunnel_port; /* The UDP port of a GUE tunnel. */
         enum tunnel_checksum checksum;
         int weight;
         int upper_threshold, lower_threshold; /* Connection thresholds; 0 for no limit. */
@@ -45,7 +45,7 @@ struct config_real_server {
 /* A check of a pool, with one instance for each real server. */
 struct config_pool_check {
         struct config_location place;
-        char *text;                  /* The settings in printed form, one per line. */
+        char *text;                  /* The check's settings as configuration text, one per line. */
         struct config_check **check; /* Indexed like config_pool.server. */
 };
 
@@ -70,7 +70,7 @@ struct config_virtual_service {
         struct ip ip; /* Family 0 if the service is selected by firewall mark. */
         uint16_t port;
         uint32_t mark;
-        enum ip_version version; /* For a firewall mark. */
+        enum ip_version version; /* The IP version, if the service is selected by firewall mark. */
         enum virtual_protocol transport;
         char scheduler[SCHEDULER_SIZE];
         unsigned flags; /* Bits in the order of schema_scheduler_flags in schema/schema.h. */
@@ -85,8 +85,8 @@ struct config_virtual_service {
         bool has_fallback;
         enum failed_server_action failed;
         span slow_start;
-        /* Healthy servers that the service needs to come up, and to stay up. `quorum_down` defaults to
-         * `quorum`. */
+        /* The number of healthy real servers that the service needs to come up (`quorum`), and to stay up
+         * (`quorum_down`). `quorum_down` defaults to `quorum`. */
         int quorum, quorum_down;
         struct config_hooks hooks;
         uint64_t digest; /* Hash of the whole service, for fast comparison; set after validation. */
@@ -101,13 +101,13 @@ struct config_director {
         int sync_id;
         bool sweep;
         enum config_backend backend;
-        bool masquerade;   /* For nftables only. */
+        bool masquerade;   /* Rewrite the client's address too; for the nftables backend only. */
         char **ldirectord; /* NULL-terminated list of ldirectord.cf(5) files, or NULL. */
         size_t pool_count;
         struct config_pool *pool;
         size_t virtual_count;
         struct config_virtual_service *virtual;
-        /* A plan (resource/director/plan.h) that was prepared for this director. NULL except while a reload
-         * is being applied. */
+        /* The director's services and servers in their run-time form (resource/director/plan.h), built in
+         * advance. NULL except while a reload is being applied. */
         struct prebuilt_plan *prepared_plan;
 };

@@ -3,7 +3,8 @@
 
 #include "base/text.h"
 
-/* Returns an obstacle that does not depend on one particular resource, or NULL. */
+/* Returns why the group as a whole cannot be frozen, or NULL. The caller checks the types of the individual
+ * resources. */
 static const char *find_group_freeze_blocker(const struct config_group *g)
 {
         bool has_address = false, has_server = config_replicated_resource(g) != NULL;

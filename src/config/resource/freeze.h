@@ -5,7 +5,7 @@
 #include "config/config.h"
 #include "config/resource_type.h"
 
-#define FREEZE_TIMEOUT_DEFAULT span_s(45) /* as in schema/group.c */
+#define FREEZE_TIMEOUT_DEFAULT span_s(45) /* must match the default of `freeze-timeout` in schema/group.c */
 #define FREEZE_WEAK_ARBITER_TEXT                                                                             \
         "it has a database, and an arbiter of type ping or none cannot rule out split brain"
 
@@ -14,8 +14,8 @@ bool config_group_can_freeze(const struct config_group *g);
 /* Returns whether the group's own settings or resources rule out freezing, and describes the cause in
  * `text`. */
 bool config_find_freeze_blocker(const struct config_group *g, char *text, size_t size);
-/* Returns whether `freeze-timeout` is neither 0s nor the default. The default does not count even if the file
- * states it, because the printed form of a configuration states all defaults. */
+/* Returns whether `freeze-timeout` is neither 0s nor the default. A default that the file spells out is not
+ * taken as the user's choice, because config_print() writes out all defaults. */
 bool config_sets_freeze_timeout(const struct config_group *g);
 /* Returns whether the group's settings show that the user expects the group to be frozen. */
 bool config_relies_on_freezing(const struct config_group *g);

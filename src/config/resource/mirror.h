@@ -19,7 +19,7 @@ struct config_mirror {
         int64_t scrub_rate; /* In bytes per second; 0 for no limit. */
         span keep_deleted;  /* How long deleted files are kept; 0 means that they are not kept. */
         int64_t keep_deleted_size;
-        char **on_change; /* Argument list of the command, or NULL. */
+        char **on_change; /* The command to run after files have changed, as an argument list; or NULL. */
         span on_change_delay;
         enum mirror_owner_mapping owners;
         enum mirror_security security_attributes;

@@ -11,7 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define PARAMETERS_MAX 256 /* The largest agent has about fifty. */
+#define PARAMETERS_MAX 256 /* The OCF agent with the most parameters has about fifty. */
 
 /* The name must be valid as part of an environment variable's name, because agents are usually shell scripts
  * that receive their parameters in the environment. */
@@ -24,7 +24,7 @@ bool config_ocf_is_parameter_name(const char *word)
         return n > 0 && word[n] == '\0';
 }
 
-/* The agent's name. */
+/* Parsing and printing the name of the OCF agent. */
 
 static bool is_file_name(const char *text, size_t n)
 {
@@ -68,7 +68,7 @@ static void format_agent(const struct config_setting *w, const struct setting_ta
 
 const struct value_type value_type_ocf_agent = {"an OCF agent name", parse_agent, format_agent};
 
-/* The agent's parameters. */
+/* Storing, printing and comparing the parameters of the OCF agent. */
 
 static size_t count_parameters(const struct config_resource *r)
 {
@@ -184,7 +184,7 @@ int config_ocf_diff_parameters(const struct config_resource *a, const struct con
         return count;
 }
 
-/* Agents that own data. */
+/* OCF agents that manage data which only one node at a time may write. */
 
 /* The agents in these two lists manage data that only one node at a time may write, so their group defaults
  * to exclusive = data. A group with only other agents defaults to exclusive = address. The user can override
@@ -246,8 +246,9 @@ bool config_ocf_has_exclusive_data(const struct config_resource *r)
 /* Every file system of the group must use SCSI reservations, and no OCF agent may manage a disk or be
  * promotable. Databases in the group are assumed to keep their data on those file systems.
  *
- * The cluster must also be unable to split. If both sides of a partition continued, they would keep taking
- * the disks from each other, and clients would get I/O errors from the side that has just lost them. */
+ * The cluster must also be safe from split brain. If both sides of a partition continued, they would keep
+ * taking the disks from each other, and clients would get I/O errors from the side that has just lost
+ * them. */
 bool config_disks_fence_old_owner(const struct config *c, const struct config_group *g)
 {
         if (config_risks_split_brain(c))

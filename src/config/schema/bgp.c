@@ -47,7 +47,8 @@ static void format_sessions(const struct config_setting *w, const struct setting
 
 const struct value_type type_bgp_sessions = {"session names", parse_sessions, format_sessions};
 
-/* The type of a setting that must name a daemon, so that its choices begin with BGP_BIRD. */
+/* Parses a setting that must name a BGP daemon. Its list of choices omits "no", so BGP_BIRD is added to the
+ * index to get the enum value. */
 static int parse_daemon(const struct config_setting *w, const struct setting_target *to, const char *text,
                         char *why, size_t size)
 {

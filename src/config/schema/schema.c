@@ -224,7 +224,8 @@ static const struct config_setting main_settings[] = {
          .help = "whether each node enables its own access to the storage when havend starts"},
 };
 
-/* These rows follow those of the resource types. The order decides which section is suggested for a misplaced
+/* The settings that schema_setting_at() lists after those of the resource types. The order matters when a
+ * setting is written in the wrong section, because the error suggests the first section that has the
  * setting. */
 static const struct config_setting later_words[] = {
         REAL_SERVER_SETTINGS("pool"),

@@ -1,4 +1,4 @@
-/* The table of all configuration settings ("words"). Each row has a setting's type, limits, default and help
+/* The table of all configuration settings. Each row has a setting's type, limits, default and help
  * text.
  *
  * The rows drive parsing, validation, printing and comparison. A test checks them against haven.conf(5).
@@ -57,16 +57,17 @@ struct config_setting {
         const char *const *choices; /* In the order of the enum; NULL-terminated. */
         /* The default in file syntax, or NULL. Text in <> describes a computed default. */
         const char *default_value;
-        /* For the digest: the default as the first release printed it, or "" if that release lacked the
-         * setting. NULL if the setting is unchanged since then. See the top of this file. */
+        /* Keeps the configuration digest equal across releases. This is the default as haven's first release
+         * printed it, or "" if that release lacked the setting. NULL if the setting is unchanged since then.
+         * See the top of this file. */
         const char *original_default;
         const char *help;
 };
 
-/* Returns the i-th of all rows in printing order, or NULL past the end. */
+/* Returns the i-th setting of the whole schema, in printing order, or NULL past the end. */
 const struct config_setting *schema_setting_at(size_t i);
-/* Iterates over the rows that schema_setting_applies_to() matches for this section. Start with `*i` = 0.
- * Returns NULL at the end. */
+/* Iterates over the settings that are valid in `section` with the type `kind`, such as "check" and "tcp".
+ * Start with `*i` = 0. Returns NULL at the end. */
 const struct config_setting *schema_next_setting(const char *section, const char *kind, size_t *i);
 
 /* The settings of checks are a separate table, which haven-checker links without the others. */
@@ -84,13 +85,15 @@ extern const char *const schema_failure_actions[];
 extern const char *const schema_scheduler_flags[];
 extern const char *const schema_mail_tls_modes[];
 
-/* Stores the distinct setting names of all types of `section` in `found`, and returns their number. */
+/* Stores the names of all settings that `section` can have with any of its types, such as "check tcp" and
+ * "check http", in `found`, without duplicates. Returns their number. */
 size_t schema_list_settings(const char *section, const char *found[static SECTION_SETTINGS_MAX]);
 /* Stores the keywords of the sections allowed inside `section`, and returns their number. "root" is the top
  * level. */
 size_t schema_list_subsections(const char *section, const char *found[static SECTION_SETTINGS_MAX]);
-/* Returns the table's name for the section `word` inside `parent`. For example, a service in a watch differs
- * from a service in a group. */
+/* Returns the name under which the schema lists the section with the keyword `word` inside `parent`. For
+ * example, a service section in a watch is listed as "watch service", to distinguish it from a service in a
+ * group. */
 const char *schema_subsection_name(const char *parent, const char *word);
 /* Returns false for a section that has no name because it can occur only once. */
 bool schema_section_has_title(const char *section);

@@ -12,7 +12,7 @@ static bool group_has_node(const struct cluster_group *g, uint8_t node)
         return memchr(g->node, node, g->node_count) != NULL;
 }
 
-/* Load. */
+/* Validation of the groups' `load` against the nodes' `capacity`. */
 
 /* Returns the node's capacity minus the load of its `everywhere` groups. */
 static int64_t remaining_capacity(const struct cluster_settings *s, uint8_t node)
@@ -89,7 +89,7 @@ static void validate_group_load(struct config_tree *t, const struct config *c,
                         most);
 }
 
-/* Virtual IPs. */
+/* Validation of the number of virtual IPs per node. */
 
 static size_t count_vips(const struct config *c, uint64_t unit)
 {

@@ -1,5 +1,5 @@
 /* Validates the group settings `with`, `apart`, `after` and `everywhere`, and calls the other validations of
- * placement. Called by judge(). */
+ * placement. Called by config_validate(). */
 #include "config/validate/constraints.h"
 
 #include "base/text.h"
@@ -40,7 +40,7 @@ static bool group_has_node(const struct cluster_group *g, uint8_t node)
         return memchr(g->node, node, g->node_count) != NULL;
 }
 
-/* Group names. */
+/* Validation of the group names that constraints refer to. */
 
 void config_validate_group_names(struct config_tree *t, const struct config *c, const struct config_group *g,
                                  const char *word, char *const *names)
@@ -150,8 +150,8 @@ struct cycle_search {
         uint64_t seen;
 };
 
-/* Searches depth-first along `after` for a way back to `root`. Returns true if there is a cycle, which `path`
- * then holds. */
+/* Searches depth-first along the start order constraints (`after`) for a path from group `g` back to group
+ * `root`. Returns true if there is a cycle, which `path` then holds. */
 static bool find_cycle(struct cycle_search *c, uint8_t root, uint8_t g)
 {
         c->path[c->length++] = g;

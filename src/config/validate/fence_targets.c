@@ -87,13 +87,14 @@ static bool is_same_device(const struct config_fence *a, const struct config_fen
                           is_option_subset(a, b) && is_option_subset(b, a));
 }
 
-/* Returns the node's plugs as a comma-separated list. An agent that gets no plug uses the name of the
- * node. */
+/* Returns the node's plugs (its outlets or machine names on the fence device) as a comma-separated list. An
+ * agent that gets no plug uses the name of the node. */
 static const char *get_node_plugs(struct fenced_node t)
 {
         const char *plugs = find_option_value(t.fence->plug, t.node);
 
-        if (!plugs && !fence_agent_plugin(t.fence->agent)) /* A plugin's "port" is a network port. */
+        /* For a STONITH plugin, the option "port" is a network port and not a plug. */
+        if (!plugs && !fence_agent_plugin(t.fence->agent))
                 plugs = find_option_value(t.fence->option, PLUG_KEYS);
         return plugs ? plugs : t.node;
 }

@@ -21,7 +21,8 @@ static bool find_own_freeze_blocker(const struct config *c, const struct config_
         return weak && config_replicated_resource(g);
 }
 
-/* Like find_own_freeze_blocker(), but includes the groups that always run on the same node. */
+/* Returns whether the group, or a group that must run on the same node, cannot be frozen. Describes the cause
+ * in `text`. */
 static bool find_freeze_blocker(const struct config *c, const struct cluster_settings *s, uint8_t group,
                                 char *text, size_t size)
 {

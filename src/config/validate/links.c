@@ -242,7 +242,7 @@ static void validate_serial_line(struct config_tree *t, const struct config *c, 
         }
 }
 
-/* All links together. */
+/* Validation across all links: their number, and that each pair of nodes shares one. */
 
 static bool nodes_share_link(const struct config *c, size_t a, size_t b)
 {

@@ -1,5 +1,5 @@
 /* The entry point of validation. This file covers timing, resources, groups, the arbiter, fence devices and
- * the web section, and calls the other judge_*.c files for the rest. */
+ * the web section, and calls the other files in validate/ for the rest. */
 #include "config/validate/validate.h"
 
 #include "base/text.h"
@@ -169,8 +169,9 @@ static void judge_resource(struct config_tree *t, const struct config *c, size_t
         const struct config_resource *r = &c->group[group].resource[resource];
         const struct resource_type *type = resource_type_of(r);
 
-        /* Report errors in the title first. For an address, the type validates the title. For other
-         * resources, the only possible error in the title is a duplicate. */
+        /* Order the checks so that errors in the section's title are reported first. For an address,
+         * type->validate() checks the title. For other resources, the only possible error in the title is
+         * that it duplicates another resource. */
         if (!type->is_address)
                 validate_resource_conflicts(t, c, group, resource);
         if (type->validate)
@@ -252,8 +253,8 @@ static void validate_group(struct config_tree *t, const struct config *c, size_t
                 config_validate_check(t, &g->check[i]);
 }
 
-/* Rejects an arbiter disk whose `dead` is shorter than the cluster's. A lease that was renewed through the
- * disk must last at least as long as one that was renewed by another node. */
+/* Rejects an arbiter disk whose failure timeout (`dead`) is shorter than the cluster's. A lease that was
+ * renewed through the disk must last at least as long as one that was renewed by another node. */
 static void validate_disk_lease_time(struct config_tree *t, const struct config *c)
 {
         const struct config_arbiter *a = &c->arbiter;

@@ -1,7 +1,7 @@
 /* Validates a configuration after build/build.h has checked its individual settings. This stage finds
  * contradictions, duplicates and combinations that cannot work.
  *
- * Every judge_*() function records errors with config_error() and warnings with config_warning(). These
+ * Every validation function records errors with config_error() and warnings with config_warning(). These
  * functions also run when the build stage has found errors, so they must tolerate incomplete values. */
 #pragma once
 

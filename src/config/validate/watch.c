@@ -97,7 +97,7 @@ static void reject_dependency_cycles(struct config_tree *t, const struct config 
                                 return;
 }
 
-/* Names. */
+/* Validation of individual watches and alerts, and of the names that they refer to. */
 
 static void validate_watch(struct config_tree *t, const struct config *c, const struct config_watch *w)
 {

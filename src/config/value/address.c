@@ -69,7 +69,7 @@ static void format_routes(const struct config_setting *w, const struct setting_t
 
 const struct value_type value_type_routes = {"routes", parse_routes, format_routes};
 
-/* The kernel's reserved tables: default, main and local (linux/rtnetlink.h). */
+/* The kernel's reserved routing tables: default, main and local (linux/rtnetlink.h). */
 #define RESERVED_TABLE_FIRST 253
 #define RESERVED_TABLE_LAST  255
 

@@ -285,8 +285,8 @@ static void format_optional_choice(const struct config_setting *w, const struct 
 
 const struct value_type value_type_optional_choice = {"a keyword", parse_choice, format_optional_choice};
 
-/* Prints the number, unless it is the default 0. As with format_optional_choice(), this keeps the canonical
- * text the same in all releases. */
+/* Prints the number, unless it is the default 0. A file without the setting then prints the same, and has the
+ * same digest, as in releases that lack the setting. */
 static void format_optional_int(const struct config_setting *w, const struct setting_target *from,
                                 struct value_strings *to)
 {
@@ -414,8 +414,8 @@ static int parse_name(const struct config_setting *w, const struct setting_targe
 
 const struct value_type value_type_name = {"a name", parse_name, format_text};
 
-/* Stores a user or interface name. Misleading characters are rejected even in quotes, because no such name
- * contains them. */
+/* Stores a user or interface name. Invisible and look-alike Unicode characters are rejected even in quotes,
+ * because no such name contains them. */
 static int parse_system_name(const struct config_setting *w, const struct setting_target *to,
                              const char *text, char *why, size_t size)
 {
@@ -441,7 +441,8 @@ static int parse_user(const struct config_setting *w, const struct setting_targe
 
 const struct value_type value_type_user = {"a user name", parse_user, format_text};
 
-/* Follows the kernel's rules in dev_valid_name() (net/core/dev.c). */
+/* Validates and stores a network interface name, following the kernel's rules in dev_valid_name()
+ * (net/core/dev.c). */
 static int parse_device(const struct config_setting *w, const struct setting_target *to, const char *text,
                         char *why, size_t size)
 {

@@ -99,8 +99,8 @@ static int parse_allocated_url(const struct config_setting *w, const struct sett
 
 const struct value_type value_type_allocated_url = {"a URL", parse_allocated_url, format_string, free_string};
 
-/* Returns false if the repetition counts are too large. glibc expands x{n}, so nested or large counts can
- * exhaust memory. */
+/* Returns false if the repetition counts in the regular expression are too large. glibc expands x{n}, so
+ * nested or large counts can exhaust memory. */
 static bool has_safe_repeat_counts(const char *text)
 {
         long product = 1;
@@ -442,7 +442,8 @@ static void format_bytes(const struct config_setting *w, const struct setting_ta
 const struct value_type value_type_bytes = {"a number of bytes", parse_bytes, format_bytes};
 
 /* Parses `penalty` like any integer. The setting has its own type only so that format_penalty() can omit the
- * default 0, because `penalty` is valid only in the checks of nodes. */
+ * default 0. Otherwise `penalty` would be printed for every check, although it is valid only in the checks of
+ * nodes. */
 static int parse_penalty(const struct config_setting *w, const struct setting_target *to, const char *text,
                          char *why, size_t size)
 {

@@ -22,7 +22,8 @@ static int parse_nodes(const struct config_setting *w, const struct setting_targ
         if (i < 0) {
                 for (size_t n = 0; n < to->config->node_count; n++)
                         known[n] = to->config->node[n].name;
-                /* For the hint, first look for a node whose name differs only in its domain or case. */
+                /* For the "did you mean" hint, first look for a node whose name differs only in its domain or
+                 * case. */
                 int host = config_find_node_by_hostname(to->config, text);
                 const char *meant = host >= 0 ? known[host]
                                               : config_suggest_spelling(text, known, to->config->node_count);

@@ -24,9 +24,9 @@ static bool is_plain_address(const char *text, size_t n)
                (!at || (at + 1 < text + n && !memchr(at + 1, '@', (size_t)(text + n - at - 1))));
 }
 
-/* Returns true if the email address contains a misleading character, which `trap` then describes. `open`
- * points to the '<' in "Name <address>", or is NULL. The display name before the '<' is free text, so only
- * invisible characters count there. */
+/* Returns true if the email address contains an invisible or look-alike Unicode character, which `trap` then
+ * describes. `open` points to the '<' in "Name <address>", or is NULL. The display name before the '<' is
+ * free text, so only invisible characters count there. */
 static bool address_has_confusable(const char *text, const char *open, char trap[static CONFUSABLE_TEXT_SIZE])
 {
         for (const char *c = text; open && c < open; c++)

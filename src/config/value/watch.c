@@ -1,4 +1,4 @@
-/* The value types for the settings of watches and alerts. */
+/* Parses and formats the values of settings in `watch` sections (service monitoring) and `alert` sections. */
 #include "config/schema/schema.h"
 
 #include "base/text.h"
@@ -11,8 +11,8 @@
 
 #define SETTING_SECOND_FIELD(type, w, to) ((type *)(void *)((char *)(to)->object + (w)->count_offset))
 
-/* Accepts only hosts that are safe in a URL, in a program's argument, and after the '@' in
- * WATCH:SERVICE@HOST. */
+/* Adds one host to a list setting. A host is accepted only if it can be used without quoting in a URL, in a
+ * program's argument, and after the '@' in a service reference (WATCH:SERVICE@HOST). */
 static int parse_hosts(const struct config_setting *w, const struct setting_target *to, const char *text,
                        char *why, size_t size)
 {

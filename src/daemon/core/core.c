@@ -165,7 +165,8 @@ static void on_sigterm(uv_signal_t *signal, int number)
         core_dispatch_event(core, &(struct cluster_event){.type = CLUSTER_EV_LEAVE});
 }
 
-/* Exits without stopping any resource, because the supervisor is about to start a new haven-core. */
+/* Exits without stopping any resource, because SIGUSR2 means that the supervisor is about to start a new
+ * haven-core. */
 static void on_sigusr2(uv_signal_t *signal, int number)
 {
         struct core *core = signal->data;
@@ -258,7 +259,7 @@ static bool is_heartbeat_overdue(void *user, int node)
 /* Returns another node that might still run the group, or -1. `epoch` is the assignment under which this node
  * runs the group. There are two cases:
  *
- * - A former owner has not been proven to have stopped the group. The replicated state calls this a debt.
+ * - A former owner has not been proven to have stopped the group. Such nodes are listed in the assignment's `unconfirmed` array.
  * - A split brain has healed, and the group was given back to the node that owned it before. That node
  *   has its old epoch, which is lower than `epoch`. */
 static int find_previous_owner(void *user, const char *group, struct engine_epoch epoch)
@@ -308,7 +309,8 @@ static int open_modules(struct core *core)
         path_find_program("haven-guard", core->guard_program);
         path_find_program("haven-data", core->data_program);
         if (path_find_program("haven-checker", core->checker_program) < 0)
-                /* A director reports the missing program when it needs it. */
+                /* A load balancer (`director` resource) reports the missing haven-checker when it needs the
+                 * program. */
                 core->checker_program[0] = '\0';
 
         if (!error)
@@ -362,9 +364,9 @@ static void init_loop_handles(struct core *core)
         uv_poll_start(&core->supervisor_poll, UV_DISCONNECT | UV_READABLE, on_supervisor_exit);
 }
 
-/* Returns whether this release can start with the node's state file. The result is false only if the file
- * requires a newer release. A missing or damaged file is acceptable, because the node then starts without a
- * vote. */
+/* Returns whether this release of haven can start with the node's state file. The result is false only if the
+ * file requires a newer release. A missing or damaged file is acceptable, because the node then starts
+ * without the right to vote. */
 static bool is_state_file_supported(const struct core *core)
 {
         char text[STATE_ERROR_SIZE];

@@ -40,7 +40,8 @@
 #include <stdbool.h>
 #include <uv.h>
 
-/* Maximum number of events that are queued in one turn. Every group may report several times. */
+/* Maximum number of events that can be queued during one call of core_dispatch_event(). The limit allows for
+ * several events from every group. */
 #define CORE_QUEUE_MAX    256
 #define CORE_COMMANDS_MAX CLUSTER_COMMANDS_MAX
 
@@ -88,16 +89,16 @@ struct core {
         struct failover_drill *drill;              /* the running `haven drill`, or NULL */
         struct cluster_shared_state adopted_state; /* the groups that the previous haven-core left running */
         bool has_adopted_state;                    /* true once `adopted_state` has been filled in */
-        /* A health check of this node that has no `penalty` setting is down, so the node is eligible for no
-         * group. */
+        /* True if a node-wide health check has failed and that check has no `penalty` setting. This node may
+         * then not run any group. */
         bool unhealthy;
-        uint16_t penalty;          /* sum of the penalties of the failing node checks */
+        uint16_t penalty;          /* sum of the `penalty` settings of the failing node health checks */
         struct notifier *notifier; /* NULL until a group has a `notify` program */
         /* Sets of group IDs, one for each reason why this node is unsuitable for a group (group/health.c). */
         struct group_id_set {
                 size_t count;
                 uint32_t id[GROUPS_MAX];
-        } unable,              /* the engine cannot run the group on this node */
+        } unable,              /* the group's resources cannot run on this node */
                 disk_full,     /* the group's database has run out of disk space */
                 outdated,      /* another node has newer data of the group */
                 lagging,       /* the group reads from a local replica that lags too much */
@@ -109,10 +110,12 @@ struct core {
         uv_timer_t fence_timer; /* delivers `fence_reply` to the state machine */
         struct arbiter_reply fence_reply;
         instant fence_requested_at;
-        /* the watchdog's state (as in the shared memory) that was last reported to the state machine */
+        /* The watchdog state that was last reported to the cluster state machine. The value is copied from
+         * the memory shared with the supervisor. */
         int32_t watchdog_state;
         struct group_runtime {
-                /* Time of the last start or restart, possibly by an earlier haven-core; 0 if unknown. */
+                /* Time of the group's last start or restart, possibly by an earlier haven-core; 0 if
+                 * unknown. */
                 instant at;
                 bool adopted;          /* the group was started by an earlier haven-core */
                 uint8_t passed_checks; /* bit i: the group's check i has passed since the group was started */
@@ -129,7 +132,7 @@ struct core {
         struct api *readonly_api; /* the read-only socket; NULL if it could not be opened */
         struct user_name_cache *user_names;
         struct failover_stats *failover_stats;
-        instant freezing_due;      /* when core_freezing_update() next asks the resources */
+        instant freezing_due;      /* when core_freezing_update() next checks whether groups can be frozen */
         int64_t restart_times_sum; /* sum of the saved restart times, to detect a change */
         struct web_process *web;   /* NULL until a `web` section is configured */
         /* Digest of the status at the last notification of clients. A different digest means that the status
@@ -150,14 +153,14 @@ struct core {
         struct state_writer *writer;
         uv_timer_t save_timer;
         bool saving;
-        int save_error;       /* result of the last write: 0 or a negative errno */
+        int save_error;       /* result of the last state file write: 0 or a negative errno */
         uint32_t save_serial; /* serial number of the state that is being written */
 
         char gate_text[VIP_GATE_TEXT_SIZE]; /* why the eBPF lease filter is unavailable, or "" */
         struct protections protections;
 
         struct disk *disk;      /* NULL unless the arbiter is `disk` */
-        struct supervised pill; /* haven-pill */
+        struct supervised pill; /* the haven-pill process (poison pill fencing, like SBD) */
         char pill_device[256];  /* the device that haven-pill reads */
         struct disk_keys pill_keys;
         /* This node is founding a new cluster: it has a valid state file, but has not joined a cluster yet.
@@ -166,7 +169,7 @@ struct core {
         struct witness_client *witness; /* NULL unless the arbiter is `witness` */
         struct etcd_arbiter *etcd;      /* NULL unless the arbiter is `etcd` */
         bool pinging;
-        instant arbiter_answered; /* time of the last reply; INSTANT_LONG_AGO: none yet */
+        instant arbiter_answered; /* time of the arbiter's last reply; INSTANT_LONG_AGO: none yet */
         char arbiter_text[208];
         struct core_mismatch mismatch[NODES_MAX];
 
@@ -180,9 +183,9 @@ struct core {
          * time. */
         bool reload_reverted;
         uv_timer_t confirm_timer;
-        uv_timer_t run_dir_timer;               /* periodic check that the files in the run directory exist */
-        int api_error;                          /* last result of recreating `api`: 0 or a negative errno */
-        int readonly_api_error;                 /* last result of recreating `readonly_api` */
+        uv_timer_t run_dir_timer; /* periodic check that the files in the run directory exist */
+        int api_error;            /* last result of recreating the control socket: 0 or a negative errno */
+        int readonly_api_error;   /* last result of recreating the read-only socket */
         struct status_file_writer *status_file; /* the status file; NULL if it could not be created */
         int status_file_error;                  /* last logged error of the status file, or 0 */
         struct run_commands *runs;
@@ -192,8 +195,9 @@ struct core {
         struct api_reply *detach_reply; /* the pending reply to `haven detach`, or NULL */
         bool exiting;
         bool restart_scheduled; /* core_schedule_restart() has scheduled the exit of this process */
-        /* This process started with the saved configuration instead of the configuration file, and has not
-         * logged that yet (config/saved_config.c). */
+        /* True if this process rejected the configuration file at startup and has not logged that yet. It
+         * runs with the copy of the configuration that the previous haven-core saved
+         * (config/saved_config.c). */
         bool file_refused;
         /* Valid while `exiting` is set. If true, a new haven-core will follow and adopt the running
          * resources. */
@@ -213,21 +217,23 @@ void core_dispatch_event(struct core *core, const struct cluster_event *event);
 void core_init_cluster(struct core *core);
 
 /* group/group.c */
-/* If the action stops a group, marks the group and its addresses in shared memory as being released. When the
- * state machine returns several actions, this function must be called for all of them before the first one is
- * carried out. The reason is that the supervisor waits only 20 ms after the lease expires for this mark, and
- * then releases everything by force. Removing the many addresses of one group can take longer than that. */
+/* If the action stops a group, marks the group and its addresses in shared memory as being released. Call
+ * this for all actions of a state machine step before carrying out the first one. If a group is still
+ * unmarked 20 ms after the lease has expired, the supervisor releases everything by force. A single action
+ * can take longer than that, for example if it removes many addresses. */
 void core_prepare_action(struct core *core, const struct cluster_action *action);
 /* Carries out one action of the state machine. */
 void core_execute_action(struct core *core, const struct cluster_action *action);
-/* Handles a report from the engine, for example that a group has started, stopped or failed. `user` is the
- * struct core. */
+/* Handles a report from the resource engine, for example that a group has started, stopped or failed. `user`
+ * is the struct core. */
 void core_on_engine_report(void *user, const struct engine_report *report);
 /* Creates the health checker, if any check is configured and the checker does not exist yet. */
 int core_checks_open(struct core *core);
-/* Implements `get_check_result` of struct engine_setup. */
+/* Returns the combined result of the group's health checks. This is the `get_check_result` callback of struct
+ * engine_setup. */
 enum engine_check_result core_checks_result(void *user, const char *group);
-/* Returns whether the shared memory lists an address that is no longer in the configuration. */
+/* Returns whether the memory shared with the supervisor lists a virtual IP that is no longer in the
+ * configuration. */
 bool core_has_unconfigured_address(const struct core *core);
 /* Updates the addresses in shared memory after a reload, so that it lists exactly those of the running
  * groups. */
@@ -243,7 +249,7 @@ void core_remove_leftover_vips(struct core *core);
 void core_checks_restart_failed(struct core *core, int group);
 
 /* group/mirror.c */
-/* Tells the engine which node each mirror must replicate from. */
+/* Tells the resource engine, for each mirrored directory, which node to replicate from. */
 void core_mirrors_update(struct core *core);
 /* Tells the state machine when a group begins or ends a restart on this node. This is done only for groups
  * whose restart also restarts other groups. Defined in group/group.c. */
@@ -265,11 +271,11 @@ uint32_t core_replication_digest(const struct core *core, int group);
  * old name. Logs a warning for each one, and puts the old name back into the loaded configuration. Called at
  * startup. */
 void core_restore_database_names(struct core *core);
-/* Lists the local databases whose data haven has marked as belonging to this cluster, for
- * core_validate_database_names(). Each line has the form "GROUP KIND NAME DATA", where DATA is the resource's
- * `data` setting. The caller frees the result. */
+/* Lists the local databases whose data haven has marked as belonging to this cluster.
+ * core_validate_database_names() uses the list to detect renamed databases. Each line has the form "GROUP
+ * KIND NAME DATA", where DATA is the resource's `data` setting. The caller frees the result. */
 char *core_list_database_names(const struct core *core);
-/* Returns whether `fresh` keeps the name of every database in `names`, which comes from
+/* Returns whether the new configuration `fresh` keeps the name of every database in `names`, which comes from
  * core_list_database_names(). Prints a message to `to` for each renamed database. */
 bool core_validate_database_names(const char *names, const struct config *fresh, FILE *to);
 
@@ -280,15 +286,14 @@ void core_health_open(struct core *core, const struct config *old);
 /* Handles the result of a health check of this node. Returns false, and does nothing, if `id` is another type
  * of check, such as that of a group. */
 bool core_health_on_check_result(struct core *core, uint32_t id, const struct check_result *result);
-/* Returns whether nothing on this node speaks against running the group here. The result is false, for
- * example, if a health check of the node is down, the database has no disk space, or another node has newer
- * data. */
+/* Returns whether this node is currently eligible to run the group. The result is false, for example, if a
+ * health check of the node is down, the database has no disk space, or another node has newer data. */
 bool core_health_is_eligible(const struct core *core, int group);
 /* Describes the first of this node's health checks that is down, or stores "" if none is. */
 void core_health_describe_failure(struct core *core, char *text, size_t size);
 /* Returns a JSON array of this node's health checks. The caller owns the reference. */
 json_t *core_health_to_json(const struct core *core);
-/* Records whether the engine can run the group on this node, and informs the state machine. */
+/* Records whether the group's resources can run on this node, and informs the state machine. */
 void core_health_set_runnable(struct core *core, int group, bool fit, const char *text);
 /* Records whether a reachable node has newer data of the group and should therefore be preferred. */
 void core_health_set_outdated(struct core *core, int group, bool lesser, const char *text);
@@ -301,8 +306,8 @@ void core_health_set_disk_full(struct core *core, int group, bool full);
  *   READ_SOURCE_NONE     The local replica is unreadable or lags too much. */
 enum read_source { READ_SOURCE_REPLICA, READ_SOURCE_PRIMARY, READ_SOURCE_NONE };
 enum read_source core_health_get_read_source(const struct core *core, int group);
-/* Sets the value that core_health_get_read_source() returns, and informs the state machine if it has
- * changed. */
+/* Records how suitable this node's database server is for a group that reads from it (setting `reads`).
+ * Informs the cluster state machine if the value has changed. */
 void core_health_set_read_source(struct core *core, int group, enum read_source is, const char *text);
 
 /* Determines for each group with a `reads` setting how suitable this node is (enum read_source), and
@@ -326,11 +331,14 @@ bool core_notify_shutdown(struct core *core, void (*left)(struct core *core));
 /* monitoring/watch.c, monitoring/watch_state.c */
 int core_watch_open(struct core *core);
 void core_watch_close(struct core *core);
-/* Applies a reload. Watches that still exist keep their state. Returns 0 or -ENOMEM. */
+/* Applies a configuration reload to the watches (sets of monitored services). Watches that still exist keep
+ * their state. Returns 0 or -ENOMEM. */
 int core_watch_reload(struct core *core);
-/* Decides which watches run on this node, and whether this node delivers the alerts. */
+/* Decides which watches (sets of monitored services) run on this node, and whether this node delivers the
+ * alerts. */
 void core_watch_update(struct core *core);
-/* Handles the result of a check whose ID has the bit WATCH_CHECK_ID_FLAG. */
+/* Handles a check result for a monitored service. The IDs of such checks have the bit WATCH_CHECK_ID_FLAG
+ * set. */
 void core_watch_on_check_result(struct core *core, uint32_t id, const struct check_result *result);
 /* These two functions exchange the replicated alert state, which is attached to heartbeats.
  * core_alert_state_write() writes at most `size` bytes for `node`, and returns their number.
@@ -370,14 +378,15 @@ bool core_drill_is_running(const struct core *core, uint32_t group);
 /* Reports this node's current eligibility for the group to the state machine, with `text` as the reason.
  * Defined in group/health.c. */
 void core_report_eligibility(struct core *core, int group, const char *text);
-/* Advances the running drill, if there is one. */
+/* Advances the running failover test (`haven drill`), if there is one. */
 void core_drill_update(struct core *core);
-/* Fills in the result of the group's last drill, if there was one. */
+/* Fills in the result of the group's last failover test (`haven drill`), if there was one. */
 void core_drill_view(const struct core *core, const char *group, struct view_drill *ret_drill);
 
 /* control/restart_resource.c */
 void core_restart_resource(struct core *core, const struct request *c, struct api_reply *reply);
-/* Answers the client of core_restart_resource() if the engine's report ends the restart. */
+/* Answers the client that waits for `haven restart GROUP RESOURCE`, if this report from the resource engine
+ * shows that the restart has ended. */
 void core_restart_resource_on_report(struct core *core, const struct engine_report *report);
 
 /* status/group_uptime.c */
@@ -402,7 +411,8 @@ void core_mismatch_record(struct core *core, int node, enum packet_result why);
 void core_mismatch_explain(const struct core *core, int node, instant now, struct state_reason *reason);
 
 /* event_log.c */
-/* Publishes an event of the state machine, as core_log_event() does. */
+/* Writes an event of the cluster state machine to the log and the journal, sends it to subscribed clients,
+ * and raises the matching alert. */
 void core_log_cluster_event(struct core *core, const struct cluster_log_entry *note);
 /* Writes an event to the log and the journal, and sends it to subscribed clients. `alert` is the bit of enum
  * alert_event to raise, or 0 for no alert. */
@@ -414,13 +424,15 @@ void core_log_event(struct core *core, const char *kind, enum reason_code code, 
 void core_save_state(struct core *core);
 /* Schedules a write of the state file even if nothing has changed, to verify that the file is writable. */
 void core_schedule_state_save(struct core *core);
-/* Handles the end of a write. This is the writer's callback. */
+/* Called by the state writer when a write of the state file has finished. `error` is 0 or a negative
+ * errno. */
 void core_on_state_saved(void *user, int error);
 /* Reads the state file into `ret_start`. If the file is missing, damaged or belongs to another node, logs the
- * reason and returns the state of a node without a vote. */
+ * reason and fills in `ret_start` so that this node starts without the right to vote. */
 void core_load_state(struct core *core, struct cluster_start_params *ret_start);
-/* Returns whether this release can use the saved state. The result is false if the cluster has enabled
- * features of a newer release (docs/rules.md, rule 27); the reason is then printed to standard error. */
+/* Returns whether this release of haven can use the saved state. The result is false if the cluster has
+ * enabled features of a newer release (docs/rules.md, rule 27); the reason is then printed to standard
+ * error. */
 bool core_is_state_supported(const struct persistent_state *state);
 
 /* config/settings.c */
@@ -437,15 +449,16 @@ void core_restart_daemon(struct core *core, struct api_reply *reply);
 int core_restart_dry_run(struct core *core);
 
 /* config/saved_config.c */
-/* Switches to the saved configuration if the configuration file does not match the running groups, or if an
- * unconfirmed reload has expired. Called at startup, after the shared memory has been mapped. */
+/* Decides at startup whether to use the configuration file or a copy that the previous haven-core saved. The
+ * copy is used if the file does not match the running groups, or if a `haven reload --confirm` was not
+ * confirmed in time. The shared memory must already be mapped. */
 void core_select_startup_config(struct core *core);
 /* Records an event if core_select_startup_config() has rejected the configuration file. */
 void core_log_config_fallback(struct core *core);
 /* Saves the configuration that is in effect, for the next haven-core. */
 void core_saved_config_write(struct core *core);
-/* Deletes the saved configuration. Called when all groups have stopped, so that the next havend may start
- * with any configuration. */
+/* Deletes the copy of the configuration that was saved for the next haven-core. Called when all groups have
+ * stopped, so that the next havend may start with any configuration. */
 void core_saved_config_remove(const struct core *core);
 
 /* status/view.c */
@@ -483,7 +496,8 @@ void core_schedule_restart(struct core *core, const char *why);
  * changes, or with the reason why nothing was changed; if `reply` is NULL, the answer is logged. If `confirm`
  * is not zero, the reload is reverted unless core_confirm_reload() is called within that time. */
 void core_reload(struct core *core, span confirm, struct api_reply *reply);
-/* Fails all pending reloads at shutdown. Does not wait for a read that is in progress. */
+/* Fails all pending reloads at shutdown. Does not wait for a worker thread that is still reading the
+ * configuration file. */
 void core_reload_close(struct core *core);
 /* Makes `fresh` the configuration in effect. On success, takes ownership of `fresh` and returns the previous
  * configuration. On failure, changes nothing and returns NULL; the reason is printed to `to` if that is not
@@ -492,19 +506,21 @@ void core_reload_close(struct core *core);
  * For a reload, `confirm` points to the time within which the operator must confirm it, which is zero if no
  * confirmation is needed. `confirm` is NULL if this call itself reverts an unconfirmed reload. */
 struct config *core_apply_config(struct core *core, struct config *fresh, const span *confirm, FILE *to);
-/* Renumbers the nodes of `fresh` to match the running state machine. Returns 0 or a negative errno. */
+/* Reorders the nodes of the new configuration `fresh`, so that each node keeps the index that it has in the
+ * running cluster state machine. Returns 0 or a negative errno. */
 int core_renumber_nodes(const struct core *core, struct config *fresh);
 
 /* config/confirm.c */
-/* Records that `old` is being replaced. If `confirm` is not zero, `old` is restored after that time unless
- * core_confirm_reload() is called first. If it is zero, the change is permanent. But if a revert is already
- * pending, `confirm` is ignored: that revert keeps its deadline, and undoes this change too.
+/* Records that the configuration `old` is being replaced. If `confirm` is not zero, `old` is restored after
+ * that time unless core_confirm_reload() is called first. If it is zero, the change is permanent. But if a
+ * revert is already pending, `confirm` is ignored: that revert keeps its deadline, and undoes this change
+ * too.
  *
  * Must be called before any module uses the new configuration, because applying it may terminate this
  * process. */
 void core_confirm_prepare_rollback(struct core *core, struct config *old, span confirm);
-/* Completes a successful reload, and starts the timer for the revert if there is one. Takes ownership of
- * `old`. Returns the response for the client. */
+/* Completes a successful reload. If the reload needs `haven confirm`, starts the timer that reverts it. Takes
+ * ownership of the previous configuration `old`. Returns the response for the client. */
 const char *core_confirm_finish_reload(struct core *core, struct config *old);
 /* Makes the unconfirmed reload permanent. Returns 0, or -ENOENT if no reload is waiting for confirmation. */
 int core_confirm_reload(struct core *core);
@@ -517,14 +533,15 @@ void core_confirm_resume(struct core *core);
 /* control/control_socket.c: the control sockets */
 /* Opens the control socket and the read-only socket. Logs any error. */
 int core_control_socket_open(struct core *core);
-/* Updates the permissions of the control socket after a reload, which may have changed the operators. */
+/* Updates the permissions of the control socket after a reload, which may have changed which users may send
+ * commands. */
 void core_control_socket_reload(struct core *core);
 void core_control_socket_close(struct core *core);
 
 /* config/ldirectord_diff.c */
 struct loaded_config;
-/* Returns whether any ldirectord configuration file of a director has changed, and prints one line for each
- * change to `to`. Sets *ret_wrong, and prints the reason, if a file is unusable. */
+/* Returns whether any ldirectord configuration file of a load balancer (`director` resource) has changed, and
+ * prints one line for each change to `to`. Sets *ret_wrong, and prints the reason, if a file is unusable. */
 bool core_diff_ldirectord_files(const struct core *core, const struct loaded_config *fresh, FILE *to,
                                 bool *ret_wrong);
 
@@ -537,8 +554,9 @@ bool core_may_lock(const struct core *core, const struct peer_credentials *who);
 void core_access_log_command(struct core *core, const struct request *r, const struct peer_credentials *by);
 
 /* status/simulate.c */
-/* Answers the simulation request `foresee`. Returns 0 with a JSON array in *ret_cases, which the caller owns,
- * or a negative errno with a message in `text`. */
+/* Answers the control socket request `foresee`, which simulates where the groups would run after a failure or
+ * a command. Returns 0 with a JSON array in *ret_cases, which the caller owns, or a negative errno with a
+ * message in `text`. */
 int core_simulate(void *user, const struct request *r, char *text, size_t size, json_t **ret_cases);
 /* Describes which running groups would stop if up to `failures` nodes failed, for example "if alpha fails,
  * web stops". At most two failures are simulated. Stores "" if no group would stop. */
@@ -553,7 +571,8 @@ void core_failover_stats_close(struct core *core);
 /* Starts, stops or replaces haven-web as the configuration requires. */
 void core_web_update(struct core *core);
 void core_web_close(struct core *core);
-/* Returns whether the process is haven-web, or a replaced haven-web that may still be serving. */
+/* Returns whether `pid` is the dashboard server (haven-web). This includes an earlier haven-web that has been
+ * replaced but may still be serving requests. */
 bool core_is_web_process(const struct core *core, pid_t pid);
 
 /* status/status_file.c: the memory-mapped status file */
@@ -571,7 +590,7 @@ void core_status_file_write(struct core *core);
 void core_status_file_keepalive(struct core *core, instant due);
 
 /* group/start_times.c */
-/* Reads the start times that the previous haven-core has saved. */
+/* Reads the groups' start times that the previous haven-core has saved. */
 void core_start_times_load(struct core *core);
 /* Records that the group has just been started, or that one of its resources has been restarted. */
 void core_record_group_start(struct core *core, int group);
@@ -589,9 +608,11 @@ void core_run_commands_close(struct core *core);
 /* Recreates the file in the run directory through which `haven run` commands register
  * (RUN_COMMANDS_LOCK_FILE), if it has been deleted. */
 void core_run_commands_ensure_file(struct core *core);
-/* Stops the group as soon as its `haven run` commands have exited, or when the lease expires. */
+/* Stops the group as soon as the programs that `haven run` started for it have exited, but at the latest when
+ * this node's lease expires. */
 void core_stop_group_after_commands(struct core *core, int group);
-/* Freezes the group, unless a command of `haven run` is entitled to time for exiting. */
+/* Suspends the group's resources so that they can be resumed later. The group is not frozen if a program
+ * started with `haven run` must be given time to exit. */
 void core_try_freeze_group(struct core *core, int group, struct epoch epoch);
 
 /* control/locks.c, control/lock_ownership.c */
@@ -603,8 +624,8 @@ void core_locks_ensure_socket(struct core *core);
 void core_locks_execute_action(struct core *core, const struct cluster_action *action);
 /* For each client that is waiting for a lock, sends a notification if the lock's holder has changed. */
 void core_locks_notify_waiters(struct core *core);
-/* Returns whether the lock has been taken away from the local program that held it. This does not imply that
- * another program can already acquire the lock. */
+/* Returns whether the cluster lock has been taken away from the local program that held it. Even then,
+ * another program may not be able to acquire the lock yet. */
 bool core_lock_is_revoked(const struct core *core, uint32_t id);
 
 /* config/lock_conflicts.c */

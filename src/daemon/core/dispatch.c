@@ -19,7 +19,8 @@
 #include <assert.h>
 #include <string.h>
 
-/* Returns the value for `core_freezes` in shared memory. */
+/* Returns whether any group has a freeze timeout and the eBPF lease filter is enabled and working. The
+ * supervisor reads the result from `core_freezes` in shared memory. */
 static bool can_freeze_with_lease_gate(const struct core *core)
 {
         for (uint8_t g = 0; g < core->settings->group_count; g++)
@@ -122,8 +123,9 @@ static void read_shared_state(struct core *core, struct cluster_shared_state *re
                 if (g->group == 0)
                         continue;
                 struct cluster_ownership *t = &p->ownership[p->ownership_count++];
-                if (shared_entry_get_state(&g->state) ==
-                    SHARED_ENTRY_FROZEN) /* Only the haven-core that froze it can resume it. */
+                /* A frozen group can be resumed only by the haven-core that froze it. That process has
+                 * exited, so stop the group. */
+                if (shared_entry_get_state(&g->state) == SHARED_ENTRY_FROZEN)
                         shared_group_begin_release(g);
                 bool gone = !is_group_configured(core, g->group) && try_free_removed_group(core, i);
                 bool releasing = shared_entry_get_state(&g->state) == SHARED_ENTRY_RELEASING;
@@ -260,7 +262,7 @@ static void process_event(struct core *core, const struct cluster_event *event)
 
         if (core->exiting)
                 return;
-        e.now = instant_now(); /* The clock is read after the event has occurred (rule 19). */
+        e.now = instant_now(); /* Safety rule 19: read the clock only after the event has occurred. */
         cluster_step(core->cluster, &e, &core->output);
         apply_cluster_output(core);
 }
@@ -324,8 +326,9 @@ void core_init_cluster(struct core *core)
         core->bootstrapping = start.state_valid && start.state.document.version.n == 0;
         start.first_core = l->core == 1;
         read_shared_state(core, &start.shared);
-        /* Pass the inherited lease to the engine before any group is adopted. Resources that the previous
-         * haven-core left in the kernel must not stay active beyond the end of that lease. */
+        /* Pass the expiry time of the previous haven-core's lease to the resource engine before any running
+         * group is adopted. Resources that the previous haven-core left in the kernel must not stay active
+         * beyond that time. */
         engine_renew_lease(core->engine, start.shared.lease_end);
         start.now = instant_now();
         core->dispatching = true;

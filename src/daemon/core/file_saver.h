@@ -9,14 +9,15 @@
 struct file_saver;
 
 /* Callback that produces the contents of the file. It stores a buffer from malloc() in *ret_bytes, which the
- * keeper frees, and its size in *ret_n. Returns 0 or a negative errno. */
+ * file_saver frees, and its size in *ret_n. Returns 0 or a negative errno. */
 typedef int file_saver_encode_fn(void *user, uint8_t **ret_bytes, size_t *ret_n);
-/* Creates a keeper for the file. Returns 0 or a negative errno. */
+/* Creates a file_saver, which rewrites `path` in a worker thread after each file_saver_mark_dirty(). The
+ * callback `bytes` supplies the contents. Returns 0 or a negative errno. */
 int file_saver_new(uv_loop_t *loop, const char *path, file_saver_encode_fn *bytes, void *user,
                    struct file_saver **ret_keeper);
 /* Reports that the data has changed. The file is written immediately, or after the write that is in
  * progress. */
 void file_saver_mark_dirty(struct file_saver *k);
-/* Waits for the write in progress, writes any later changes synchronously, and frees the keeper. The event
- * loop must run once more afterwards. */
+/* Waits for the write in progress, writes any later changes synchronously, and frees the file_saver. The
+ * event loop must run once more afterwards. */
 void file_saver_free(struct file_saver *k);

@@ -15,7 +15,7 @@
 struct loop_latency {
         uv_prepare_t prepare;
         uint64_t at, idle;   /* time and total idle time after the previous iteration, in ns */
-        int64_t cpu_time_us; /* CPU time of this thread at that point, in microseconds */
+        int64_t cpu_time_us; /* CPU time of this thread after the previous iteration */
         const char *cause;   /* set by core_loop_latency_set_cause(), or NULL */
         span longest;
         instant next_warning;

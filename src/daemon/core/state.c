@@ -9,7 +9,8 @@
 #include <stdio.h>
 #include <string.h>
 
-/* Retry interval. A full disk usually stays full for a while, so faster retries would be wasted. */
+/* Time between attempts to write the state file after a failure. A full disk usually stays full for a while,
+ * so faster retries would be wasted. */
 #define SAVE_RETRY_MS   1000
 #define SAVE_TIMEOUT_MS 10000 /* a write that takes longer is reported as failed */
 /* An unchanged state is written again after this time, so that a failing disk is noticed within a minute. */
@@ -127,8 +128,8 @@ void core_load_state(struct core *core, struct cluster_start_params *ret_start)
                 return;
         }
         if (core->inherited.shared->boot == 0)
-                /* The supervisor could not count this start of havend, and has already logged that. Without
-                 * the count, the node starts without a vote. */
+                /* The supervisor could not increment the persistent count of havend starts (`boot`), and has
+                 * already logged that. Without this count, the node starts without the right to vote. */
                 return;
         ret_start->state_valid = s.valid;
         to->term = s.term;

@@ -41,8 +41,8 @@ int state_writer_new(uv_loop_t *loop, const char *dir, state_writer_done_fn *on_
         if (!w)
                 return -ENOMEM;
         *w = (struct state_writer){.dir = dir, .on_done = on_done, .user = user};
-        /* Use real-time priority if permitted. A vote is sent only after this write, and must not wait for a
-         * CPU on a busy machine. */
+        /* Use real-time priority if permitted. In a leader election, this node sends its vote only after the
+         * state file has been written, so the write must not wait for a CPU on a busy machine. */
         error = worker_new(&(struct worker_setup){.loop = loop,
                                                   .policy = SCHED_RR,
                                                   .priority = PRIORITY_CORE - 1,

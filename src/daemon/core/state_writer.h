@@ -13,7 +13,8 @@ struct state_writer;
  * written. */
 typedef void state_writer_done_fn(void *user, int error);
 
-/* Creates a writer. `dir` must outlive it. Returns 0 or a negative errno. */
+/* Creates a writer that saves the state file in `dir`. The string is not copied, and must outlive the writer.
+ * Returns 0 or a negative errno. */
 int state_writer_new(uv_loop_t *loop, const char *dir, state_writer_done_fn *on_done, void *user,
                      struct state_writer **ret_writer);
 /* Waits for the write in progress, and frees the writer, which may be NULL. */

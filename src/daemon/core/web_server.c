@@ -1,5 +1,5 @@
-/* Runs and supervises haven-web while the configuration has a `web` section. The settings are passed on its
- * command line. */
+/* Runs and supervises the dashboard server (haven-web) while the configuration has a `web` section. The
+ * settings are passed on its command line. */
 #include "daemon/core/core.h"
 
 #include "base/child/supervised.h"
@@ -20,8 +20,8 @@
 /* If haven-web could not open all its ports, it is replaced by a new process after this time, to try
  * again. */
 #define PORT_RETRY_INTERVAL span_s(30)
-/* A replaced haven-web is killed after this time. This is longer than it waits for its successor by
- * itself. */
+/* When haven-web is replaced, the old process is killed after this time. Normally the old process exits by
+ * itself earlier, because its own timeout for waiting for the new process is shorter. */
 #define HANDOVER_TIMEOUT_MS 15000
 
 #define WEB_ARGUMENTS_MAX (20 + 2 * (WEB_ADDRESSES_MAX + 2 * WEB_TRUSTED_MAX + NODES_MAX + 64))
@@ -37,15 +37,15 @@ struct web_process {
         struct supervised helper; /* haven-web, which sends reports (tools/web/lifecycle.h) */
         pid_t predecessor;        /* a replaced haven-web, which serves until its successor listens */
         instant predecessor_until;
-        /* the configuration with which `arguments` was last compared; a different pointer means that a reload
-         * has happened */
+        /* The configuration with which `arguments` was last compared. If core->config is a different pointer,
+         * a reload has happened. */
         const struct config *config;
         char *arguments; /* arguments of the running haven-web, one per line */
         instant examined;
         span since_report;               /* time since the latest report, excluding pauses of haven-core */
         bool healthy;                    /* the latest report of the running haven-web was "ok" */
         char error[PROBLEM_TEXT_SIZE];   /* the error that the running haven-web has reported, or "" */
-        char failure[PROBLEM_TEXT_SIZE]; /* the cause of the problem; "": there is no problem */
+        char failure[PROBLEM_TEXT_SIZE]; /* why haven-web is reported as failed, or "" */
 };
 
 static void reset_process_state(struct web_process *w)

@@ -19,11 +19,13 @@
 
 #define MOUNTINFO_BYTES_MAX (256 * 1024) /* a machine with many containers has thousands of mounts */
 #define CGROUP_BYTES_MAX    8192
-/* Number of pauses of DRAIN_POLL_NS (two seconds in total) for which to wait until a cgroup is empty. */
+/* How many times to check whether a cgroup has become empty. The checks are DRAIN_POLL_NS apart, two seconds
+ * in total. */
 #define DRAIN_ATTEMPTS_MAX 200
 #define DRAIN_POLL_NS      10000000
 
-/* Extracts the path from the line of the unified hierarchy, which begins with "0::" (cgroups(7)). */
+/* Extracts the cgroup v2 path from the contents of /proc/PID/cgroup. It is on the line that begins with "0::"
+ * (cgroups(7)). */
 static bool parse_unified_path(const char *cgroup, char *own, size_t size)
 {
         const char *line = strncmp(cgroup, "0::", 3) == 0 ? cgroup : strstr(cgroup, "\n0::");
@@ -82,7 +84,8 @@ static bool parse_cgroup2_mount(const char *line, size_t n, char root[static PAT
         return true;
 }
 
-/* Returns the part of `own` that is below the mount's root, or NULL if the mount does not contain `own`. */
+/* Returns the part of the cgroup path `own` that is below the mount's root, or NULL if the mount does not
+ * contain `own`. */
 static const char *relative_to_mount_root(const char *root, const char *own)
 {
         size_t n = strcmp(root, "/") == 0 ? 0 : strlen(root);
@@ -171,8 +174,8 @@ static int write_file(const char *dir, const char *name, const char *text)
 }
 
 /* Kills the cgroup's processes one by one, for kernels before 5.14, which have no cgroup.kill. A process that
- * is forked in the meantime is killed in the caller's next round, or escapes. Such kernels offer no better
- * guarantee. */
+ * is forked in the meantime survives unless this function is called again. Such kernels offer no way to avoid
+ * this race. */
 static void kill_each_process(const char *dir)
 {
         char path[PATH_SIZE + 64], line[32];

@@ -10,9 +10,10 @@
 #include <stddef.h>
 #include <sys/types.h>
 
-/* Suffix of the sibling cgroup for database servers, which survive a forced release. A database on a former
- * owner cannot endanger the data (docs/rules.md, K1 to K8), and killing it would only make crash recovery
- * necessary. */
+/* Name suffix of the cgroup for database servers, which is a sibling of the supervisor's cgroup. These
+ * servers are spared when the supervisor kills the groups' processes. Replication rules K1 to K8
+ * (docs/rules.md) ensure that a former primary cannot endanger the data, so killing it would only make crash
+ * recovery necessary. */
 #define CGROUP_DATA_SUFFIX ".data"
 
 /* Finds the directory of this process's cgroup from the contents of /proc/self/mountinfo and
@@ -28,12 +29,13 @@ int cgroup_create_root(const char *run_dir, char *path, size_t size, bool *ret_l
 /* Writes to `path` the cgroup that cgroup_create_root() would choose in the process `pid`, or in this process
  * if `pid` is 0. Returns 0 or a negative errno. */
 int cgroup_root_path_for_pid(pid_t pid, const char *run_dir, char *path, size_t size);
-/* Moves every process in and below `from` to the same place below `to`, and removes `from`. Returns 0, or a
- * negative errno after moving the processes back. */
+/* Moves every process in the cgroup `from` and its descendants to the corresponding cgroup under `to`, and
+ * removes `from`. Returns 0. On failure, moves the processes back and returns a negative errno. */
 int cgroup_move(const char *from, const char *to);
 
-/* Returns whether the process is in the CGROUP_DATA_SUFFIX sibling of the supervisor's cgroup `path`, and
- * must therefore survive a release. */
+/* Returns whether the process belongs to a database server, which must be spared when the groups' processes
+ * are killed. Such processes are in the cgroup whose name is `path` (the supervisor's cgroup) followed by
+ * CGROUP_DATA_SUFFIX. */
 bool cgroup_is_database_process(const char *path, pid_t pid);
 
 /* Sends SIGKILL to every process in the cgroup and below it. Returns 0 or a negative errno. */

@@ -21,9 +21,9 @@
 /* If haven-core has run for this long, its exit is not treated as a startup failure, and it is restarted
  * immediately. */
 #define CORE_STABLE_UPTIME span_s(1)
-/* A clean shutdown is given up, and everything is released by force, if haven-core has not reported a
- * stopping resource for this long. systemd waits STOP_MARGIN longer; the sum matches TimeoutStopSec in
- * havend.service. */
+/* During a shutdown, haven-core reports periodically that resources are still stopping. If no such report
+ * arrives for STOP_TIMEOUT, the supervisor stops everything by force. systemd waits STOP_MARGIN longer; the
+ * sum matches TimeoutStopSec in havend.service. */
 #define STOP_TIMEOUT span_s(90)
 #define STOP_MARGIN  span_s(10)
 
@@ -61,7 +61,9 @@ static _Noreturn void exec_core(const struct supervisor *s, int control, pid_t s
         char *argv[OPTIONS_ARGV_SIZE];
         sigset_t none;
 
-        setsid(); /* Only the supervisor receives Ctrl-C, so haven-core is signaled once. */
+        /* Leave the terminal's session, so that Ctrl-C reaches only the supervisor, which then stops
+         * haven-core. */
+        setsid();
         prctl(PR_SET_PDEATHSIG, SIGTERM);
         if (getppid() != supervisor)
                 _exit(HAVEND_EXIT_FAILURE);
@@ -70,7 +72,8 @@ static _Noreturn void exec_core(const struct supervisor *s, int control, pid_t s
         pass_fd_to_child(s->liveness_read, ENV_LIVENESS_FD);
         pass_fd_to_child(control, ENV_CONTROL_FD);
         pass_fd_to_child(s->lease_timer, ENV_LEASE_FD);
-        pass_fd_to_child(s->wake_fd, NULL); /* Its number is in the shared memory. */
+        /* No environment variable is needed; haven-core finds this descriptor number in shared memory. */
+        pass_fd_to_child(s->wake_fd, NULL);
         setenv(ENV_HAVEND_PATH, s->program, 1);
         /* Only the supervisor may send notifications to systemd, because the unit has NotifyAccess=main. */
         unsetenv("NOTIFY_SOCKET");
@@ -135,8 +138,8 @@ static void on_status_line(struct supervisor *s, const char *line)
         if (strcmp(line, CORE_MSG_READY) == 0) {
                 s->core_ready = true;
                 supervisor_report_ready(s);
-                /* During a shutdown, this haven-core was started only to stop the resources of its
-                 * predecessor cleanly. Tell it to do so now that it is ready. */
+                /* If havend is shutting down, this haven-core was started only to stop the resources of its
+                 * predecessor cleanly. It can now handle SIGTERM, so tell it to begin. */
                 if (s->stopping)
                         kill(s->core, SIGTERM);
         } else if (strcmp(line, CORE_MSG_STOPPED) == 0) {
@@ -284,8 +287,8 @@ void supervisor_on_core_exit(struct supervisor *s, int status, instant now)
                 log_info("the haven-core process (pid %d) exited normally", (int)pid);
                 handle_clean_exit(s);
         } else if (s->killing) {
-                /* A forced release has killed haven-core. It is restarted as soon as all killed processes are
-                 * gone. */
+                /* The supervisor has killed haven-core while stopping the groups by force. haven-core is
+                 * restarted as soon as all killed processes are gone. */
                 s->restart_at = now;
         } else if (s->stopping && !supervisor_needs_release(s)) {
                 log_info(

@@ -1,10 +1,10 @@
-/* Lets the supervisor exit while the groups keep running, and lets the next supervisor continue as the same
- * incarnation (rule 39).
+/* Implements `haven detach`. Lets the supervisor exit while the groups keep running, and lets the next
+ * supervisor continue as the same incarnation of the node, with the same boot count (safety rule 39).
  *
- * In between, haven-detached (fd_holder.h) keeps the ledger and the guards' pipe. systemd kills whatever
- * remains in a unit that stops, so the holder runs in a scope unit, and the resources' cgroups move there and
- * back. STATE_DIR/detached records the holder and that cgroup. RUN_DIR/detached is a copy, so that the
- * resources are found even if the state directory is lost. */
+ * In between, haven-detached (fd_holder.h) keeps the shared memory and the pipe to the haven-guard processes
+ * open. systemd kills whatever remains in a unit that stops, so haven-detached runs in a scope unit, and the
+ * resources' cgroups move there and back. STATE_DIR/detached records its PID and that cgroup.
+ * RUN_DIR/detached is a copy, so that the resources are found even if the state directory is lost. */
 #include "daemon/supervisor/supervisor.h"
 
 #include "base/file.h"
@@ -48,7 +48,8 @@ static int record_write(const struct supervisor *s, const struct detach_record *
         return error;
 }
 
-/* Stores the name of the file in `path`. -ENOENT: the directory has no record. */
+/* Reads the file "detached" in `directory`, and stores the file's full name in `path`. Returns 0, -ENOENT if
+ * the file does not exist, or another negative errno. */
 static int record_read(const char *directory, char path[static PATH_SIZE], struct detach_record *ret_record)
 {
         char text[RECORD_SIZE];
@@ -86,7 +87,8 @@ static _Noreturn void exec_holder(const struct supervisor *s, char *program, int
 {
         int fds[] = {s->shared_fd, s->liveness_write, ready};
         char unit[64];
-        /* The After= list gives the scope the same place in the shutdown order as havend.service. */
+        /* The After= list gives the systemd scope of haven-detached the same place in the shutdown order as
+         * havend.service. */
         char *argv[] = {
                 "systemd-run",
                 "--scope",
@@ -113,8 +115,8 @@ static _Noreturn void exec_holder(const struct supervisor *s, char *program, int
         _exit(HAVEND_EXIT_FAILURE);
 }
 
-/* Starts the holder and waits until it is running. Sets r->pid as soon as a process exists, even if the
- * function then fails. */
+/* Starts haven-detached, which keeps the supervisor's descriptors open, and waits until it is running. Sets
+ * r->pid as soon as a process exists, even if the function then fails. */
 static int holder_start(const struct supervisor *s, struct detach_record *r)
 {
         char program[PATH_SIZE], byte;
@@ -198,14 +200,15 @@ static bool is_shared_state_current(const struct supervisor *s, struct shared_st
                shared_state_is_detached(l);
 }
 
-/* Takes over the shared memory state from the holder. Returns 0 or a negative errno; -ESTALE means that there
- * is nothing to resume. */
+/* Maps the shared memory that haven-detached has kept open since `haven detach`. Returns 0 or a negative
+ * errno. -ESTALE means that haven-detached has exited or that the shared memory is outdated. */
 static int adopt_shared_state(struct supervisor *s, const struct detach_record *r)
 {
         int error = is_holder_running(r) ? open_holder_fd(r, HOLDER_SHARED_STATE_FD, O_RDWR, &s->shared_fd)
                                          : -ESTALE;
 
-        if (error) /* A process that has exited has no descriptors. */
+        /* ENOENT means that haven-detached has just exited, so /proc no longer lists its descriptors. */
+        if (error)
                 return error == -ENOENT ? -ESTALE : error;
         error = shared_state_map(s->shared_fd, &s->shared);
         if (error || is_shared_state_current(s, s->shared))
@@ -236,8 +239,8 @@ static int adopt_resources(struct supervisor *s, const struct detach_record *r)
         return error;
 }
 
-/* Kills the processes that the detached node left running. This start counts as a new incarnation, whose
- * first haven-core stops the other resources (rule 13). */
+/* Kills the processes that `haven detach` left running, because they cannot be adopted. havend then starts
+ * afresh, and its first haven-core stops any remaining resources (safety rule 13). */
 static void kill_detached_processes(const struct detach_record *r)
 {
         log_warning(

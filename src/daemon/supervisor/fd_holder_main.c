@@ -1,5 +1,6 @@
-/* The program haven-detached (fd_holder.h). The next havend opens this process's descriptors through /proc,
- * and then kills the process. */
+/* The program haven-detached, which keeps the supervisor's descriptors open after `haven detach`
+ * (fd_holder.h). The next havend opens this process's descriptors through /proc, and then kills the
+ * process. */
 #include "daemon/supervisor/fd_holder.h"
 
 #include <errno.h>
@@ -30,8 +31,9 @@ int main(int argc, char **argv)
         sigemptyset(&term);
         sigaddset(&term, SIGTERM);
         sigwait(&term, &number);
-        /* At a system shutdown, the guarded commands have received SIGTERM too. Wait until all guards have
-         * exited, because they would kill their commands if the pipe were closed. */
+        /* At a system shutdown, the commands that run under haven-guard have received SIGTERM too, and need
+         * time to stop. Keep the pipe open until all haven-guard processes have exited, because closing it
+         * would make them kill these commands. */
         while (poll(&guards, 1, -1) == -1 && errno == EINTR)
                 ;
         return EXIT_SUCCESS;

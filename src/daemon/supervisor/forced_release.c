@@ -15,10 +15,10 @@
 #include <string.h>
 #include <unistd.h>
 
-/* Interval for retrying an address that could not be removed, and for checking on a release that haven-core
- * is still carrying out. */
+/* Interval for retrying the removal of a virtual IP, and for checking whether haven-core has finished
+ * stopping the groups after the lease expired. */
 #define RECHECK_INTERVAL span_s(1)
-/* haven-core counts as hung if it has not woken up CORE_HANG_TIMEOUT after the time that it planned. Even a
+/* haven-core counts as hung if it has not woken up CORE_HANG_TIMEOUT after its planned wakeup time. Even a
  * busy machine delays a real-time process far less. A haven-core that has just started has no planned time
  * yet, and is allowed CORE_STARTUP_TIMEOUT, because it must read its files first. */
 #define CORE_HANG_TIMEOUT    span_s(1)
@@ -26,11 +26,13 @@
 /* How long the restart of haven-core waits for killed processes that do not exit, for example because they
  * are in uninterruptible sleep. */
 #define KILL_WAIT_TIMEOUT span_s(1)
-/* The most time that haven-core gets to freeze the groups after a pause of the machine. */
+/* Maximum extra time that haven-core gets to freeze the groups if the lease expired while the whole machine
+ * was paused. */
 #define PAUSE_GRACE span_ms(100)
 
-/* Removes the addresses that are being released from the kernel, and with `all` also those that are still
- * held. Adds the number of removed addresses to *removed. Returns the number that could not be removed. */
+/* Removes from the kernel the virtual IPs that shared memory marks as being released. If `all` is true, also
+ * removes those that are still marked as held. Adds the number of removed addresses to *removed. Returns the
+ * number that could not be removed. */
 static unsigned remove_addresses(struct shared_state *l, bool all, unsigned *removed)
 {
         char text[IP_TEXT_SIZE];
@@ -80,7 +82,7 @@ static bool has_cgroup_processes(const struct supervisor *s)
         return s->shared->cgroup_root[0] != '\0' && liveness_cgroup_is_populated(s->shared->cgroup_root);
 }
 
-/* Returns whether a group is frozen or being released while the cgroup still has processes. */
+/* Returns whether a group is frozen or being stopped, and the supervisor's cgroup still has processes. */
 static bool is_release_unfinished(const struct supervisor *s)
 {
         return count_groups_in_state(s->shared, SHARED_ENTRY_RELEASING) +
@@ -112,8 +114,8 @@ static bool is_core_hung(struct supervisor *s, instant now)
         return instant_reached(now, instant_add(instant_max(due, s->wakeup_seen_at), CORE_HANG_TIMEOUT));
 }
 
-/* Returns whether a release is unfinished and haven-core has exited or hangs. A release that is merely slow
- * is left to haven-core, which stops services cleanly and retries what fails. */
+/* Returns whether haven-core has exited or hangs while groups are still being stopped or are frozen. A stop
+ * that is merely slow is left to haven-core, which stops services cleanly and retries what fails. */
 static bool is_release_abandoned(struct supervisor *s, instant now)
 {
         return !s->killing && is_release_unfinished(s) && (s->core == 0 || is_core_hung(s, now));
@@ -157,7 +159,7 @@ static bool holds_exclusive_data(struct shared_state *l)
 
 /* Returns when haven-core must have begun to release or freeze the groups. If the supervisor itself wakes up
  * late, the whole machine was probably paused, and haven-core has had no chance to act. The deadline is then
- * extended once, by no more than the supervisor's own delay (rule 40). */
+ * extended once, by no more than the supervisor's own delay (safety rule 40). */
 static instant get_release_deadline(struct supervisor *s, instant lease_end, instant now)
 {
         instant due = instant_add(lease_end, FORCED_RELEASE_DELAY);
@@ -208,9 +210,10 @@ void supervisor_enforce_lease(struct supervisor *s, instant now)
 
 void supervisor_remove_lease_gate(struct supervisor *s)
 {
-        /* Keep the filter if an address may still be in the kernel, because the filter must go on blocking
-         * it. That is the case if one of this havend's addresses has not been removed. It is also the case if
-         * this havend never finished starting, because an earlier havend may have left addresses behind. */
+        /* Keep the eBPF lease filter if a virtual IP may still be in the kernel, because the filter must go
+         * on blocking it. That is the case if one of this havend's addresses has not been removed. It is also
+         * the case if this havend never finished starting, because an earlier havend may have left addresses
+         * behind. */
         if (!s->ready_once || count_remaining_addresses(s->shared) > 0)
                 return;
         int error = lease_gate_detach_all(text_hash(s->options.run_dir));

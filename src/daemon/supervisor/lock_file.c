@@ -49,7 +49,7 @@ static void write_lock_file(int fd, const char *text)
 {
         size_t n = strlen(text);
 
-        /* The contents are read by operators, by the next supervisor and by havend_is_running()
+        /* The lock file's contents are read by operators, by the next supervisor and by havend_is_running()
          * (state/daemon_status.h). The file is overwritten before it is truncated, so that it is never empty.
          * The lock itself does not depend on the contents. */
         if (pwrite(fd, text, n, 0) != (ssize_t)n || ftruncate(fd, (off_t)n) == -1)

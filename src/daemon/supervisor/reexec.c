@@ -20,16 +20,18 @@
 #include <unistd.h>
 
 #define ENV_REEXEC_STATE "HAVEN_TAKE_OVER"
-/* Set when the new program has failed and executes the old one. */
+/* Environment variable that is set when the new havend fails during `haven restart` and executes the old
+ * havend again. */
 #define ENV_REEXEC_FAILED "HAVEN_TAKE_OVER_FAILED"
 #define REEXEC_STATE_SIZE 512
-/* The old haven-core is killed if it does not exit within this time. The time is short because nothing renews
- * the lease meanwhile. Killing it does no harm, because the new haven-core adopts the resources either
- * way. */
+/* During `haven restart`, the old haven-core is killed if it does not exit within this time. The time is
+ * short because nothing renews the lease meanwhile. Killing it does no harm, because the new haven-core
+ * adopts the resources either way. */
 #define CORE_EXIT_TIMEOUT span_ms(200)
 
-/* The descriptors that are passed to the new program; -1 stands for one that is not open. Any new descriptor
- * that the supervisor must keep needs a row here. The signalfd and the timers are created again. */
+/* The descriptors that are passed to the new havend during `haven restart`; -1 stands for one that is not
+ * open. Any new descriptor that the supervisor must keep needs a row here. The signalfd and the timers are
+ * created again. */
 static const struct {
         const char *name;
         size_t at;
@@ -160,8 +162,8 @@ static bool parse_state_pair(struct supervisor *s, const char *word)
         return true;
 }
 
-/* Executes the previous supervisor, which resumes from the same environment variable. Returns only if that
- * fails too. */
+/* Falls back to the previous havend executable after the new one has failed to take over. The state in
+ * `words` is passed back through ENV_REEXEC_STATE. Returns only if the exec fails. */
 static void exec_previous_supervisor(struct supervisor *s, const char *words)
 {
         char *argv[OPTIONS_ARGV_SIZE];

@@ -50,8 +50,9 @@ void supervisor_acquire_protections(struct supervisor *s)
         protection_log_unavailable(&protections);
 }
 
-/* Seconds that are added to the wall clock time to form a new boot count. The lost count may itself have been
- * initialized from the clock recently and incremented since, and the new count must be higher. */
+/* If the boot count (the persistent count of havend starts) is lost, the new count is the wall clock time in
+ * seconds plus this margin. The new count must exceed the lost one, which may itself have been initialized
+ * from the clock recently and incremented since. */
 #define BOOT_COUNT_MARGIN_S 60
 
 /* Creates and returns a new boot count after the old one was lost. Returns 0 if the count cannot be
@@ -137,8 +138,8 @@ static void cgroup_setup(struct supervisor *s)
         }
 }
 
-/* Warns if other users can write to the state directory, because they could undo the votes that this node has
- * cast. */
+/* Warns if other users can write to the state directory. They could erase this node's saved votes in leader
+ * elections. */
 static void warn_if_state_dir_insecure(const char *state_dir)
 {
         struct stat st;

@@ -13,8 +13,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-/* Polling interval during a forced release. SIGCHLD reports the exit of children, but not of descendants that
- * have not been reparented to the supervisor yet. */
+/* Polling interval while the groups' processes are being killed. SIGCHLD reports the exit of children, but
+ * not of descendants that have not been reparented to the supervisor yet. */
 #define KILL_POLL_INTERVAL span_ms(10)
 
 static void arm_timers(const struct supervisor *s, instant now)
@@ -51,7 +51,9 @@ static void on_signal(struct supervisor *s)
 
         while (read(s->signals, &info, sizeof(info)) == (ssize_t)sizeof(info)) {
                 switch (info.ssi_signo) {
-                case SIGCHLD: break; /* Signals can be merged, so every iteration reaps children. */
+                /* Nothing to do here. SIGCHLD signals can be merged, so every loop iteration reaps children
+                 * anyway. */
+                case SIGCHLD: break;
                 case SIGHUP:
                         if (s->core && s->core_ready)
                                 kill(s->core, SIGHUP);
@@ -103,9 +105,9 @@ static void run_loop_iteration(struct supervisor *s)
         if (s->handing_over && s->core && instant_reached(now, s->handover_until)) {
                 kill(s->core, SIGKILL);
                 s->handover_until =
-                        /* The signal is sent only once. Leaving the deadline in the past would make this loop
-                         * spin, and on a machine with one CPU the killed process could then never run to
-                         * exit. */
+                        /* Clear the deadline after sending SIGKILL. A deadline in the past would make this
+                         * real-time loop spin, and on a machine with one CPU the killed process could then
+                         * never run to exit. */
                         INSTANT_NEVER;
         }
         if (s->stopping && !s->done && instant_reached(now, s->stop_until))

@@ -4,8 +4,9 @@
  *
  * The supervisor runs as root and is deliberately minimal: it has one thread and one poll() loop, uses few
  * libraries, and parses neither the configuration nor network input. If haven-core dies, the shared memory,
- * the lease and the services are unaffected. If the supervisor dies, the kernel closes the life pipe.
- * haven-core then leaves the cluster, and each haven-guard terminates its process. */
+ * the lease and the services are unaffected. If the supervisor dies, the kernel closes the pipe through which
+ * the other processes detect its exit (`liveness_write`). haven-core then leaves the cluster, and each
+ * haven-guard terminates its process. */
 #pragma once
 
 #include "state/options.h"
@@ -25,7 +26,7 @@ struct supervisor {
         int state_lock;  /* lock on the state directory, or -1 */
         int signals;     /* signalfd */
         int timer;       /* timerfd of CLOCK_BOOTTIME for all deadlines except the lease */
-        int lease_timer; /* timerfd for `lease_due`; haven-core postpones it with each renewal */
+        int lease_timer; /* timerfd for `lease_due`; haven-core postpones it whenever the lease is renewed */
         int wake_fd;     /* eventfd with which haven-core wakes the supervisor */
         int liveness_read, liveness_write;
         int shared_fd;
@@ -48,23 +49,24 @@ struct supervisor {
         bool detached; /* the groups keep running when this process exits */
 
         bool handing_over;      /* haven-core was told to exit for `haven restart` */
-        instant handover_until; /* when to kill it if it has not exited */
+        instant handover_until; /* when to kill the old haven-core if it has not exited */
         int fallback_core_fd;   /* previous haven-core executable, as a fallback, or -1 */
         bool use_fallback;
         int fallback_exe_fd; /* previous havend executable during `haven restart`, or -1 */
 
-        instant lease_due;      /* next check of the lease; INSTANT_NEVER if nothing is held */
+        instant lease_due;      /* next check for lease expiry; INSTANT_NEVER if no resource is held */
         instant wakeup_seen;    /* haven-core's planned wakeup time, as last read */
-        instant wakeup_seen_at; /* when that value was first read */
-        instant extended_from;  /* the last deadline for haven-core that was extended because of a pause */
-        instant extended_until; /* the extended deadline */
-        /* After a forced release, all descendants are being killed. haven-core is not restarted until they
-         * are gone or `kill_deadline` has passed. */
+        instant wakeup_seen_at; /* when the value in `wakeup_seen` was first read */
+        /* the last deadline for stopping the groups that was extended after a machine pause */
+        instant extended_from;
+        instant extended_until; /* the time to which `extended_from` was extended */
+        /* True while the supervisor is stopping the groups by force and killing its descendants. haven-core
+         * is not restarted until they are gone or `kill_deadline` has passed. */
         bool killing;
         instant kill_deadline;
 
         int watchdog;            /* the watchdog device, or -1 if it is not open */
-        bool keepalives_stopped; /* keepalives have stopped, and this has been logged */
+        bool keepalives_stopped; /* watchdog keepalives have stopped, and this has been logged */
         instant last_keepalive, watchdog_due;
         bool reset_begun;
         instant reset_at; /* when to reset the machine; INSTANT_NEVER: no reset is planned */
@@ -83,8 +85,8 @@ void supervisor_on_core_exit(struct supervisor *s, int status, instant now);
 /* Reads and handles status lines from haven-core. Returns false if there was no data, or if the socket is
  * closed, in which case `control` becomes -1. */
 bool supervisor_read_core_status(struct supervisor *s);
-/* Begins a clean shutdown. With `again` (a second signal, or the stop timeout), releases everything by force
- * instead. */
+/* Begins a clean shutdown. If `again` is true (after a second signal or the stop timeout), instead kills
+ * haven-core and stops all groups by force. */
 void supervisor_stop_core(struct supervisor *s, bool again, instant now);
 
 /* reexec.c: replacing the supervisor's executable */
@@ -97,33 +99,36 @@ void supervisor_reexec(struct supervisor *s);
 int supervisor_reexec_dry_run(struct supervisor *s);
 /* Returns whether this program was executed by supervisor_reexec(). */
 bool supervisor_was_reexecuted(void);
-/* Continues from the inherited state, instead of supervisor_setup(). If that state is unusable, executes the
- * previous program again, or exits. */
+/* Initializes the supervisor from the state that the previous havend executable passed on during
+ * `haven restart`. Called instead of supervisor_setup(). If that state is unusable, executes the previous
+ * havend again, or exits. */
 void supervisor_resume_after_reexec(struct supervisor *s);
 
 /* detach.c */
 /* Prepares an exit that leaves the groups running. haven-core must not be running. On failure, logs the
  * reason and returns false. */
 bool supervisor_detach(struct supervisor *s);
-/* Called at startup. If the node is detached, takes over its shared memory state, the pipe to the guards and
- * the cgroup; otherwise leaves s->shared NULL. Returns 0, or logs the reason and returns an exit status. */
+/* Called at startup. If `haven detach` has left groups running, takes over the previous supervisor's shared
+ * memory, its pipe to the haven-guard processes and its cgroup. Otherwise leaves s->shared NULL. Returns 0,
+ * or logs the reason and returns an exit status. */
 int supervisor_reattach(struct supervisor *s);
 
 /* forced_release.c: enforcing the lease (level 2 in docs/safety.md, "Fencing") */
-/* Checks the lease, releases the resources by force if haven-core has failed to, and sets `lease_due`. */
+/* Stops this node's groups by force if the lease has expired and haven-core has not stopped them. Sets
+ * `lease_due` to the time of the next check. */
 void supervisor_enforce_lease(struct supervisor *s, instant now);
-/* Returns whether any resource is held or partly released. If so, havend must not exit before the release is
- * complete. */
+/* Returns whether any group or virtual IP is still active on this node or is only partly stopped. If so,
+ * havend must not exit yet. */
 bool supervisor_needs_release(const struct supervisor *s);
-/* Releases everything immediately: kills haven-core and all other descendants except database servers, and
- * removes the addresses. `why` is logged. */
+/* Stops all groups by force: kills haven-core and all other descendants except database servers, and removes
+ * the addresses. `why` is logged. */
 void supervisor_force_release(struct supervisor *s, const char *why);
-/* Continues a forced release, and is called while `killing` is set. Kills the supervisor's children,
- * including orphans that it has inherited. Clears `killing` when no process is left or `kill_deadline` has
- * passed. */
+/* Continues the work of supervisor_force_release(), and is called while `killing` is set. Kills the
+ * supervisor's children, including orphans that it has inherited. Clears `killing` when no process is left or
+ * `kill_deadline` has passed. */
 void supervisor_kill_remaining(struct supervisor *s, instant now);
 
-/* Removes the eBPF lease filter at shutdown, unless an address may still be configured. */
+/* Removes the eBPF lease filter at shutdown, unless a virtual IP may still be on an interface. */
 void supervisor_remove_lease_gate(struct supervisor *s);
 
 /* watchdog.c: the watchdog (level 4 in docs/safety.md, "Fencing") */
@@ -134,11 +139,12 @@ void watchdog_update(struct supervisor *s, instant now);
 instant watchdog_next_deadline(const struct supervisor *s);
 /* Takes over an armed watchdog after `haven restart`, and makes a keepalive due immediately. */
 void watchdog_resume(struct supervisor *s, instant now);
-/* Disarms the watchdog at shutdown. The watchdog stays armed if a reset has been requested, or if the node is
- * not detached and still holds an exclusive resource. */
+/* Disarms the watchdog at shutdown. The watchdog stays armed if a reset has been requested. It also stays
+ * armed if the node still has a virtual IP or a group with `exclusive = data`, unless `haven detach` leaves
+ * them running on purpose. */
 void watchdog_shutdown(struct supervisor *s);
-/* Disarms the watchdog until the next haven-core requests it again. No other node relies on the watchdog of a
- * detached node. */
+/* Disarms the watchdog for `haven detach`, until the next haven-core requests it again. This is safe because
+ * no other node relies on the watchdog of a detached node. */
 void watchdog_suspend(struct supervisor *s);
 
 /* daemon.c: reporting the startup */

@@ -28,9 +28,10 @@
 #include <unistd.h>
 
 #define OPEN_RETRY_INTERVAL span_s(10)
-#define KEEPALIVE_INTERVAL_MAX                                                                               \
-        span_s(1) /* longest keepalive interval; also at most a quarter of the timeout */
-/* Delay between the decision to reset and the reset, so that haven-core can send its last messages. */
+/* The interval is this time or a quarter of the watchdog timeout, whichever is shorter. */
+#define KEEPALIVE_INTERVAL_MAX span_s(1)
+/* Delay between the decision to reset the machine and the reset, so that haven-core can send its last
+ * messages. */
 #define RESET_DELAY span_ms(300)
 #define SYSRQ_PATH  "/proc/sysrq-trigger"
 #define HOST_PIDNS  "pid:[4026531836]" /* PROC_PID_INIT_INO, include/linux/proc_ns.h */
@@ -102,14 +103,15 @@ static bool has_nowayout(int fd, const struct watchdog_info *info)
         char path[96];
         struct stat st;
 
-        /* The IPMI driver does not use the watchdog class. */
+        /* The IPMI driver has no entry in /sys/class/watchdog, so read its module parameter instead. */
         if (strcmp((const char *)info->identity, "IPMI") == 0)
                 return read_sysfs_flag("/sys/module/ipmi_watchdog/parameters/nowayout") == 1;
         if (fstat(fd, &st) == -1)
                 return false;
         snprintf(path, sizeof(path), "/sys/dev/char/%u:%u/nowayout", major(st.st_rdev), minor(st.st_rdev));
         int flag = read_sysfs_flag(path);
-        /* /dev/watchdog is a misc device without this attribute, but watchdog0 is the same hardware. */
+        /* /dev/watchdog is a misc device without a `nowayout` attribute, but watchdog0 is the same
+         * hardware. */
         return (flag == -1 ? read_sysfs_flag("/sys/class/watchdog/watchdog0/nowayout") : flag) == 1;
 }
 
@@ -122,8 +124,8 @@ static enum watchdog_close_behavior query_close_behavior(int fd, struct watchdog
         return watchdog_get_close_behavior(ret_info, has_nowayout(fd, ret_info));
 }
 
-/* Sets the timeout, and stores the actual value in *timeout. If the device has a fixed timeout, that value is
- * used. Returns 0 or a positive errno. */
+/* Sets the watchdog's timeout in seconds, and stores the actual value in *timeout. If the device has a fixed
+ * timeout, that value is used. Returns 0 or a positive errno. */
 static int set_device_timeout(int fd, int *timeout)
 {
         if (ioctl(fd, WDIOC_SETTIMEOUT, timeout) != -1)
@@ -197,7 +199,8 @@ void watchdog_resume(struct supervisor *s, instant now)
                 return;
         enum watchdog_close_behavior closing = query_close_behavior(s->watchdog, &info);
         s->shared->watchdog_disarms = closing != WATCHDOG_NOWAYOUT;
-        /* The supervisor of the previous release may not have detected that closing the device disarms it. */
+        /* If closing the device disarms the watchdog, mark it as unreliable. The previous supervisor may be
+         * from an older release of haven that did not detect this. */
         if (closing == WATCHDOG_DISARMS_ON_CLOSE)
                 atomic_store(&s->shared->watchdog_state, WATCHDOG_STATE_UNRELIABLE);
         /* The time of the previous supervisor's last keepalive is unknown, so assume that it was one interval
@@ -237,7 +240,7 @@ static void withhold_keepalive(struct supervisor *s, instant now)
                                 : "this node's permission to run groups (lease) expired before all resources were stopped",
                         duration_format(span_ms(span_to_ms(span_between(now, bites))), left));
         s->keepalives_stopped = true;
-        /* Check again soon, so that the keepalives resume if everything is released in time. */
+        /* Check again soon, so that the keepalives resume if all resources stop before the watchdog fires. */
         s->watchdog_due = instant_add(now, span_ms(100));
 }
 

@@ -18,7 +18,7 @@
 
 #define RETRY_DELAY_MAX span_s(900)
 #define CLOCK_STEP_US   1000000LL
-/* How long delivery is retried for a mail recipient that the server deferred while accepting the other
+/* How long to keep retrying a mail recipient whom the server rejected temporarily while accepting the other
  * recipients. Mail servers give up after the same time (RFC 5321 4.5.4.1). */
 #define RECIPIENT_RETRY_LIMIT_US (5 * 86400000000LL)
 
@@ -92,8 +92,8 @@ static bool should_deliver_locally(const struct alert_queue *d, const struct ale
         return false;
 }
 
-/* Fills `list` with the pending notifications of `t` that this node must deliver, the most urgent first.
- * Returns their number. */
+/* Fills `list` with the pending notifications for the destination `t` that this node must deliver, the most
+ * urgent first. Returns their number. */
 static size_t collect_pending(const struct alert_destination *t,
                               struct alert_pending list[static ALERT_QUEUE_CAPACITY])
 {
@@ -220,9 +220,9 @@ static struct delivery_history read_delivery_history(const struct alert_queue *d
         return s;
 }
 
-/* Informational notifications (`changed`) may use only three quarters of the messages that the rate limit
- * (`most`) allows. The rest is reserved for failures. Otherwise the many notifications that a large cluster
- * produces at startup could delay the report of a node failure shortly afterwards. */
+/* Informational notifications (for which `changed` is true) may use only three quarters of the messages that
+ * the rate limit (`most`) allows. The rest is reserved for failures. Otherwise the many notifications that a
+ * large cluster produces at startup could delay the report of a node failure shortly afterwards. */
 span alert_queue_rate_limit_delay(const struct alert_queue *d, const struct config_alert *a, bool changed)
 {
         const struct delivery_history s = read_delivery_history(d, a->name);
@@ -262,9 +262,9 @@ static void handle_temporary_failure(struct alert_destination *t, const char *wh
                 log_info("alert %s: %s", t->name, text);
         text_copy(t->last_error, sizeof(t->last_error), why);
         if (t->count == 1)
-                /* The batch holds a single notification, so clear it: the retry may then choose a different
-                 * notification (see select_next_notification()). A batch of several notifications is kept
-                 * instead, so that its retry is the same mail with the same Message-ID. */
+                /* Discard a failed batch of one notification, so that the retry can choose a different one
+                 * (see select_next_notification()). The notification itself stays queued. A larger batch is
+                 * kept, so that its retry is the same mail with the same Message-ID. */
                 t->count = 0;
         schedule_delivery(d, t->retry_delay);
 }
@@ -425,8 +425,8 @@ static size_t select_next_notification(const struct alert_destination *t, const 
         return 0;
 }
 
-/* Starts a delivery for `t` if one is due. Returns the time until the next delivery is due, or zero if no
- * timer is needed. */
+/* Starts a delivery to the destination `t` if one is due. Returns the time until the next delivery is due, or
+ * zero if no timer is needed. */
 static span deliver_if_due(struct alert_destination *t, const struct config_alert *a)
 {
         static struct alert_pending list[ALERT_QUEUE_CAPACITY];
@@ -437,8 +437,8 @@ static span deliver_if_due(struct alert_destination *t, const struct config_aler
         if (t->delivery != NULL)
                 return SPAN_ZERO;
         if (t->count > delivery_max_batch_size(a))
-                /* The batch is too large, because a reload has changed the type of the alert. Form a new
-                 * batch. */
+                /* A reload has changed the alert to a type that allows fewer notifications per message.
+                 * Discard the oversized batch and form a new one. */
                 t->count = 0;
         if (read_batch(t, unused) == 0) {
                 size_t waiting = collect_pending(t, list);
@@ -530,8 +530,9 @@ void alert_queue_set_role(struct alert_queue *d, enum alert_queue_role role)
         if (d->role == role)
                 return;
         d->role = role;
-        /* Discard the batches and retry delays of the previous role. The new role covers different
-         * notifications, and a delivery that failed before may succeed. */
+        /* Discard the batches and retry delays, because this node's role (leader, standby or leaderless) has
+         * changed. It is now responsible for different notifications, and a delivery that failed before may
+         * succeed. */
         for (struct alert_destination *t = d->destinations; t != NULL; t = t->next)
                 if (t->delivery == NULL) {
                         t->count = 0;

@@ -1,4 +1,4 @@
-/* The alert queue ("desk"), which holds pending notifications and delivers them. Runs in the event loop of
+/* The alert queue, which holds pending notifications and delivers them. Runs in the event loop of
  * haven-core.
  *
  * Notifications are stored as records in the replicated alert state (monitor/watch/alert_state.h). Every node
@@ -23,7 +23,7 @@
 #define ALERT_QUEUE_CAPACITY 512
 
 enum alert_queue_role {
-        ALERT_QUEUE_STANDBY, /* Another node delivers. */
+        ALERT_QUEUE_STANDBY, /* Another node delivers the notifications. */
         ALERT_QUEUE_LEADER,
         /* No leader is known. This node delivers only the notifications that it created itself and that no
          * other node has received. */
@@ -35,14 +35,14 @@ struct alert_queue;
 struct alert_queue_hooks {
         /* Reports a delivery error, a warning or a successful retry, for the log and the event journal. */
         void (*on_delivery_event)(void *user, const char *alert, const char *text);
-        /* Called after the queue has changed the replicated alert state. */
+        /* Called after the alert queue has changed the replicated alert state. */
         void (*on_change)(void *user);
         void *user;
 };
 
-/* Creates the queue. `alerts` and `hooks->user` must outlive the queue, and `config` must stay valid until
- * alert_queue_reload() replaces it. `self` is this node's index in `config`, and `program` is the absolute
- * path of haven-alert. Returns 0 or a negative errno. */
+/* Creates the alert queue. `alerts` and `hooks->user` must outlive the queue, and `config` must stay valid
+ * until alert_queue_reload() replaces it. `self` is this node's index in `config`, and `program` is the
+ * absolute path of haven-alert. Returns 0 or a negative errno. */
 int alert_queue_new(uv_loop_t *loop, const struct config *config, int self, struct alert_state *alerts,
                     const char *program, const struct alert_queue_hooks *hooks,
                     struct alert_queue **ret_desk);
@@ -62,7 +62,8 @@ void alert_queue_add(struct alert_queue *d, int alert, unsigned on, const char *
  * unique ID is generated, so the notification is never treated as a duplicate. */
 void alert_queue_notify_subscribers(struct alert_queue *d, unsigned on, const char *kind, const char *subject,
                                     const char *text, const char *id);
-/* Sets the role of this node, which determines the notifications that it delivers. */
+/* Tells the alert queue whether this node is the leader, a standby, or without a leader. The role determines
+ * which notifications this node delivers. */
 void alert_queue_set_role(struct alert_queue *d, enum alert_queue_role role);
 /* Starts the deliveries that are due. Call this when notifications have arrived from other nodes or time has
  * passed. */

@@ -46,7 +46,7 @@ struct alert_queue {
         int64_t newest_us; /* Timestamp of the latest notification created on this node. */
 };
 
-/* Returns the alert with this name, or NULL if the configuration has none. */
+/* Returns the `alert` section with this name, or NULL if the configuration has none. */
 const struct config_alert *alert_queue_find_alert(const struct alert_queue *d, const char *name);
 /* Returns the time until the rate limit allows the next message. `changed` means that the message is only
  * informational. */

@@ -42,7 +42,7 @@ static const struct problem_type alert_dropped = {
 struct queue_summary {
         size_t count;
         int64_t oldest_wall_us;
-        unsigned pending_flags[ALERTS_MAX]; /* The WAITS_ flags of each alert. */
+        unsigned pending_flags[ALERTS_MAX]; /* The PENDING_* flags of each alert. */
 };
 
 static void summarize_queue(const struct alert_queue *d, struct queue_summary *q)
@@ -66,9 +66,8 @@ static void summarize_queue(const struct alert_queue *d, struct queue_summary *q
         }
 }
 
-/* Returns true if the last delivery for `t` failed and notifications for `t` are still pending. Without
- * pending notifications, another node has delivered them in the meantime, and the stored error is
- * obsolete. */
+/* Returns true if the last delivery to the destination `t` failed and notifications for it are still pending.
+ * If none is pending, another node has delivered them in the meantime, so the stored error is obsolete. */
 static bool is_delivery_failing(const struct alert_destination *t)
 {
         const struct alert_record *r;
@@ -99,7 +98,7 @@ static void append_status_error(struct alert_queue_status *v, const char *alert,
                             alert, text);
 }
 
-/* Adds a message to the view if the rate limit is delaying the alert's notifications. */
+/* Adds a message to the status `v` if the rate limit is delaying the alert's notifications. */
 static void append_rate_limit_status(const struct alert_queue *d, const struct config_alert *a, bool changed,
                                      struct alert_queue_status *v)
 {

@@ -7,7 +7,8 @@
 
 #include "monitor/alert/notification.h"
 
-/* Returns the number of notifications that always fit into one message. `style` must not be WEBHOOK_HAVEN. */
+/* Returns the number of notifications that always fit into one chat message. `style` must be a chat service,
+ * not haven's own JSON format (WEBHOOK_HAVEN). */
 size_t chat_max_batch_size(enum webhook_style style);
 /* Returns the request body for `count` notifications (at least one). The caller owns the returned
  * reference. */

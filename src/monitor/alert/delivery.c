@@ -138,8 +138,8 @@ static int prepare_exec_alert(const struct delivery_setup *s, struct invocation 
         return c->input < 0 ? c->input : 0;
 }
 
-/* Returns the hosts of the watch as one space-separated argument, as mon passes them. The caller frees the
- * string. */
+/* Returns the hosts of the notification's `watch` section as one space-separated string, which is how the
+ * monitoring daemon mon(8) passes them to alert programs. The caller frees the string. */
 static char *format_mon_hosts(const struct config *config, const struct notification *n,
                               const struct notification_subject *parts)
 {
@@ -158,8 +158,9 @@ static char *format_mon_hosts(const struct config *config, const struct notifica
         return text;
 }
 
-/* Prepares a call as described in mon(8), "ALERT PROGRAMS". A notification that is not about a watch uses
- * "haven" as the group and its event type as the service. */
+/* Prepares the arguments, environment and input for an alert program that was written for the monitoring
+ * daemon mon (mon(8), "ALERT PROGRAMS"). A notification that is not about a monitored service uses "haven" as
+ * mon's host group and its event type as the service. */
 static int prepare_mon_alert(const struct delivery_setup *s, struct invocation *c, char **ret_hosts)
 {
         const struct notification *n = s->notifications;
@@ -230,8 +231,9 @@ static span delivery_timeout(const struct delivery_setup *s)
 {
         if (!is_probe(s))
                 return s->alert->timeout;
-        /* For an alert that runs a program, the configured timeout limits that program. A probe runs
-         * haven-alert instead of the program, so the configured timeout does not apply. */
+        /* This is only a test of whether the alert could be delivered. If the alert runs a user's program,
+         * its configured timeout is meant for that program. The test runs haven-alert instead, so it uses
+         * PROBE_TIMEOUT. */
         return s->alert->argv ? PROBE_TIMEOUT : span_min(s->alert->timeout, PROBE_TIMEOUT);
 }
 
@@ -346,8 +348,8 @@ void delivery_abort(struct delivery *d)
         delivery_free(d);
 }
 
-/* Reads the output of haven-alert. Leaves the first line (the reason) in `text`, and returns the remaining
- * lines (the recipients to retry), which are also stored in `text`. */
+/* Reads the output of haven-alert into `text`, and terminates the string after the first line, which is the
+ * error or warning. Returns a pointer to the remaining lines, which list the mail recipients to retry. */
 static const char *read_helper_output(struct delivery *d, char text[static HELPER_OUTPUT_MAX])
 {
         ssize_t n = d->output == -1 ? 0 : read(d->output, text, HELPER_OUTPUT_MAX - 1);

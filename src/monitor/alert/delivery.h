@@ -32,7 +32,7 @@ struct delivery_setup {
         const struct config *config; /* Must be valid only during delivery_start(). */
         const struct config_alert *alert;
         const char *program; /* Absolute path of haven-alert. */
-        /* Array of `count` notifications; exactly one for exec and mon. */
+        /* Array of `count` notifications; exactly one for the alert types `exec` and `mon`. */
         const struct notification *notifications;
         size_t count;   /* If 0, haven-alert only probes the destination and delivers nothing. */
         const char *id; /* Message ID, which stays the same across retries. */
@@ -46,8 +46,8 @@ struct delivery_setup {
 bool delivery_supports_batching(enum alert_type kind);
 /* Returns the maximum number of notifications per message, from 1 to DELIVERY_BATCH_MAX. */
 size_t delivery_max_batch_size(const struct config_alert *a);
-/* Starts a delivery. Returns 0, or a negative errno if the delivery could not be started; `on_done` is then
- * not called. */
+/* Starts the child process that delivers one message. Returns 0, or a negative errno if the delivery could
+ * not be started; `on_done` is then not called. */
 int delivery_start(const struct delivery_setup *setup, struct delivery **ret_delivery);
 /* Aborts a delivery: kills the child process and frees `d` without calling `on_done`. The child must not keep
  * running, because the notification stays queued and would then be delivered twice. */

@@ -26,7 +26,7 @@ struct delivery_history {
 #define DELIVERY_HISTORY_RECORD_MAX (2 + DELIVERY_HISTORY_ENTRIES * 10)
 size_t delivery_history_encode(const struct delivery_history *s,
                                uint8_t bytes[static DELIVERY_HISTORY_RECORD_MAX]);
-/* Returns 0, or -EBADMSG if the record is invalid. */
+/* Decodes the output of delivery_history_encode(). Returns 0, or -EBADMSG if the record is invalid. */
 int delivery_history_decode(const uint8_t *bytes, size_t n, struct delivery_history *ret_sent);
 
 /* Records a message that was sent at `wall_us`, and discards the entries that are older than `window`. */

@@ -9,8 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Time between probes of an alert. It is chosen so that a delivery problem is detected within a minute, even
- * if the probe runs until its timeout. */
+/* Time between tests of whether an alert could be delivered. It is chosen so that a delivery problem is
+ * detected within a minute, even if the test runs until its timeout. */
 #define PROBE_INTERVAL span_s(35)
 /* A failed probe is normally confirmed by a second probe before a problem is reported. A probe that took at
  * least this long to fail is reported without confirmation. */

@@ -10,15 +10,17 @@
 
 struct alert_probes;
 
-/* Called when the check of an alert passes after it has failed. */
+/* Called when the periodic delivery test of an alert succeeds again after a failure. */
 typedef void alert_recovered_fn(void *user, const char *alert);
 
-/* Creates the set of probes. `program` is the absolute path of haven-alert. Returns NULL if out of memory. */
+/* Creates the probes that periodically test whether each alert could be delivered. `program` is the absolute
+ * path of haven-alert. Returns NULL if out of memory. */
 struct alert_probes *alert_probes_new(uv_loop_t *loop, const char *program, alert_recovered_fn *on_recovered,
                                       void *user);
 /* Kills the running probes and frees `probes`. Afterwards the event loop must run once more, so that libuv
  * can close the timers of those probes. */
 void alert_probes_free(struct alert_probes *probes);
-/* Starts the probes that are due, and raises the problems of this node's alerts. */
+/* Starts the delivery tests that are due, and raises a problem for each alert that this node could not
+ * deliver. */
 void alert_probes_report_problems(struct alert_probes *probes, const struct config *config,
                                   const struct problem_sink *to);

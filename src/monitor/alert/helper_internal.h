@@ -13,8 +13,8 @@
 /* Exit statuses of haven-alert, besides 0 for a delivered message. */
 enum {
         ALERT_EXIT_RETRY_LATER = 1, /* Not delivered, but a later attempt may succeed. */
-        /* This message was rejected permanently, but others may be accepted. For a probe, the login was
-         * rejected. */
+        /* This message was rejected permanently, but others may be accepted. If haven-alert was only testing
+         * the mail server, the status means that the login was rejected. */
         ALERT_EXIT_REJECTED = 3
 };
 
@@ -34,8 +34,8 @@ const char *alert_get_string(const struct alert_message *m, const char *key);
 /* Prints the reason for a failed delivery as one line on standard output. Returns ALERT_EXIT_RETRY_LATER. */
 int alert_print_failure(const char *what, const char *why);
 #define URL_ORIGIN_SIZE 300
-/* Writes the scheme and host of `url` to `text` and returns `text`. Messages may show only this part, because
- * the rest of a URL can contain a secret. */
+/* Writes the scheme and host of `url` to `text` and returns `text`. Log and error messages may show only this
+ * part, because the rest of a URL can contain a secret. */
 const char *alert_format_url_origin(const char *url, char text[static URL_ORIGIN_SIZE]);
 
 /* Sends the mail, or probes the mail server if `m->probe` is set. Returns the exit status. */

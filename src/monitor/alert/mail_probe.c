@@ -83,8 +83,8 @@ static bool send_smtp_command(struct smtp_session *s, const char *verb, const ch
         return line[0] == '2';
 }
 
-/* Returns true if `text` contains only ASCII characters. The probe skips all other addresses, because they
- * depend on SMTP extensions that libcurl negotiates only when it really sends a mail. */
+/* Returns true if `text` contains only ASCII characters. The mail server test skips non-ASCII addresses,
+ * because they need SMTP extensions that libcurl negotiates only when it really sends a mail. */
 static bool is_ascii(const char *text)
 {
         for (; *text != '\0'; text++)

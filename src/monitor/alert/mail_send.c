@@ -96,8 +96,8 @@ static int on_curl_debug(CURL *curl, curl_infotype type, char *bytes, size_t n, 
         if (type == CURLINFO_HEADER_IN)
                 handle_reply_line(t, bytes, n);
         if (type == CURLINFO_HEADER_OUT && n > 5 && strncasecmp(bytes, "QUIT", 4) != 0)
-                /* Libcurl is sending a command other than QUIT, so the previous error reply did not end the
-                 * session. Forget that error. */
+                /* libcurl is sending a command other than QUIT, so it did not treat the previous error reply
+                 * as fatal. Forget that error. */
                 t->error_code = 0;
         if (type == CURLINFO_HEADER_OUT && n > 5 && strncasecmp(bytes, "RCPT ", 5) == 0) {
                 t->rcpt++;
@@ -128,9 +128,9 @@ static void get_local_fqdn(const struct alert_message *m, char name[static 256])
                 freeaddrinfo(found);
 }
 
-/* Configures TLS. Certificates are verified only if TLS is required (`tls = require` or an smtps URL). With
- * optional TLS, verification would add no security, because the mail would also be sent without any
- * encryption. */
+/* Configures TLS. Certificates are verified only if TLS is required (`tls = require` or an smtps URL). If TLS
+ * is optional, verification would add no security, because a server that offers no TLS at all receives the
+ * mail too. */
 static void configure_tls(const struct alert_message *m, const char *url)
 {
         const char *tls = alert_get_string(m, "tls");

@@ -11,8 +11,8 @@
 #include <string.h>
 #include <time.h>
 
-/* Record format: version u8, on u16, wall_us u64, then the strings alert, kind, subject, text and node. The
- * string `recipient` follows if it is not empty. */
+/* Record format: version u8, event u16, wall_us u64, then the strings alert, kind, subject, text and node.
+ * The string `recipient` follows if it is not empty. */
 #define RECORD_VERSION 1
 
 size_t notification_encode(const struct notification *n, uint8_t bytes[static NOTIFICATION_RECORD_MAX])

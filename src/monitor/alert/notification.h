@@ -1,7 +1,6 @@
-/* A notification ("notice") is one event that must be reported to one destination, which is configured in an
- * `alert` section. This header declares how notifications are encoded in the replicated alert state, and how
- * they are formatted in messages. The alert queue in haven-core uses these functions, which have no side
- * effects. */
+/* A notification is one event that must be reported to one destination, which is configured in an `alert`
+ * section. This header declares how notifications are encoded in the replicated alert state, and how they are
+ * formatted in messages. The alert queue in haven-core uses these functions, which have no side effects. */
 #pragma once
 
 #include "config/config.h"
@@ -15,7 +14,7 @@
 #define NOTIFICATION_RECIPIENT_SIZE 128
 
 struct notification {
-        char alert[NAME_SIZE]; /* Name of the alert. */
+        char alert[NAME_SIZE]; /* Name of the `alert` section that is the destination. */
         unsigned event; /* The class of the event, such as ALERT_DOWN: exactly one bit of enum alert_event. */
         char kind[24];  /* The event type (api/view.h), or "watch". */
         char subject[WATCH_TARGET_NAME_SIZE];
@@ -27,9 +26,9 @@ struct notification {
 };
 
 #define NOTIFICATION_RECORD_MAX 780
-/* Encodes the notification as a record and returns the record's length. */
+/* Encodes the notification as a record for the replicated alert state, and returns the record's length. */
 size_t notification_encode(const struct notification *n, uint8_t bytes[static NOTIFICATION_RECORD_MAX]);
-/* Returns 0, or -EBADMSG if the record is invalid. */
+/* Decodes the output of notification_encode(). Returns 0, or -EBADMSG if the record is invalid. */
 int notification_decode(const uint8_t *bytes, size_t size, struct notification *ret_notice);
 
 #define NOTIFICATION_TIME_SIZE 24

@@ -22,8 +22,8 @@ int alert_pending_compare(const void *a, const void *b);
 /* Returns the timestamp of the oldest entry. `count` must be at least 1. */
 int64_t alert_pending_oldest_time(const struct alert_pending *list, size_t count);
 
-/* Returns true if the notification is only informational ("news") and needs no action: something has
- * recovered, moved, or been acknowledged or resolved. */
+/* Returns true if the notification is only informational and needs no action: something has recovered, moved,
+ * or been acknowledged or resolved. */
 bool notification_is_informational(const struct notification *n);
 /* Returns true if `n` should be dropped before `than` when the queue is full. */
 bool notification_has_lower_priority(const struct notification *n, const struct notification *than);

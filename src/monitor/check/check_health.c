@@ -1,4 +1,5 @@
-/* The rise and fall logic of the health checks. haven-checker applies it after each probe. */
+/* Decides when consecutive probe results make a health check up or down (settings `rise` and `fall`).
+ * haven-checker applies this after each probe. */
 #include "monitor/check/check_health.h"
 
 #include <assert.h>
@@ -10,7 +11,8 @@ struct check_health check_health_new(instant now)
         return (struct check_health){.state = CHECK_STATE_UNKNOWN, .since = now};
 }
 
-/* Returns true if there are at least `run` results, and the latest `run` all equal `works`. */
+/* Returns true if the last `run` probes all succeeded (if `works` is true) or all failed (if it is false).
+ * Returns false if fewer results have been recorded. */
 static bool history_ends_in(const struct check_health *v, int run, bool works)
 {
         uint64_t mask = run == CHECK_HISTORY_MAX ? UINT64_MAX : (UINT64_C(1) << run) - 1;

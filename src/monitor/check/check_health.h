@@ -1,5 +1,4 @@
-/* Derives the state of a check ("verdict": unknown, up or down) from the results of its probes
- * ("findings").
+/* Derives the state of a health check (unknown, up or down) from the results of its probes.
  *
  * A check is unknown until `rise` consecutive successes make it up, or `fall` consecutive failures make it
  * down. A new or unobserved service is therefore never assumed to be healthy. A probe that could not be
@@ -14,7 +13,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define CHECK_HISTORY_MAX 64 /* Maximum of `rise` and `fall`: the number of bits in `history`. */
+/* Upper limit of the check settings `rise` and `fall`; `history` has this many bits. */
+#define CHECK_HISTORY_MAX 64
 
 enum check_state { CHECK_STATE_UNKNOWN, CHECK_STATE_UP, CHECK_STATE_DOWN };
 #define CHECK_STATE_COUNT 3
@@ -35,7 +35,8 @@ struct check_health {
 
 struct check_health check_health_new(instant now);
 
-/* Records one result. Returns true if the state has changed. `rise` and `fall` range from 1 to
+/* Records the result of one probe, and returns true if the check's state has changed. The check becomes up
+ * after `rise` consecutive successes, and down after `fall` consecutive failures. Both range from 1 to
  * CHECK_HISTORY_MAX. */
 bool check_health_update(struct check_health *v, int rise, int fall, enum probe_status finding, instant now);
 

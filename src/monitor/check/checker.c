@@ -18,7 +18,7 @@
 
 /* haven-checker is killed as hung if it sends no packet for this many timer ticks (CHECKER_TICK_MS). */
 #define MISSED_KEEPALIVES_MAX 4
-#define EXIT_GRACE_MS         1000 /* Time that the process has to exit after its socket is closed. */
+#define EXIT_GRACE_MS         1000 /* Time that haven-checker has to exit after its socket is closed. */
 #define CHECKS_PER_ITERATION  64
 
 #define BACKOFF                                                                                              \
@@ -34,7 +34,8 @@ static void free_last_trap(struct probe_outcome *past)
         free(past);
 }
 
-/* Stores the last trap message. If allocation fails, the previous message is kept. */
+/* Stores the last result that an outside program sent to a passive (`trap`) check. If allocation fails, the
+ * previous result is kept. */
 static void set_last_trap(struct checker_entry *w, instant told, int detail, const char *message)
 {
         struct probe_outcome *past = calloc(1, sizeof(*past));
@@ -104,7 +105,8 @@ static void drop_pending_stops(struct checker *c)
                 free_check_entry(check_map_remove(&c->stopping, id));
 }
 
-/* Sets all checks to unknown because no process runs them. The next process starts without their history. */
+/* Sets all checks to unknown because haven-checker is not running. The next haven-checker starts without
+ * their earlier probe results. */
 static void mark_all_checks_unknown(struct checker *c, int error)
 {
         bool hopeless = supervised_next_delay(&c->helper).us == BACKOFF.max.us;
@@ -126,7 +128,8 @@ static void mark_all_checks_unknown(struct checker *c, int error)
         c->first_unsent_id = 0;
 }
 
-/* Handles a process that has exited or could not be started: logs the error and schedules a restart. */
+/* Handles a haven-checker process that has exited or could not be started: logs the error and schedules a
+ * restart. */
 static void handle_process_loss(struct checker *c, const char *why, int error)
 {
         char wait[DURATION_TEXT_SIZE];
@@ -199,8 +202,8 @@ static void on_restart(void *user)
         reconcile_process(user);
 }
 
-/* Sends a packet. Returns false if the socket is full or broken. A broken socket is handled when the exit of
- * the process is reported. */
+/* Sends a packet to haven-checker. Returns false if the socket is full or broken. A broken socket is handled
+ * later, when the exit of haven-checker is reported. */
 static bool send_packet(struct checker *c, const struct checker_packet *p)
 {
         uint8_t bytes[CHECKER_PACKET_MAX];
@@ -209,7 +212,7 @@ static bool send_packet(struct checker *c, const struct checker_packet *p)
         return supervised_send(&c->helper, bytes, n) == 0;
 }
 
-/* Sends the pending STOP and START packets. Returns true if all were sent. */
+/* Sends the queued requests to stop and start checks to haven-checker. Returns true if all were sent. */
 static bool send_pending_packets(struct checker *c)
 {
         struct checker_entry *w;
@@ -245,7 +248,8 @@ static bool send_pending_packets(struct checker *c)
         return true;
 }
 
-/* Starts or stops the process as needed, and arranges for pending packets to be sent. */
+/* Starts haven-checker if there are checks to run, and stops it if there are none. Also arranges for queued
+ * packets to be sent. */
 static void reconcile_process(struct checker *c)
 {
         if (c->checks.count == 0) {
@@ -284,7 +288,8 @@ static void handle_report(struct checker *c, const struct checker_packet *p)
         bool changed;
 
         if (w == NULL || w->generation != p->generation)
-                return; /* The check has since been stopped or replaced. */
+                /* The report is outdated: the check was stopped or redefined after the probe began. */
+                return;
         changed = w->health.state != p->health.state;
         w->health = p->health;
         set_outcome(w, &p->outcome, p->message);
@@ -307,7 +312,8 @@ static void handle_unchanged_report(struct checker *c, const struct unchanged_re
         deliver_result(c, w, false);
 }
 
-/* Processes a packet and returns the number of checks that it covers, at least 1. */
+/* Processes a packet from haven-checker. Returns the number of checks that it reports on, but at least 1, so
+ * that the caller can limit the work per event loop iteration. */
 static int handle_packet(struct checker *c, unsigned connection, const struct checker_packet *p)
 {
         if (p->type == PACKET_REPORT)
@@ -342,7 +348,9 @@ static void on_socket(void *user, int events)
                         redact_secrets(p.message);
                 checks += handle_packet(c, connection, &p);
                 if (c->helper.generation != connection)
-                        return; /* `on_result` has stopped the last check. */
+                        /* The `on_result` callback has stopped the last check, which closed this
+                         * connection. */
+                        return;
         }
 }
 
@@ -404,7 +412,7 @@ void checker_free(struct checker *c)
         free(c);
 }
 
-/* Computes the 64-bit FNV-1a hash of the definition without its timing settings. */
+/* Computes the 64-bit FNV-1a hash of the check's definition without its timing settings. */
 uint64_t checker_identity_hash(const struct checker_entry *w)
 {
         uint64_t hash = 14695981039346656037U;
@@ -461,7 +469,8 @@ static int new_check_entry(uint32_t id, const struct config_check *check, struct
         return 0;
 }
 
-/* Replaces the check that has the same ID, and keeps that check's state if only the timing differs. */
+/* Adds the check `w`, replacing any check with the same ID. The old check's state is kept if only the timing
+ * settings differ. */
 static int replace_check_entry(struct checker *c, struct checker_entry *w, span interval)
 {
         struct checker_entry *old = check_map_remove(&c->checks, w->id);
@@ -529,7 +538,7 @@ static void stop_check(struct checker *c, uint32_t id)
         /* Rewrite the file of saved states without this check. Its state would be wrong later, because
          * another node may run the check in the meantime. */
         checker_schedule_save(c);
-        /* Queue a STOP packet only if a running haven-checker knows the check. If `stopping` has no room, the
+        /* Queue a STOP packet only if a running haven-checker knows the check. If that queue is full, the
          * packet is omitted. That is safe, because reports about a stopped check are ignored. */
         if (!c->helper.running || !w->needs_stop || check_map_put(&c->stopping, id, w) != 0)
                 free_check_entry(w);
@@ -546,7 +555,8 @@ int checker_start_check(struct checker *c, uint32_t id, const struct config_chec
                         return r;
                 c->user_checker->parent = c;
         }
-        /* A reload may have added or removed the `user` setting. */
+        /* Checks with a `user` setting run in a second haven-checker. A reload may have added or removed that
+         * setting, so stop the check in the process that should not run it. */
         stop_check(as_user ? c : c->user_checker, id);
         return start_check(as_user ? c->user_checker : c, id, check);
 }

@@ -23,15 +23,15 @@ struct checker;
 struct check_result {
         enum check_state state;
         bool changed; /* The state differs from that of the previous result. */
-        /* The state is unknown because of a fault that should be reported: `fall` probes in a row could not
-         * be performed, or haven-checker keeps exiting. */
+        /* True if the state is unknown because of a fault that operators should hear about. Either several
+         * probes in a row (setting `fall`) could not be performed, or haven-checker keeps exiting. */
         bool cannot_probe;
         instant since;            /* When the check entered this state. */
         instant probed_at;        /* Time of the last probe, or INSTANT_LONG_AGO if none has been reported. */
         enum probe_reason reason; /* The reason code of the latest probe, such as a refused connection. */
         int detail;    /* A number that goes with `reason`, such as an errno or an HTTP status (reason.h). */
         span duration; /* Duration of the latest probe. */
-        instant trap_at;     /* When a trap check last received a message, or zero. */
+        instant trap_at;     /* When a passive (`trap`) check last received a result, or zero. */
         int failures;        /* Consecutive failures that haven-checker has counted. */
         const char *message; /* Further details from the probe, or NULL. Valid only during the call. */
         /* A message for the operator, such as "http://10.0.0.111/: unexpected status 503, expected 200-399".
@@ -45,11 +45,11 @@ struct check_result {
  * may start and stop checks, but must not free the checker. */
 typedef void check_result_fn(void *user, uint32_t id, const struct check_result *result);
 
-/* Creates a checker without starting the process. `program` is the absolute path of haven-checker. Returns 0
- * or a negative errno. */
+/* Creates a checker without starting haven-checker yet. `program` is the absolute path of haven-checker.
+ * Returns 0 or a negative errno. */
 int checker_new(uv_loop_t *loop, const char *program, check_result_fn *on_result, void *user,
                 struct checker **ret_checker);
-/* Kills the process and frees the checker. The event loop must run once more to close the handles. */
+/* Kills haven-checker and frees the checker. The event loop must run once more to close the handles. */
 void checker_free(struct checker *c);
 
 /* Starts a check under `id`, which the caller chooses and which must be below UINT32_MAX. The definition is
@@ -63,10 +63,11 @@ void checker_free(struct checker *c);
  * unknown result with REASON_NO_CHECKER. The call takes a few microseconds, regardless of the number of
  * checks. */
 int checker_start_check(struct checker *c, uint32_t id, const struct config_check *check);
-/* Gives a trap check the last message that it had received before a restart or on another node. `told`,
- * `detail` and `message` are the fields of the same names in an earlier struct check_result. Call this
- * directly after checker_start_check(). If the check already has a newer message, the call has no effect. If
- * haven-checker is restarted, this module passes the message to the new process automatically. */
+/* Gives a passive (`trap`) check the last result that it received before a restart or on another node.
+ * `told`, `detail` and `message` come from the fields `trap_at`, `detail` and `message` of an earlier struct
+ * check_result. Call this directly after checker_start_check(). If the check already has a newer result, the
+ * call has no effect. If haven-checker is restarted, this module passes the result to the new process
+ * automatically. */
 void checker_restore_trap(struct checker *c, uint32_t id, instant told, int detail, const char *message);
 /* Makes the check report each failed probe individually, until `failures` probes in a row have failed.
  * Otherwise repeated failures with the same reason are reported only occasionally, so a caller could not
@@ -80,7 +81,7 @@ void checker_stop_check(struct checker *c, uint32_t id);
 bool checker_get_result(const struct checker *c, uint32_t id, struct check_result *ret_result,
                         char text[static REASON_TEXT_SIZE]);
 
-/* Saves the check states to `path` for the next haven-core process of this boot. From then on, the file's
+/* Saves the check states to `path` so that a restarted haven-core can resume them. From then on, the file's
  * timestamp is renewed every few seconds to show that the states are still current. Returns 0 or a negative
  * errno. */
 int checker_save_states(struct checker *c, const char *path);

@@ -12,7 +12,8 @@
 struct checker_entry {
         uint32_t id;
         uint32_t generation;
-        /* From config_check_encode(): the timing settings (`timing_size` bytes), then the rest. */
+        /* The check's definition, from config_check_encode(). The first `timing_size` bytes hold the timing
+         * settings. */
         uint8_t *check;
         size_t check_size;
         size_t timing_size;
@@ -22,15 +23,16 @@ struct checker_entry {
         struct check_health health;
         struct probe_outcome outcome; /* Owns its `message` string. */
         instant probed_at;
-        struct probe_outcome *last_trap; /* The last trap message, or NULL. Owns its `message` string. */
-        int failures_to_report;          /* Number of consecutive failures that are reported individually. */
-        bool start_sent; /* The current definition of the check has been sent to haven-checker. */
+        /* The last result sent to a passive (`trap`) check, or NULL. Owns its `message` string. */
+        struct probe_outcome *last_trap;
+        int failures_to_report; /* Number of consecutive failures that are reported individually. */
+        bool start_sent;        /* The current definition of the check has been sent to haven-checker. */
         /* haven-checker has been sent this or an earlier definition, so stopping the check requires a STOP
          * packet. */
         bool needs_stop;
 };
 
-/* A state that a previous haven-core process saved. It is kept until its check is started. */
+/* A check state that a previous haven-core process saved. It is kept until its check is started. */
 struct saved_check_state {
         struct check_health health;
         uint64_t identity;
@@ -42,36 +44,39 @@ struct checker {
         check_result_fn *on_result;
         void *user;
         struct check_map checks;
-        struct check_map stopping; /* Stopped checks (struct checker_entry) whose STOP has not been sent. */
+        /* Stopped checks (struct checker_entry) whose STOP packet has not been sent. */
+        struct check_map stopping;
         struct check_map saved;
         instant saved_at; /* When the saved states were last known to be current. */
         uint32_t last_generation;
-        uint32_t first_unsent_id; /* Lowest ID that may still need a START, or UINT32_MAX for none. */
+        /* Lowest check ID whose START packet may still be unsent, or UINT32_MAX for none. */
+        uint32_t first_unsent_id;
 
         /* Checks with a `user` setting belong to a second checker, which has its own process. */
         struct checker *user_checker; /* NULL until it is first needed. */
-        /* In the second checker, points to the first one, which saves the states of both. NULL in the first
-         * checker. */
+        /* Set only in the checker for checks with a `user` setting. Points to the main checker, which saves
+         * the check states of both. */
         struct checker *parent;
 
         struct supervised helper; /* The haven-checker process. */
         int missed_keepalives;
         uint64_t tick_ms; /* CHECKER_TICK_MS, except in tests. */
 
-        uv_timer_t *timer; /* Detects a hang while the process runs. */
+        uv_timer_t *timer; /* Detects that haven-checker hangs. */
 
         char autosave_path[512];    /* Path from checker_enable_autosave(), or empty. */
         uv_timer_t *autosave_timer; /* Runs while there are unsaved changes. */
         char saved_path[512];       /* The file that holds the saved states, or empty. */
-        bool dirty;                 /* The file differs from the current states. */
+        bool dirty;                 /* The check states have changed since they were last saved. */
 };
 
 /* Returns a hash of the settings that must be equal for a saved state to apply to a check. */
 uint64_t checker_identity_hash(const struct checker_entry *w);
 void checker_free_saved_states(struct checker *c);
-/* Schedules a save because a state has changed. */
+/* Schedules a rewrite of the file of saved check states. Call this when the state of a check has changed. */
 void checker_schedule_save(struct checker *c);
-/* Renews the timestamp of the saved states, or rewrites the file if it is outdated. */
+/* Updates the timestamp in the file of saved check states, to show that they are still current. Rewrites the
+ * whole file if a state has changed. */
 void checker_refresh_state_file(struct checker *c);
 /* Returns the initial state of a new check: the saved state if it is recent enough, and otherwise unknown. */
 struct check_health checker_take_saved_state(struct checker *c, const struct checker_entry *w, span interval);

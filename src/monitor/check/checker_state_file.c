@@ -26,8 +26,8 @@
 #define ENTRY_SIZE          (4 + 8 + 19)
 #define AUTOSAVE_DELAY_MS   100 /* Delay before saving, so that a burst of changes becomes one write. */
 
-/* How long saved states remain valid. This covers a restart of haven-core by the supervisor, by an operator
- * or for an upgrade. A check with a longer interval remains valid for that interval. */
+/* How long saved check states remain valid. This covers a restart of haven-core by the supervisor, by an
+ * operator or for an upgrade. If a check's interval is longer, its state remains valid for that interval. */
 static const span saved_state_lifetime = {15 * 1000 * 1000};
 
 /* Reads the kernel's boot ID, which is stored with the saved states. The saved times (`instant`) count from
@@ -104,7 +104,7 @@ void checker_refresh_state_file(struct checker *c)
                 return;
         writer_init(&to, bytes, sizeof(bytes));
         writer_put_u64(&to, (uint64_t)instant_now().us);
-        /* On failure, the next haven-core starts with unknown states. */
+        /* An error is ignored. At worst, the next haven-core starts with all checks unknown. */
         (void)!pwrite(fd, bytes, sizeof(bytes), TIMESTAMP_OFFSET);
         close(fd);
 }
@@ -113,8 +113,8 @@ static void on_autosave_timer(uv_timer_t *timer)
 {
         struct checker *c = timer->data;
 
-        (void)checker_save_states(
-                c, c->autosave_path); /* On failure, the next haven-core starts with unknown states. */
+        /* An error is ignored. At worst, the next haven-core starts with all checks unknown. */
+        (void)checker_save_states(c, c->autosave_path);
 }
 
 void checker_enable_autosave(struct checker *c, const char *path)

@@ -17,8 +17,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-/* Requests per target and query. There are several so that one lost packet does not cost the node the
- * arbiter's vote. */
+/* Number of echo requests that one query sends to each target. There are several so that one lost packet does
+ * not cost the node the ping arbiter's vote. */
 #define PING_ATTEMPTS 3
 /* Packets read per event loop iteration. The limit protects the loop, because a raw socket receives every
  * echo reply that reaches the machine. */
@@ -174,7 +174,8 @@ static int match_reply_to_target(const struct ping_query *ask, const struct echo
 {
         if (memcmp(echo->cookie, ask->cookie, COOKIE_SIZE) != 0 || ntohs(echo->sequence) >= ask->tries)
                 return -1;
-        if (raw && echo->id != ask->id) /* With a datagram socket, the kernel chooses the ID. */
+        /* The ID can be compared only on a raw socket. On a datagram socket, the kernel chooses it. */
+        if (raw && echo->id != ask->id)
                 return -1;
         for (size_t i = 0; i < ask->count; i++)
                 if (ip_equal(&ask->target[i], from))
@@ -233,7 +234,8 @@ static void on_readable(uv_poll_t *poll, int status, int events)
                 if (n == -1) {
                         if (errno == EAGAIN)
                                 return;
-                        continue; /* A pending ICMP error, which the call has cleared. */
+                        /* recvfrom() has reported and cleared a queued ICMP error, so keep reading. */
+                        continue;
                 }
                 ip_from_sockaddr((struct sockaddr *)&from, &ip);
                 if (parse_echo_reply(endpoint, bytes, (size_t)n, &echo))
@@ -273,8 +275,8 @@ static int open_socket(struct pinger *p, int family)
         return 0;
 }
 
-/* Opens the sockets. One usable address family is enough; the targets in the other family count as not
- * replying. */
+/* Opens an ICMP socket for each address family among the targets. Succeeds if at least one could be opened;
+ * the targets in the other family then count as not replying. */
 static int open_target_sockets(struct pinger *p, const struct ip *targets, size_t n)
 {
         bool any = false;

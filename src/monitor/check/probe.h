@@ -22,7 +22,8 @@ struct probe_context {
         int icmp4, icmp6;      /* Sockets opened before privileges were dropped, or a negative errno. */
         int command_host_fd;   /* Socket to haven-commands (runner/command_host.h), or a negative errno. */
         const char *directory; /* Contains haven-checker, its shared objects and haven-look. */
-        bool as_users;         /* The process was started with CHECKER_AS_USERS_OPTION (protocol.h). */
+        /* This haven-checker runs the command checks that have a `user` setting (CHECKER_AS_USERS_OPTION). */
+        bool as_users;
 };
 
 /* The result of a probe. */
@@ -31,7 +32,8 @@ struct probe_result {
         int detail; /* Its meaning depends on `reason`; 0 if unused. */
         /* Details for the operator, or empty. Set with probe_set_message(). */
         char message[PROBE_MESSAGE_SIZE];
-        instant trap_at; /* When the last trap arrived (its status is in `detail`), or zero. */
+        /* When a passive (`trap`) check last received a result, or zero. `detail` has its status. */
+        instant trap_at;
         /* The probe has no result, because the built-in implementation of the check type cannot handle the
          * response. The implementation in the shared object (libcurl, for `http`) must repeat this probe and
          * perform all later ones. */
@@ -67,8 +69,8 @@ struct probe_ops {
         /* Returns true if the probe is still connecting, so that another address of the host can be tried
          * instead. NULL if the type does not support this. */
         bool (*is_connecting)(const struct probe *probe);
-        /* Restores the last message that the check received before this process started. `past` is the result
-         * of an earlier probe. NULL for types that are not passive. */
+        /* For a passive (`trap`) check, restores the last result that it received before this process
+         * started. `past` holds that result. NULL for all other check types. */
         void (*restore)(void *shared, const struct config_check *check, const struct probe_result *past);
         /* Frees whatever the type has kept from earlier probes of a check that is being removed. May be
          * NULL. */
@@ -79,8 +81,8 @@ struct probe_ops {
  * when the attempt has succeeded or failed. Returns the socket or a negative errno. */
 int probe_connect(const struct ip *ip, uint16_t port, const struct ip *source);
 
-/* The check types that are built into haven-checker. A shared object exports its types under the same naming
- * scheme. */
+/* The check types that are built into haven-checker. Check types in shared objects are exported under names
+ * of the same form, probe_TYPE. */
 extern const struct probe_ops probe_tcp, probe_icmp, probe_command, probe_local, probe_mirror,
         probe_redis_plain, probe_sip, probe_trap, probe_http_builtin;
 #define PROBE_EXPORT __attribute__((visibility("default")))

@@ -39,24 +39,27 @@ struct unchanged_report {
 /* A decoded packet. The comment on each field names the packet types that use the field. */
 struct checker_packet {
         enum checker_packet_type type;
-        uint32_t id;                /* START, STOP, REPORT */
-        uint32_t generation;        /* START, REPORT */
+        uint32_t id;                /* The check's ID, in START, STOP and REPORT packets. */
+        uint32_t generation;        /* Version of the check's definition, in START and REPORT packets. */
         struct check_health health; /* START: the state to resume from. REPORT: the current state. */
-        /* START: from config_check_encode(). After decoding, this points into the packet. */
+        /* In a START packet, the check's definition from config_check_encode(). After decoding, this points
+         * into the packet. */
         const uint8_t *check;
         size_t check_size;
-        /* REPORT: the latest probe. START: the outcome to resume from. `outcome.message` is unused. */
+        /* In a REPORT packet, the outcome of the latest probe. In a START packet, the outcome to resume from.
+         * `outcome.message` is unused; the text is in `message`. */
         struct probe_outcome outcome;
         char message[PROBE_MESSAGE_SIZE]; /* The text of the outcome, or empty. */
         int failures_to_report; /* START: report every failed probe until this many have failed in a row. */
         instant probed_at;      /* REPORT: when the probe ended. */
-        size_t unchanged_count; /* UNCHANGED */
+        size_t unchanged_count; /* Number of entries in an UNCHANGED packet. */
         struct unchanged_report unchanged[UNCHANGED_REPORTS_MAX];
 };
 
 /* Encodes a packet and returns its length. Every packet fits into CHECKER_PACKET_MAX bytes. */
 size_t checker_packet_encode(const struct checker_packet *p, uint8_t bytes[static CHECKER_PACKET_MAX]);
-/* Returns 0, or -EBADMSG if the packet is truncated, is too long or has an invalid value. */
+/* Decodes a packet. Returns 0, or -EBADMSG if the packet is truncated, is too long or has an invalid
+ * value. */
 int checker_packet_decode(const uint8_t *bytes, size_t size, struct checker_packet *ret_packet);
 
 struct reader;

@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
-/* What follows "TARGET: TEXT" in a message. The probe's own details come last. */
+/* What probe_format_outcome() appends to the message "TARGET: TEXT", before the probe's own details. */
 enum message_suffix {
         SUFFIX_NONE,
         SUFFIX_TIMEOUT,  /* " within 1s" */

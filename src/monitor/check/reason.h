@@ -12,7 +12,7 @@
 #include <stddef.h>
 
 enum probe_reason {
-        REASON_OK, /* `detail` is the status of an HTTP response or of a trap. */
+        REASON_OK, /* `detail` is the HTTP status, or the status that was sent to a `trap` check. */
         REASON_REFUSED,
         REASON_CONNECT_TIMEOUT,  /* Not connected within the timeout. */
         REASON_RESPONSE_TIMEOUT, /* Connected, but the response was incomplete at the timeout. */
@@ -40,15 +40,16 @@ enum probe_reason {
 #define PROBE_REASON_COUNT (REASON_NO_CHECKER + 1)
 
 #define PROBE_MESSAGE_SIZE 256     /* Buffer size for the text of a result, including the NUL. */
-#define FAILURES_MAX       1000000 /* The count of consecutive failures stops here. */
+#define FAILURES_MAX       1000000 /* Upper limit of the counter of consecutive failed probes. */
 
 struct probe_outcome {
         enum probe_reason reason;
         int detail; /* Its meaning depends on `reason`; 0 if unused. */
         span duration;
-        /* Printable details, or NULL. The struct that contains this outcome specifies who owns the string. */
+        /* Printable details, or NULL. Who frees the string is documented in each struct that embeds this
+         * one. */
         const char *message;
-        instant trap_at; /* When the last trap arrived, or zero. */
+        instant trap_at; /* When a passive (`trap`) check last received a result, or zero. */
         /* Consecutive failures, including this one. A probe that could not be performed leaves the count
          * unchanged. */
         int failures;

@@ -11,16 +11,16 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* The format of a post, which is one update message to a peer. Each node numbers the changes to its own copy
- * of the board with a sequence number, and sends a peer the changes that the peer has not acknowledged. An
- * "instance" identifies one run of a node, because the sequence numbers start again after a restart. A post
- * consists of this header, followed by records:
+/* The format of an update message to a peer. Each node numbers the changes to its own copy
+ * of the alert state with a sequence number, and sends a peer the changes that the peer has not acknowledged.
+ * An "instance" identifies one run of a node, because the sequence numbers start again after a restart. A
+ * message consists of this header, followed by records:
  *
  *     instance u64   the sender's instance
  *     peer u64       the receiver's instance as the sender last saw it, or 0
  *     ack u32        the sender has the receiver's changes up to this sequence number
  *     base u32       the receiver has acknowledged the sender's changes up to this number
- *     last u32       with this post, the receiver has the sender's changes up to this number
+ *     last u32       with this update, the receiver has the sender's changes up to this number
  *     whole u32      the sender's current sequence number
  *
  * A record is: key u64, kind u8 (with RECORD_ERASED), clock u64, author u32, wall u32, and the value with a
@@ -32,13 +32,17 @@
 #define FILE_VERSION       1
 
 struct peer_sync_state {
-        uint64_t instance;          /* 0 if nothing has been received from the peer. */
+        /* Identifies the peer's current run, and changes when the peer restarts. 0 if nothing has been
+         * received from the peer. */
+        uint64_t instance;
         uint32_t received_seq;      /* This node has the peer's changes up to this number. */
         uint32_t acked_seq;         /* The peer has this node's changes up to this number. */
         uint32_t initial_peer_seq;  /* The peer's sequence number at first contact. */
         uint32_t initial_local_seq; /* This node's sequence number at first contact. */
-        bool knows_our_instance;    /* The peer's posts refer to this node's current instance. */
-        bool ack_pending;           /* The peer needs an acknowledgment. */
+        /* The peer's updates carry this node's current instance ID, so the peer knows of this node's latest
+         * restart. */
+        bool knows_our_instance;
+        bool ack_pending; /* The peer needs an acknowledgment. */
 };
 
 struct alert_state {
@@ -78,7 +82,8 @@ uint64_t alert_state_key(enum alert_record_type kind, const char *name)
 
         for (; *name != '\0'; name++)
                 hash = (hash ^ (uint8_t)*name) * 1099511628211ULL;
-        return hash == UINT64_MAX ? 0 : hash; /* Exclude UINT64_MAX, so that key + 1 never overflows. */
+        /* Exclude UINT64_MAX, so that key + 1 never overflows when a caller iterates over the records. */
+        return hash == UINT64_MAX ? 0 : hash;
 }
 
 /* Returns the index of the key, or the index at which it would be inserted. */
@@ -270,7 +275,8 @@ static bool decode_record(struct reader *from, struct alert_record *ret, const u
                ret->clock < UINT64_MAX / 2 && (!ret->erased || ret->size == 0);
 }
 
-/* Returns the first change after `seq` that did not come from this peer, or NULL. */
+/* Returns the next record to send to `peer`: the one with the lowest sequence number above `seq`. Records
+ * that came from that peer are skipped. Returns NULL if there is none. */
 static const struct alert_record *next_change_after(const struct alert_state *b, uint32_t seq, int peer)
 {
         const struct alert_record *best = NULL;
@@ -384,10 +390,11 @@ int alert_state_merge_update(struct alert_state *b, int peer, const uint8_t *byt
         if (p->knows_our_instance && ack <= b->seq && ack > p->acked_seq)
                 p->acked_seq = ack;
         if (!p->knows_our_instance)
-                p->ack_pending = true; /* Reply, so that the peer learns this node's instance. */
-        /* The post continues from changes that this node does not have, because the peer sent them to an
-         * earlier instance of this node. Ignore the records. The peer sends everything again once it has
-         * learned the new instance. */
+                /* Reply, so that the peer learns the instance ID of this node's current run. */
+                p->ack_pending = true;
+        /* The update builds on changes that this node lacks, because the peer sent them before this node
+         * restarted. Ignore the records. The peer sends all records again once it has seen this node's new
+         * instance ID. */
         if (base > p->received_seq)
                 return 0;
         if (last > p->received_seq || base < p->received_seq)

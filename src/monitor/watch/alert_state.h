@@ -1,11 +1,11 @@
-/* The replicated alert state ("board"): small records of which every node has a copy. They hold the known
+/* The replicated alert state: small records of which every node has a copy. They hold the known
  * failures, their acknowledgments, the notifications that were sent and those that are pending. Used by
  * haven-core.
  *
  * None of this affects safety, so it is separate from the cluster's replicated state and needs no quorum. The
  * latest write of a record wins on all nodes. Writes are ordered by a Lamport clock, and ties by the writer's
- * ID. An erased record leaves a tombstone ("mark") for a week, so that a node that was offline cannot bring
- * the record back. Nodes exchange updates ("posts") of a few records each until they have the same records;
+ * ID. An erased record leaves a tombstone for a week, so that a node that was offline cannot bring
+ * the record back. Nodes exchange update messages of a few records each until they have the same records;
  * see alert_state_encode_update().
  *
  * These functions read no clock and make no system calls. Memory grows with the number of records, up to
@@ -21,8 +21,8 @@
 #define ALERT_STATE_TOMBSTONES_MAX  2048 /* Maximum number of tombstones. Beyond it, the oldest is dropped. */
 #define ALERT_STATE_TOMBSTONE_TTL_S (7 * 24 * 3600) /* Lifetime of a tombstone. */
 #define ALERT_STATE_PEERS_MAX       16
-#define ALERT_STATE_UPDATE_SIZE_MIN                                                                          \
-        (48 + ALERT_STATE_VALUE_MAX) /* A post of this size can hold any record. */
+/* An update message of this size can hold the largest record. */
+#define ALERT_STATE_UPDATE_SIZE_MIN (48 + ALERT_STATE_VALUE_MAX)
 
 /* The record types. A node also stores and forwards records of types that it does not know. */
 enum alert_record_type {
@@ -30,35 +30,38 @@ enum alert_record_type {
         ALERT_RECORD_TARGET = 1,
         /* How many services of a watch are up and down. Written by the node that runs the watch. */
         ALERT_RECORD_WATCH_SUMMARY,
-        ALERT_RECORD_SUPPRESSION,        /* An operator has acknowledged, silenced or disabled something. */
-        ALERT_RECORD_NOTIFICATION,       /* A pending notification. */
-        ALERT_RECORD_LAST_TRAP,          /* The last trap that a check has received. */
-        ALERT_RECORD_DELIVERY_HISTORY,   /* The delivery times of an alert's messages. */
-        ALERT_RECORD_GROUP_PLACEMENT,    /* Since when a group has been on a node. */
+        ALERT_RECORD_SUPPRESSION, /* An operator has acknowledged, silenced or disabled monitored services. */
+        ALERT_RECORD_NOTIFICATION, /* A pending notification. */
+        /* The last trap (a result pushed from outside) that a `trap` check has received. */
+        ALERT_RECORD_LAST_TRAP,
+        ALERT_RECORD_DELIVERY_HISTORY, /* The delivery times of an alert's messages. */
+        /* The node that runs a group, and the time at which the group arrived there. */
+        ALERT_RECORD_GROUP_PLACEMENT,
         ALERT_RECORD_MAINTENANCE_REASON, /* The reason for maintenance mode. */
         ALERT_RECORD_FAILOVER_TEST,      /* The last failover test of a group. */
         ALERT_RECORD_SHARED_NOTE,        /* Data that the instances of a promotable agent share. */
-        ALERT_RECORD_PROBLEM,            /* A problem that has been announced and has not cleared. */
-        ALERT_RECORD_CHECK_RESULT,       /* The result of a health check of a node or a group. */
+        ALERT_RECORD_PROBLEM,      /* A problem that has been reported to the operators and still exists. */
+        ALERT_RECORD_CHECK_RESULT, /* The result of a health check of a node or a group. */
 };
 
 struct alert_record {
         uint64_t key;
         uint8_t type;
         bool erased;
-        uint64_t clock;   /* Lamport time of the latest write. */
-        uint32_t author;  /* The node that wrote it. */
-        uint32_t wall_s;  /* Time of the write in seconds since 1970, to expire tombstones. */
-        uint32_t seq;     /* Local sequence number of the last change. */
-        int8_t from_peer; /* The peer that sent it, or -1 if it was written or loaded locally. */
+        uint64_t clock;  /* Lamport time of the latest write. */
+        uint32_t author; /* The node that wrote the record, as the text_hash() of its name. */
+        uint32_t wall_s; /* Time of the write in seconds since 1970, to expire tombstones. */
+        uint32_t seq;    /* Local sequence number of the last change. */
+        /* The peer that sent the record, or -1 if this node wrote the record or loaded it from disk. */
+        int8_t from_peer;
         uint16_t size;
         uint8_t bytes[]; /* The value, of `size` bytes. */
 };
 
 struct alert_state;
 
-/* Creates an empty board. `author` is the text_hash() of this node's name. `instance` must differ at each
- * start, so that peers can tell that this node has restarted. Returns NULL if out of memory. */
+/* Creates an empty alert state. `author` is the text_hash() of this node's name. `instance` must differ at
+ * each start, so that peers can tell that this node has restarted. Returns NULL if out of memory. */
 struct alert_state *alert_state_new(uint32_t author, uint64_t instance);
 void alert_state_free(struct alert_state *b);
 
@@ -79,16 +82,18 @@ bool alert_state_is_erased(const struct alert_state *b, uint64_t key);
 const struct alert_record *alert_state_next(const struct alert_state *b, enum alert_record_type kind,
                                             uint64_t from);
 size_t alert_state_count(const struct alert_state *b, enum alert_record_type kind);
-/* Returns a number that increases with each change. */
+/* Returns a number that increases with each change to this node's copy of the alert state. */
 uint32_t alert_state_sequence(const struct alert_state *b);
 
-/* Writes the next update ("post") for a peer into `bytes` and returns its length, or 0 if there is nothing to
+/* Writes the next update message for a peer into `bytes` and returns its length, or 0 if there is nothing to
  * send. `size` must be at least ALERT_STATE_UPDATE_SIZE_MIN. The transport may lose, duplicate or delay a
- * post, because later posts repeat the records until the peer has acknowledged them. */
+ * message, because later messages repeat the records until the peer has acknowledged them. */
 size_t alert_state_encode_update(struct alert_state *b, int peer, uint8_t *bytes, size_t size);
-/* Called for each record that a peer's post has changed. The callback may write to the board. */
+/* Called for each record that an update message from a peer has changed. The callback may write to the alert
+ * state. */
 typedef void alert_record_changed_fn(void *user, const struct alert_record *record);
-/* Merges a peer's post. Returns 0, or -EBADMSG without changing anything. */
+/* Merges the records of an update message from `peer` into the local alert state. Returns 0, or -EBADMSG
+ * without changing anything. */
 int alert_state_merge_update(struct alert_state *b, int peer, const uint8_t *bytes, size_t n,
                              alert_record_changed_fn *on_changed, void *user);
 /* Returns true once the initial synchronization with the peer is complete: each side has all records that the
@@ -101,8 +106,9 @@ bool alert_state_is_replicated(const struct alert_state *b, const struct alert_r
  * is no such record. */
 bool alert_state_peer_has_record(const struct alert_state *b, uint64_t key, int peer);
 
-/* Serializes the whole board for saving to disk. The caller frees `*ret_bytes`. Returns 0 or -ENOMEM. */
+/* Serializes the whole alert state for saving to disk. The caller frees `*ret_bytes`. Returns 0 or
+ * -ENOMEM. */
 int alert_state_encode(const struct alert_state *b, uint8_t **ret_bytes, size_t *ret_n);
-/* Loads a saved board into an empty one. Returns 0, or -EBADMSG if the data is invalid or damaged; the board
- * then stays empty. */
+/* Loads data that alert_state_encode() produced into the empty alert state `b`. Returns 0, or -EBADMSG if the
+ * data is invalid or damaged; `b` then stays empty. */
 int alert_state_decode(struct alert_state *b, const uint8_t *bytes, size_t n);

@@ -10,12 +10,13 @@
 #define CHECK_RECORD_MAX       (32 + CHECK_RECORD_TEXT_SIZE)
 
 struct check_record {
-        /* `boot` and `core` identify the incarnation that wrote the record. The record is valid only for that
-         * incarnation. */
+        /* `boot` and `core` identify the boot of the machine and the run of haven-core that wrote the record.
+         * The record becomes invalid when either restarts. */
         uint64_t boot;
         uint32_t core;
         bool up;
-        uint8_t reason;   /* used only to detect that `text` is outdated */
+        /* The reason code of the result. It is used only to detect that `text` is outdated. */
+        uint8_t reason;
         int64_t since_us; /* wall-clock time at which the result began */
         char text[CHECK_RECORD_TEXT_SIZE];
 };

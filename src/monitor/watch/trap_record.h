@@ -1,6 +1,7 @@
-/* The last trap that a check of a monitored service has received. haven-core stores it in the replicated
- * alert state, so that the next node that runs the watch, or a restarted haven-checker, need not wait for
- * another trap. These functions have no side effects. */
+/* The last trap that a check of a monitored service has received. A trap is a check result that an outside
+ * program sends to haven. haven-core stores it in the replicated alert state, so that the next node that runs
+ * the watch, or a restarted haven-checker, need not wait for another trap. These functions have no side
+ * effects. */
 #pragma once
 
 #include "monitor/watch/watch.h"

@@ -1,5 +1,5 @@
 /* Combines check results into the state of each monitored service, counts consecutive failures, and stores
- * the operators' marks. Runs in haven-core. */
+ * which services operators have acknowledged, silenced or disabled. Runs in haven-core. */
 #include "monitor/watch/watch_internal.h"
 
 #include "base/text.h"
@@ -106,7 +106,8 @@ static int find_alert(const struct config *c, const char *name)
         return -1;
 }
 
-/* Copies a service's state across a reload, and remaps everything that is indexed by the configuration. */
+/* Copies a service's state across a configuration reload. Checks and alerts are matched by name, because
+ * their indices may have changed. */
 static void inherit_target_state(const struct watches *w, struct watch_target *t, const struct watches *from,
                                  const struct watch_target *old)
 {
@@ -294,8 +295,8 @@ bool watch_target_is_failing(const struct watch_target *t)
 }
 
 /* Returns the state of a service from the states of its checks. The service is down if any check is down.
- * Otherwise it is blind if any check cannot be performed, and up if all checks are up. If some check has no
- * result yet, the service keeps its previous state. */
+ * Otherwise it is uncheckable if any check cannot be performed, and up if all checks are up. If some check
+ * has no result yet, the service keeps its previous state. */
 static enum watch_target_state combine_check_states(const struct watch_target *t, size_t check_count)
 {
         enum watch_target_state state = WATCH_TARGET_UP;
@@ -349,7 +350,9 @@ void watches_record_result(struct watches *w, size_t i, int check, enum watch_ta
         set_state(t, next, time);
         if (t->state == WATCH_TARGET_DOWN && watch_target_failure_streak(t) != before &&
             before < watches_max_alert_threshold(w, i))
-                t->changed = true; /* Replicate the count, so that another node can continue it. */
+                /* Replicate the failure count, so that a node that takes over the monitoring can continue
+                 * counting. */
+                t->changed = true;
 }
 
 /* --- Marks --- */

@@ -2,12 +2,13 @@
  * Used by haven-core.
  *
  * A service on a host is down if any of its checks is down, and up if all are up. Otherwise it keeps its
- * previous state, unless a check cannot be performed any more. The service is then "blind", which operators
- * see as unknown and which is notified like a failure.
+ * previous state, unless a check cannot be performed any more. The service is then uncheckable, which
+ * operators see as unknown and which is notified like a failure.
  *
- * Each alert is notified of a failure once, when all its conditions hold (`after`, `period`, `unacknowledged`
- * and so on). It is notified of the recovery only if it was notified of the failure. No failure is notified
- * while a dependency fails, or while the service is silenced, disabled or flapping.
+ * Each alert (an `alert` section, which names a recipient) is notified of a failure once, when all its
+ * conditions hold (`after`, `period`, `unacknowledged` and so on). It is notified of the recovery only if it
+ * was notified of the failure. No failure is notified while a dependency fails, or while the service is
+ * silenced, disabled or flapping.
  *
  * Every node keeps all states, so that the node that runs a watch next can continue. watch_encode_target()
  * encodes a failure for the replicated alert state (alert_state.h), and watch_apply_target_record() applies
@@ -34,7 +35,8 @@ enum watch_target_state {
         WATCH_TARGET_UNCHECKABLE /* Cannot be checked, for example because a plugin or certificate is missing. */
 };
 
-/* The current time, which the caller reads once per step. */
+/* The current time in the forms that the watch functions need. The caller reads the clocks, because these
+ * functions never do. */
 struct watch_time {
         instant now;
         int64_t wall_us; /* Microseconds since 1970, the only clock that nodes share. */
@@ -42,13 +44,14 @@ struct watch_time {
         int minute;      /* Local minute of the day. */
 };
 
-/* What one alert has been notified of about a failure. */
+/* The notifications that one configured alert (`alert` section) has received about the current failure of a
+ * service. */
 struct watch_notify_state {
         bool notified;
         /* The alert was told that the service cannot be checked ("unknown"), rather than that it is down. */
         bool uncheckable;
         bool ack_notified;
-        uint32_t reminder_count; /* Number of reminders that the failure continues. */
+        uint32_t reminder_count; /* The number of reminders sent because the failure continues. */
         instant notified_at;     /* Time of the last notification. */
 };
 
@@ -59,7 +62,7 @@ struct failure_streak {
         int current;
 };
 
-/* One service on one host. Read-only for callers. */
+/* The state of one monitored service on one host. Code outside the watch module must not modify it. */
 struct watch_target {
         int watch, service, host; /* Indices into the configuration. */
         enum watch_target_state state;
@@ -68,20 +71,24 @@ struct watch_target {
         enum watch_target_state check[CHECKS_MAX];
         struct failure_streak streak[CHECKS_MAX];
         int failed_count;
-        /* Times of the latest failures seen by this node, newest first. */
+        /* The number of entries in `failed_at`, which holds the times of the latest failures that this node
+         * has seen, newest first. */
         instant failed_at[ALERT_AFTER_COUNT_MAX];
-        char text[WATCH_TARGET_TEXT_SIZE]; /* The latest message from its checks. */
-        /* The service was down when this node took over the watch, and has been down ever since. */
+        char text[WATCH_TARGET_TEXT_SIZE]; /* The latest message from the service's checks. */
+        /* The service was already down when this node took over its monitoring, and has been down ever
+         * since. */
         bool inherited_failure;
         instant checked_since; /* When this node began to run the checks of the service. */
-        bool blocked;          /* A dependency is failing. */
-        instant unblocked_at;  /* When this node last saw the dependencies recover. */
+        /* A service on which this one depends is failing, so failures of this one are not notified. */
+        bool blocked;
+        instant unblocked_at; /* When this node last saw the dependencies recover. */
         bool flapping;
         int transition_count;
-        /* Times of the latest changes between up and down, newest first. */
+        /* The number of entries in `transition_at`, which holds the times of the latest changes between up
+         * and down, newest first. */
         instant transition_at[WATCH_TRANSITIONS_MAX];
         struct watch_notify_state notify_state[ALERTS_MAX];
-        bool changed; /* Changed since its record was last written. */
+        bool changed; /* The service's record in the replicated alert state must be rewritten. */
 };
 
 enum watch_suppression_type { SUPPRESSION_ACKNOWLEDGED, SUPPRESSION_SILENCED, SUPPRESSION_DISABLED };
@@ -90,7 +97,8 @@ enum watch_suppression_type { SUPPRESSION_ACKNOWLEDGED, SUPPRESSION_SILENCED, SU
 /* An operator's acknowledgment, silence or disabling of monitored services. */
 struct watch_suppression {
         enum watch_suppression_type type;
-        char about[WATCH_TARGET_NAME_SIZE]; /* WATCH, WATCH:SERVICE, WATCH:SERVICE@HOST or @HOST. */
+        /* The services affected: WATCH, WATCH:SERVICE, WATCH:SERVICE@HOST or @HOST. */
+        char about[WATCH_TARGET_NAME_SIZE];
         int64_t since_wall_us;
         instant until; /* Expiry on this node's clock, or INSTANT_NEVER to last until it is removed. */
         char who[32];
@@ -112,7 +120,8 @@ struct watches;
 /* Creates the state for all watches. `config` must outlive it. Returns NULL if out of memory. */
 struct watches *watches_new(const struct config *config);
 void watches_free(struct watches *w);
-/* Applies a reload. Copies from `from` the state of the services that still exist, and all marks. */
+/* Carries state over a configuration reload. Copies from `from` the state of the services that still exist,
+ * and all suppressions (services that operators have acknowledged, silenced or disabled). */
 void watches_inherit_state(struct watches *w, const struct watches *from);
 
 size_t watches_target_count(const struct watches *w);
@@ -125,7 +134,7 @@ const char *watch_target_name(const struct watches *w, const struct watch_target
 
 const char *watches_get_check_name(const struct watches *w, const struct watch_target *t, int check);
 
-/* Converts a wall-clock time to an `instant` of this node. The result is never in the future. */
+/* Converts a wall-clock time to this node's monotonic clock. The result is never in the future. */
 instant watch_wall_to_instant(int64_t wall_us, const struct watch_time *time);
 
 /* Sets whether this node runs the checks of the watch. */
@@ -135,9 +144,9 @@ bool watches_is_run_locally(const struct watches *w, int watch);
  * failures, or -1 if the check could not be performed. */
 void watches_record_result(struct watches *w, size_t i, int check, enum watch_target_state state,
                            int failures, const char *text, const struct watch_time *time);
-/* Returns the largest number of consecutive failures that any alert requires (setting `after`) before it
- * reports service `i`, or 0 if no alert requires a number. Failures must be counted exactly up to this
- * number. */
+/* An alert can require a number of consecutive failures before it reports a service (setting `after`).
+ * Returns the largest such number among the alerts for service `i`, or 0 if there is none. Failures must be
+ * counted exactly up to this number. */
 int watches_max_alert_threshold(const struct watches *w, size_t i);
 /* Returns true if the failures of service `i` meet the `after` setting of one of its alerts. For a plain
  * count, the number of consecutive failures must equal that count exactly. For a count within a time window,
@@ -156,16 +165,19 @@ bool watch_target_failed_within(const struct watch_target *t, int failures, span
 instant watches_send_due_notifications(struct watches *w, const struct watch_time *time,
                                        watch_notification_fn *on_notice, void *user);
 
-/* Sets a mark, replacing one with the same type and subject. Returns 0 or -ENOSPC. */
+/* Records that an operator has acknowledged, silenced or disabled services. Replaces an existing suppression
+ * with the same `type` and `about`. Returns 0 or -ENOSPC. */
 int watches_add_suppression(struct watches *w, const struct watch_suppression *mark);
 void watches_remove_suppression(struct watches *w, enum watch_suppression_type kind, const char *about);
 size_t watches_suppression_count(const struct watches *w);
 const struct watch_suppression *watches_get_suppression(const struct watches *w, size_t i);
-/* Returns the unexpired mark of this type that applies to the service, or NULL. */
+/* Returns the unexpired suppression of type `kind` (acknowledged, silenced or disabled) that applies to the
+ * service, or NULL. */
 const struct watch_suppression *watches_find_suppression(const struct watches *w,
                                                          const struct watch_target *t,
                                                          enum watch_suppression_type kind, instant now);
-/* Returns true if `about` matches any monitored service. */
+/* Returns true if the selector `about` (WATCH, WATCH:SERVICE, WATCH:SERVICE@HOST or @HOST) matches any
+ * monitored service. */
 bool watches_has_matching_target(const struct watches *w, const char *about);
 
 /* --- Records for the replicated alert state --- */
@@ -180,18 +192,21 @@ size_t watch_encode_target(const struct watches *w, size_t i, uint8_t bytes[stat
  * information. */
 int watch_apply_target_record(struct watches *w, const uint8_t *bytes, size_t n,
                               const struct watch_time *time);
-/* Resets service `i` to up, because another node has erased its record. */
+/* Resets service `i` to up after another node has erased the service's record from the replicated alert
+ * state. A service without a record is not failing. */
 void watch_reset_target(struct watches *w, size_t i, const struct watch_time *time);
 size_t watch_encode_suppression(const struct watch_suppression *m, const struct watch_time *time,
                                 uint8_t bytes[static WATCH_RECORD_MAX]);
-/* Decodes a mark that was written `ago` before now, and subtracts that time from its remaining duration.
- * Returns 0 or -EBADMSG. */
+/* Decodes the record of a suppression (an acknowledgment, silence or disabling). `ago` is the age of the
+ * record, and is subtracted from the remaining duration stored in it. Returns 0 or -EBADMSG. */
 int watch_decode_suppression(const uint8_t *bytes, size_t n, span ago, const struct watch_time *time,
                              struct watch_suppression *ret_mark);
 
-/* Returns true if the service's record has changed since the last call. */
+/* Returns true if service `i` has changed since the last call, so that its record in the replicated alert
+ * state must be rewritten. */
 bool watches_test_and_clear_changed(struct watches *w, size_t i);
-/* Forces the service's record to be rewritten, because another node has overwritten it. */
+/* Forces the service's record in the replicated alert state to be rewritten, because another node has
+ * overwritten it. */
 void watches_mark_changed(struct watches *w, size_t i);
-/* Returns true if any service that the mark applies to is failing. */
+/* Returns true if any service that this suppression covers is failing. */
 bool watches_suppression_has_failure(const struct watches *w, const struct watch_suppression *mark);

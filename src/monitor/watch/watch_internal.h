@@ -20,7 +20,8 @@ struct watches {
 /* Returns true if the alert applies to the service. */
 bool watch_alert_applies_to(const struct watches *w, const struct config_alert *a,
                             const struct watch_target *t);
-/* Sets the count of earlier consecutive failures of all checks to `failures`. */
+/* Makes every check of the service continue counting from `failures` consecutive failures that were seen
+ * earlier, for example on another node. */
 void watch_inherit_failure_streak(struct watch_target *t, int failures);
 
 /* Returns the index in `targets` of a service on a host. Entries are ordered by watch, then service, then

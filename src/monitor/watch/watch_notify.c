@@ -5,9 +5,11 @@
 #include <stdio.h>
 #include <string.h>
 
-#define TICK_INTERVAL span_s(1) /* Time between steps while anything is pending. */
+/* How often due notifications are looked for while a service is failing or has recently changed state. */
+#define TICK_INTERVAL span_s(1)
 
-/* Whether a service is blocked by a dependency, as cached during one step. */
+/* Whether a service is blocked by a dependency, as cached during one call of
+ * watches_send_due_notifications(). */
 enum { DEPENDENCY_UNEVALUATED, DEPENDENCY_EVALUATING, DEPENDENCY_OK, DEPENDENCY_FAILING };
 
 struct notify_context {
@@ -62,8 +64,8 @@ static bool is_service_blocked(struct watches *w, int watch, int service)
         return *state == DEPENDENCY_FAILING;
 }
 
-/* Tracks whether the service is blocked. Every node does this, so that the next node that runs the watch
- * knows when the dependencies recovered. */
+/* Records whether a dependency of the service is failing, and when the dependencies last recovered. Every
+ * node does this, because a node that takes over the monitoring needs that time. */
 static void update_blocked_state(struct watches *w, struct watch_target *t, instant now)
 {
         bool blocked = is_service_blocked(w, t->watch, t->service);
@@ -248,8 +250,8 @@ static void detect_flapping(const struct notify_context *s, struct watch_target 
                instant_before(s->time->now, instant_add(t->transition_at[flips], c->flap_window)))
                 flips++;
         t->transition_count = flips;
-        /* The last recent state change has just left the flapping window. Rewrite the record, so that the
-         * other nodes drop the old changes too. */
+        /* The last recent state change has just left the flapping window. Rewrite the service's replicated
+         * record, so that the other nodes drop the old changes too. */
         t->changed |= flips == 0 && before > 0;
         if (!t->flapping && flips >= c->flap_max) {
                 t->flapping = t->changed = true;

@@ -1,4 +1,5 @@
-/* Encodes failures and the operators' marks as records of the replicated alert state. Runs in haven-core.
+/* Encodes service failures and suppressions (services that operators have acknowledged, silenced or disabled)
+ * as records of the replicated alert state. Runs in haven-core.
  *
  * Times are stored as wall-clock times, because two machines or two boots share no other clock. If the clocks
  * of two nodes differ, a node that takes over a watch may therefore send a reminder too early or too late. */
@@ -18,17 +19,22 @@
  * Later additions to the format are entries of the same form, with names that no alert can have. An older
  * release skips them like the entries of an unknown alert. */
 #define RECORD_VERSION 1
-#define ENTRY_FAILURES "(failures)" /* An entry whose `times` field is the number of consecutive failures. */
-/* An entry whose `when` field is the time of a change between up and down. The newest comes first. */
+/* The name of the entry in a service's record whose `times` field holds the number of consecutive
+ * failures. */
+#define ENTRY_FAILURES "(failures)"
+/* The name of an entry in a service's record whose `when` field holds the time of a change between up and
+ * down. The newest such entry comes first. */
 #define ENTRY_TRANSITION "(flip)"
-/* Precedes an alert's name if the alert was told that the service is "unknown" rather than down. */
+/* In a service's record, this prefix is added to an alert's name if the alert was told that the service is
+ * "unknown" rather than down. */
 #define ENTRY_UNCHECKABLE "(blind)"
 
 /* WATCH_TARGET_UNCHECKABLE is stored as WATCH_TARGET_UNKNOWN with FLAG_UNCHECKABLE. An older release takes
  * that for a service without a result. */
 enum { FLAG_FLAPPING = 1, FLAG_UNCHECKABLE = 2, FLAG_ACK_NOTIFIED = 1 };
 
-/* Returns the name under which the entry of this alert is stored. */
+/* Returns the hash that identifies this alert's entry in a service's record. `blind` means that the alert was
+ * told that the service cannot be checked. */
 static uint32_t alert_entry_id(const struct config_alert *a, bool blind)
 {
         char name[sizeof(ENTRY_UNCHECKABLE) + NAME_SIZE];
@@ -169,7 +175,8 @@ void watch_reset_target(struct watches *w, size_t i, const struct watch_time *ti
 
         if (w->runs_locally[t->watch])
                 return;
-        /* The real state may also be unknown. Only the node that runs the watch can tell the two apart. */
+        /* A service without a record is either up or has no result yet. Only the node that runs its checks
+         * knows which, so assume that it is up. */
         t->state = WATCH_TARGET_UP;
         t->since = time->now;
         t->since_wall_us = time->wall_us;
@@ -180,12 +187,12 @@ void watch_reset_target(struct watches *w, size_t i, const struct watch_time *ti
         memset(t->notify_state, 0, sizeof(t->notify_state));
 }
 
-/* Record format of a mark: version u8, kind u8, about string, since u64, until u64, who string, text string,
- * left u64.
+/* Record format of a suppression (acknowledgment, silence or disabling): version u8, kind u8, about string,
+ * since u64, until u64, who string, text string, left u64.
  *
  * The expiry is stored twice. `left` is the remaining duration. Readers use it, because it does not depend on
  * the wall clock, which may differ between nodes or be corrected. `until` is the expiry time on the writer's
- * wall clock, or 0 if the mark does not expire. Older releases do not know `left`, and use `until`
+ * wall clock, or 0 if the suppression does not expire. Older releases do not know `left`, and use `until`
  * instead. */
 
 size_t watch_encode_suppression(const struct watch_suppression *m, const struct watch_time *time,
@@ -220,8 +227,8 @@ int watch_decode_suppression(const uint8_t *bytes, size_t n, span ago, const str
         uint64_t until = reader_get_u64(&r);
         reader_get_text(&r, m.who, sizeof(m.who));
         reader_get_text(&r, m.text, sizeof(m.text));
-        /* Older releases do not store `left`. They write the record when the mark begins, so the remaining
-         * time is the mark's whole duration. */
+        /* Older releases do not store the remaining time `left`. They write the record when the suppression
+         * begins, so the remaining time equals its whole duration. */
         int64_t left = reader_remaining(&r) > 0 ? (int64_t)reader_get_u64(&r)
                                                 : (int64_t)(until - (uint64_t)m.since_wall_us);
         if (r.failed || version != RECORD_VERSION || kind > SUPPRESSION_DISABLED || m.about[0] == '\0' ||

@@ -23,8 +23,9 @@ static const char *error_text(const struct address *a, int error, char text[stat
         return strerror(-error);
 }
 
-/* Registers the address with the lease filter before adding it, so that it is never unprotected, even if this
- * process hangs in between. */
+/* Adds the address to the kernel. The address is first registered with the eBPF filter that blocks it when
+ * the node's lease expires. In this order, the address cannot stay usable beyond the lease, even if this
+ * process hangs between the two steps. */
 static int add_to_kernel(struct address *a, instant now)
 {
         struct vip_manager *t = a->manager;
@@ -71,8 +72,8 @@ void vip_acquire_now(struct address *a, instant now)
                 return;
         }
         if (a->vmac.wanted && !vmac_is_ready(a)) {
-                /* The interface normally comes up within milliseconds, so do not repeat a successful
-                 * probe. */
+                /* The macvlan interface normally comes up within milliseconds, so the retry need not repeat a
+                 * successful duplicate address probe. */
                 a->needs_probe &= !a->carrier;
                 vip_acquire_retry_later(a, now,
                                         "not assigned: waiting for the interface of the virtual MAC address");
@@ -108,7 +109,8 @@ void vip_acquire_continue(struct address *a)
                 address_schedule_task(a, VIP_TASK_PROBE, INSTANT_NEVER);
                 vip_acquire_now(a, now);
         } else if (a->state == ADDRESS_PROBING) {
-                a->probe_early = false; /* An early probe is running, so use its result. */
+                /* A duplicate address probe was started in advance and is still running. Use its result. */
+                a->probe_early = false;
                 /* The probe is pausing because another host replied. That was presumably the old owner, whose
                  * lease has expired by now, so probe again immediately. */
                 if (a->probes_sent == 0)
@@ -124,7 +126,9 @@ void vip_acquire_continue(struct address *a)
                 }
         } else if (a->carrier) {
                 vip_probe_start(a, now);
-        } else { /* Without a carrier, a probe would miss the owner's reply. */
+        } else {
+                /* Without a carrier, the duplicate address probe would not hear a host that still has the
+                 * address, so wait. */
                 a->state = ADDRESS_WAITING;
         }
 }
@@ -135,7 +139,7 @@ void address_acquire(struct address *a, bool probe, instant lease_end)
         a->lapsed = false;
         a->acquiring = true;
         a->needs_probe = (probe || a->foreign) && !a->skip_probe;
-        if (a->vmac.wanted) /* Bring the interface up during the probe. */
+        if (a->vmac.wanted) /* Bring the macvlan interface up while the duplicate address probe runs. */
                 vmac_schedule_update(a->manager);
         vip_acquire_continue(a);
 }
@@ -179,7 +183,8 @@ void address_adopt(struct address *a, instant lease_end)
         char ip[IP_TEXT_SIZE];
         instant now = instant_now();
 
-        /* If the address was removed after the last haven-core exited, add it as usual. */
+        /* There is nothing to adopt if the address has left the kernel since the previous haven-core exited.
+         * Add the address in the usual way. */
         if (!a->ifindex ||
             !interfaces_has_address(&a->manager->interfaces, address_effective_ifindex(a), &a->ip)) {
                 address_acquire(a, false, lease_end);

@@ -43,7 +43,7 @@ void address_emit_event(struct address *a, enum address_event event, const char 
         a->on_event(a->user, a, event, text);
 }
 
-/* Cancels all deadlines of the address, and stops listening for it. */
+/* Cancels the scheduled tasks of the address, and stops listening for ARP and NDP packets about it. */
 static void cancel_tasks_and_listening(struct address *a)
 {
         for (enum vip_task due = 0; due < VIP_TASK_COUNT; due++)
@@ -54,12 +54,14 @@ static void cancel_tasks_and_listening(struct address *a)
         vmac_select_endpoint(a, false);
 }
 
-/* Blocks the virtual MAC address once its last virtual IP is gone, and has its interface set down. */
+/* If no held virtual IP uses this virtual MAC address any more, blocks the MAC address in the eBPF lease
+ * filter and schedules its macvlan interface to be set down. */
 static void release_mac(const struct address *a)
 {
         if (!a->vmac.wanted)
                 return;
-        vmac_block_if_idle(a->manager, a->vmac.ifindex); /* Changing an existing entry cannot fail. */
+        /* The result is ignored, because updating an existing filter entry cannot fail. */
+        vmac_block_if_idle(a->manager, a->vmac.ifindex);
         vmac_schedule_update(a->manager);
 }
 
@@ -194,8 +196,8 @@ void address_on_neighbor_event(void *user, const struct neighbor_event *heard)
 
         /* Ignore claims from this node. Another of its interfaces on the same network can answer for all of
          * its addresses (arp_ignore = 0). */
-        /* A virtual MAC address exists on all nodes, so a claim from it is another node's unless this node
-         * holds the address. */
+        /* All nodes use the same virtual MAC address. If this node does not hold the IP address, a claim from
+         * that MAC address must therefore come from another node. */
         bool other_node = a->vmac.wanted && mac_equal(heard->mac, a->vmac.mac) && !address_is_held(a);
         if (claim && heard->has_mac && !other_node && interfaces_has_mac(&a->manager->interfaces, heard->mac))
                 return;
@@ -206,7 +208,8 @@ void address_on_neighbor_event(void *user, const struct neighbor_event *heard)
                 break;
         case ADDRESS_HELD:
         case ADDRESS_VERIFIED:
-                /* The kernel answers probes for the address, so only a claim needs a response. */
+                /* The kernel answers other hosts' duplicate address probes. haven must react only if another
+                 * host claims to have the address. */
                 if (heard->type == NEIGHBOR_EVENT_CLAIM && !conflict_is_repeated(a, heard))
                         vip_defend_address(a, heard, instant_now());
                 else if (heard->type == NEIGHBOR_EVENT_CONFIRMATION && a->state == ADDRESS_HELD)

@@ -19,11 +19,12 @@
 #include <sys/queue.h>
 #include <uv.h>
 
-/* The maximum number of neighbors that are asked to verify an address: the gateway and the `verify` hosts,
- * followed by other neighbors that the kernel knows. */
+/* The maximum number of neighbors that are queried to verify that a virtual IP is reachable: the gateway and
+ * the `verify` hosts, followed by other neighbors that the kernel knows. */
 #define VERIFY_NEIGHBORS_MAX 9
 
-/* How often an address that other software removes is restored within a minute (restore.c). */
+/* The maximum number of times per minute that haven restores an address that other software has removed
+ * (restore.c). */
 #define RESTORE_LIMIT 5
 
 /* The minimum interval at which an address is defended, that is, announced again because another host claims
@@ -36,7 +37,8 @@
 /* The tasks that an address can schedule on its timer. */
 enum vip_task {
         VIP_TASK_SYNC, /* Run an address_sync_with_interface() that was deferred to let other addresses go first. */
-        VIP_TASK_ACQUIRE,           /* Retry adding an address that had to wait. */
+        /* Try again to add the address, after waiting for the lease, the packet filter or an interface. */
+        VIP_TASK_ACQUIRE,
         VIP_TASK_PROBE,             /* Send the next duplicate address probe, or evaluate the result. */
         VIP_TASK_ANNOUNCE,          /* Send the next scheduled announcement and verification request. */
         VIP_TASK_PERIODIC_ANNOUNCE, /* Send the next periodic announcement. */
@@ -56,11 +58,11 @@ enum vip_task {
 
 /* The state of the periodic duplicate address check (conflict.c). */
 struct conflict_check {
-        /* A request for the address was sent in the current round of the periodic network checks
-         * (reachability.c). */
+        /* A query for other hosts that use the address was sent in the current round of the periodic network
+         * checks (reachability.c). */
         bool probe_sent;
-        unsigned rounds; /* The number of consecutive rounds in which another host replied. */
-        struct mac mac;  /* The MAC address of that host. */
+        unsigned rounds; /* The number of consecutive checks in which another host replied for the address. */
+        struct mac mac;  /* The MAC address of the conflicting host. */
         instant seen_at, due;
 };
 
@@ -79,13 +81,15 @@ struct reachability_state {
 struct vmac {
         bool wanted; /* The virtual IP has a virtual MAC address. */
         struct mac mac;
-        char name[IFNAMSIZ]; /* The macvlan interface; "" while the parent is unknown. */
-        unsigned ifindex;    /* 0 while that interface does not exist. */
-        bool configured;     /* Its sysctls have been set. */
-        int error;           /* Why the interface cannot be set up, or 0. */
+        /* The name of the macvlan interface, or "" while its parent interface is unknown. */
+        char name[IFNAMSIZ];
+        unsigned ifindex; /* 0 while the macvlan interface does not exist. */
+        bool configured;  /* The macvlan interface's sysctls have been set. */
+        int error;        /* Why the interface cannot be set up, or 0. */
         instant retry_at;
-        /* While the address is held, its `endpoint` is that of the macvlan (`selected`), and otherwise that
-         * of the parent. The other one is kept open, because opening and closing a packet socket is slow. */
+        /* The ARP or NDP endpoint that is not in use. While the address is held, address.endpoint is on the
+         * macvlan interface and `selected` is true. Otherwise address.endpoint is on the parent interface.
+         * The unused endpoint is kept open, because opening and closing a packet socket is slow. */
         struct neighbor_endpoint *other_endpoint;
         bool selected;
 };
@@ -97,7 +101,9 @@ struct address {
         struct ip ip;
         uint8_t prefix;
         char wanted_device[IFNAMSIZ]; /* "" selects the interface whose network covers the address. */
-        bool had_subnet; /* An interface has been in the address's network since this object was created. */
+        /* At some time since this object was created, an interface of this node was in the address's
+         * subnet. */
+        bool had_subnet;
         struct ip verify[VERIFY_NEIGHBORS_MAX];
         size_t verify_count;
         char label[IFNAMSIZ];
@@ -121,49 +127,58 @@ struct address {
         struct mac mac;
         bool carrier;
         char carrier_text[VIP_STATUS_TEXT_SIZE]; /* The reason why there is no carrier. */
-        /* NULL on an interface without neighbors, such as lo or a tunnel. */
+        /* Sends and receives ARP or NDP packets for the address. NULL on an interface without neighbors, such
+         * as lo or a tunnel. */
         struct neighbor_endpoint *endpoint;
 
         struct vmac vmac;
 
         uv_timer_t timer;
         instant due[VIP_TASK_COUNT];
-        /* The queue in which the address waits with due work, or NULL (scheduler.c). */
+        /* The queue in which the address waits until its due tasks can run, or NULL (scheduler.c). */
         struct vip_work_queue *queue;
         TAILQ_ENTRY(address) queued;
 
         instant lease_end;
         instant refresh_at; /* When half of the lifetime that was given to the kernel has passed. */
         instant kernel_end; /* Until when the kernel is certain to keep the address. */
-        /* A time slot has been reserved for the next lifetime update, and VIP_TASK_REFRESH_LIFETIME is set to
-         * that slot (lifetime.c). */
+        /* Lifetime updates are rate-limited by giving each a time slot (lifetime.c). True if this address has
+         * reserved a slot and VIP_TASK_REFRESH_LIFETIME is scheduled for it. */
         bool has_refresh_slot;
-        /* The lease expired before the address was released, so no later lease applies to it
-         * (address_expire_lease()). */
+        /* The node's lease expired before the address was released (address_expire_lease()). Lease renewals
+         * are ignored until the address is acquired again. */
         bool lapsed;
 
         bool acquiring;   /* address_acquire() was called, but the address is not held yet. */
         bool needs_probe; /* A duplicate address probe must precede adding the address. */
-        bool foreign;     /* The last attempt found another host, so the next one always probes. */
+        /* The last attempt to add the address found another host using it, so the next attempt must probe for
+         * duplicates first. */
+        bool foreign;
 
         unsigned probes_sent;
-        bool probe_early; /* The probe precedes address_acquire(), so its result is stored, not reported. */
-        /* Until this time, a reply from another host only restarts the probe. From then on, the address is
-         * refused. */
+        /* The duplicate address probe was started ahead of address_acquire(), so its result is stored for
+         * that call instead of being reported. */
+        bool probe_early;
+        /* Until this time, a reply from another host only restarts the duplicate address probe. After it,
+         * such a reply makes the acquisition fail. */
         instant probe_until;
-        instant probed_at; /* When an early probe finished; INSTANT_LONG_AGO if there is no result. */
-        int probe_error;   /* The error of the last request of this probe that could not be sent, or 0. */
+        /* When a duplicate address probe that ran ahead of address_acquire() finished, or INSTANT_LONG_AGO if
+         * there is no such result. */
+        instant probed_at;
+        int probe_error; /* The latest send error during the current duplicate address probe, or 0. */
 
         instant announce_start;
         unsigned announce_step;
-        bool silent;          /* The address was adopted, so it is verified but not announced. */
+        /* The address was already in the kernel when haven-core started, so its reachability is verified
+         * without announcing it. */
+        bool silent;
         bool verify_reported; /* The verification has been reported, and is not reported again. */
         struct ip queried[VERIFY_NEIGHBORS_MAX];
         size_t queried_count;
         size_t required_count; /* The number of leading entries of `queried` that must all reply. */
         struct ip replied[VERIFY_NEIGHBORS_MAX];
         size_t replied_count;
-        instant verified_at; /* When the verification was last confirmed. */
+        instant verified_at; /* When neighbors last confirmed that the address is reachable. */
 
         struct address_role role;
         /* The state of the periodic network checks for the address's interface, as of their last round. NULL
@@ -172,8 +187,10 @@ struct address {
         /* The address's gateway, as of the last round of the periodic network checks; NULL if there is
          * none. */
         struct neighbor *gateway;
-        bool awaits_neighbor; /* A required neighbor has stopped replying. */
-        bool isolated;        /* The value last reported to `on_isolation`. */
+        /* A neighbor that must confirm the address (its gateway or a `verify` host) has stopped replying. */
+        bool awaits_neighbor;
+        /* Whether the node is cut off from the address's clients, as last reported to `on_isolation`. */
+        bool isolated;
         address_isolation_fn *on_isolation;
         bool skip_probe;
         bool without_arp;
@@ -185,7 +202,7 @@ struct address {
         /* The time of the last removal that was counted in `removals`. Further removals shortly afterward are
          * not counted. */
         instant burst_at;
-        /* The interface has enable_promote_secondaries enabled (select_interface.c). */
+        /* The promote_secondaries sysctl is enabled on the interface (select_interface.c). */
         bool promote_secondaries;
         /* When the address was last added again so that it comes after the node's own address
          * (source_address.c). */
@@ -202,7 +219,7 @@ struct neighbor_cache {
         size_t count;
 };
 
-/* The cached enable_promote_secondaries setting of one interface (select_interface.c). */
+/* The cached promote_secondaries sysctl of one interface (select_interface.c). */
 struct promote_secondaries_cache {
         unsigned ifindex; /* 0 if the cache is empty. */
         instant read_at;
@@ -227,18 +244,29 @@ struct vip_manager {
         struct address_table vips; /* The addresses of the list `first`, indexed by IP address. */
         struct promote_secondaries_cache promotion;
         struct default_route_cache default_route[2]; /* For IPv4 and IPv6. */
-        struct lease_gate *gate;                     /* The lease filter; NULL if it is off or unavailable. */
-        struct gate_worker *gate_worker; /* The thread that attaches the filter through TCX, or NULL. */
-        bool tcx_only;                   /* That thread attaches the filter to new interfaces. */
-        bool gate_in_use;                /* A leased virtual IP has been added to the filter. */
-        unsigned bypassed_ifindex; /* An interface on which another program runs before the filter, or 0. */
+        /* The eBPF filter that blocks virtual IPs when the node's lease expires. NULL if it is off or
+         * unavailable. */
+        struct lease_gate *gate;
+        /* The thread that attaches the eBPF lease filter through the kernel's TCX hook, or NULL. */
+        struct gate_worker *gate_worker;
+        /* New interfaces get the eBPF lease filter from the `gate_worker` thread, through TCX. */
+        bool tcx_only;
+        /* A virtual IP that depends on the node's lease has been added to the eBPF lease filter. */
+        bool gate_in_use;
+        /* An interface on which another eBPF program runs before the lease filter and could bypass it, or
+         * 0. */
+        unsigned bypassed_ifindex;
         char bypassed_text[GATE_WORKER_TEXT_SIZE];
-        char *gate_exclude; /* Patterns of interface names, each ended by a NUL, then ""; may be NULL. */
-        bool gated;         /* The lease filter is attached to every interface. */
+        /* Name patterns of the interfaces that get no eBPF lease filter, or NULL. Each pattern ends with a
+         * NUL, and an empty pattern ends the list. */
+        char *gate_exclude;
+        bool gated; /* The lease filter is attached to every interface. */
         bool gate_required;
         struct neighbor_cache neighbours[2]; /* For IPv4 and IPv6. */
-        instant write_at; /* The last assigned time slot for a lifetime update (lifetime.c). */
-        uint8_t stagger;  /* A wrapping counter that spreads out lifetime updates (lifetime.c). */
+        /* The latest time slot reserved for renewing an address's kernel lifetime. The slots limit the rate
+         * of renewals (lifetime.c). */
+        instant write_at;
+        uint8_t stagger; /* A wrapping counter that spreads out lifetime updates (lifetime.c). */
         /* When this struct was created. Everything in `interfaces` was read from the kernel after this
          * time. */
         instant created_at;
@@ -253,7 +281,8 @@ struct vip_manager {
         /* The value of `interfaces.own_changes` + 1 at the time when `own` was filled. 0 means that the cache
          * is invalid. */
         uint64_t own_seen;
-        instant resets_started; /* When the current batch of connection resets began. */
+        /* When the current time budget for resetting the TCP connections of released addresses began. */
+        instant resets_started;
         /* The expiry of the node's lease. The `lease_end` of an individual address can be later. */
         instant lease_end;
 };
@@ -263,14 +292,14 @@ bool address_is_held(const struct address *a);
 /* Sets the state, and the message that address_status_text() returns. */
 void address_set_state(struct address *a, enum address_state state, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
-/* Reports an event to the owner of the address. The callback may call any function on any address, even
- * address_free(). The caller must therefore do nothing afterward, or check the state again. */
+/* Reports an event through the address's `on_event` callback. The callback may call any function on any
+ * address, even address_free(). The caller must therefore do nothing afterward, or check the state again. */
 void address_emit_event(struct address *a, enum address_event event, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
 void address_fail_acquire(struct address *a, enum address_state state, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
-/* Cleans up an address that is not in the kernel, and sets its state. Cancels all deadlines, stops listening,
- * and removes the routes. */
+/* Cleans up an address that is not in the kernel, and sets its state. Cancels its scheduled tasks, stops
+ * listening for ARP and NDP packets, and removes the routes. */
 void address_reset(struct address *a, enum address_state state, const char *why);
 void address_on_neighbor_event(void *address, const struct neighbor_event *heard);
 void address_schedule_task(struct address *a, enum vip_task due, instant at);
@@ -278,8 +307,8 @@ void address_schedule_task(struct address *a, enum vip_task due, instant at);
 void address_run_due_tasks(struct address *a);
 /* Tells the lease filter that the address is no longer in the kernel. */
 void address_mark_removed_in_gate(const struct address *a);
-/* Updates the address from the interface tables: its interface, the carrier, and whether it is still
- * configured (select_interface.c). */
+/* Updates the address from the cached copy of the kernel's interface and address tables: which interface to
+ * use, whether it has a carrier, and whether the address is still in the kernel (select_interface.c). */
 void address_sync_with_interface(struct address *a);
 /* Returns true if `ip` is one of this process's virtual IPs (vip.c). The signature is that of
  * interfaces_ignore_fn. */
@@ -289,7 +318,7 @@ bool vip_is_managed(void *takeover, const struct ip *ip);
  * announces the address. The result is ADDRESS_EV_ACQUIRED or ADDRESS_EV_REFUSED. Does nothing unless
  * `acquiring` is set. */
 void vip_acquire_continue(struct address *a);
-/* Adds the address without further probing. */
+/* Adds the address to the kernel and announces it, without any further duplicate address probe. */
 void vip_acquire_now(struct address *a, instant now);
 /* Postpones adding the address briefly, without reporting a failure. */
 void vip_acquire_retry_later(struct address *a, instant now, const char *why);
@@ -308,7 +337,8 @@ void vip_scheduler_dequeue(struct address *a);
 void vip_gate_attach_missing(struct vip_manager *t);
 /* Returns true if the lease filter is about to be attached to the interface, but is not attached yet. */
 bool vip_gate_is_attach_pending(struct vip_manager *t, unsigned ifindex);
-/* Call this function when an address has entered or left the interface. */
+/* Reconsiders whether the interface needs the eBPF lease filter. Call this when a virtual IP has started or
+ * stopped using the interface. */
 void vip_gate_recheck_interface(struct vip_manager *t, unsigned ifindex);
 
 /* Adds the address to the kernel or renews its lifetime there, together with its routes (lifetime.c). Returns
@@ -317,11 +347,12 @@ int vip_write_to_kernel(struct address *a, instant now);
 /* Works like vip_write_to_kernel(), for an address that an earlier haven-core has left in the kernel. If many
  * addresses are being adopted, the update of the lifetime can be deferred. */
 int vip_lifetime_adopt(struct address *a, instant now);
-/* Makes the next lease renewal rewrite all lifetimes, because the lease filter no longer protects the
- * addresses. */
+/* Makes the next lease renewal rewrite the kernel lifetime of every address. Call this when the eBPF lease
+ * filter is no longer in effect, because the lifetimes must then be short enough to enforce the lease. */
 void vip_lifetime_invalidate_all(struct vip_manager *t);
 void vip_lifetime_refresh(struct address *a, instant now);
-/* Sets a finite lifetime on an address that had none and is subject to a lease again. */
+/* Replaces the address's infinite kernel lifetime with one that follows the lease. Used when the address
+ * depends on a lease again. */
 void vip_lifetime_make_finite(struct address *a, instant now);
 bool vip_is_lease_expired(const struct address *a, instant now);
 
@@ -339,18 +370,20 @@ const struct ip *vip_routes_default_gateway(const struct address *a);
 /* Defined in vmac.c. */
 /* Returns the interface on which the address is configured while it is held, or 0 if that does not exist. */
 unsigned address_effective_ifindex(const struct address *a);
-/* Finds the macvlan interface for the address's present parent. The address must not be held. */
+/* Finds the macvlan interface for the address's current parent interface. The address must not be held. */
 void vmac_bind_interface(struct address *a);
 void vmac_unbind_interface(struct address *a);
 void vmac_select_endpoint(struct address *a, bool macvlan);
 /* Returns true, with the reason in `text`, if this node cannot use the address's virtual MAC address. */
 bool vmac_has_fault(const struct address *a, char text[static VIP_STATUS_TEXT_SIZE]);
-/* Returns true if the macvlan interface is up and has the lease filter. Requests both otherwise. */
+/* Returns true if the macvlan interface is up and the eBPF lease filter is attached to it. Otherwise, asks
+ * for the missing step to be done and returns false. */
 bool vmac_is_ready(struct address *a);
 /* The following functions change the lease filter, and return 0 or a negative errno. vmac_allow_traffic()
  * lets the address's MAC address pass until the lease expires. */
 int vmac_allow_traffic(struct address *a);
-/* Applies the state of a virtual IP in the filter to the macvlan interface that has the address, if any. */
+/* If `ip` is on a macvlan interface, makes the eBPF lease filter treat that interface's MAC address like
+ * `ip`. With `leased`, traffic passes until the lease expires. */
 int vmac_register_in_gate(struct vip_manager *t, const struct ip *ip, bool leased);
 /* Blocks the MAC address of a macvlan interface, unless an address is held on that interface. */
 int vmac_block_if_idle(struct vip_manager *t, unsigned ifindex);
@@ -359,7 +392,8 @@ void vmac_block_all(struct vip_manager *t);
 /* Defined in vmac_worker.c. */
 int vmac_worker_start(struct vip_manager *t);
 void vmac_worker_free(struct vmac_worker *k);
-/* Schedules a review of the macvlan interfaces. Call it when one of them might have to change. */
+/* Schedules a pass that brings the macvlan interfaces into the state that the virtual IPs need. Call this
+ * whenever an interface might have to change. */
 void vmac_schedule_update(struct vip_manager *t);
 
 /* Defined in source_address.c. */
@@ -376,8 +410,8 @@ void vip_order_after_host_address(struct address *a);
 
 /* Defined in announce.c. */
 void vip_announce_start(struct address *a, instant now, bool silent);
-/* Restarts the announcements of a held address. The timer sends even the first one, because there can be
- * thousands of addresses. */
+/* Restarts the announcements of a held address. Even the first announcement is sent later, from the timer,
+ * because sending for thousands of addresses at once would block the event loop. */
 void vip_announce_restart(struct address *a, instant now);
 void vip_announce_step(struct address *a, instant now);
 void vip_announce_stop(struct address *a);
@@ -399,7 +433,7 @@ bool vip_verify_has_replied(const struct address *a, const struct ip *neighbor);
 const char *vip_verify_status_text(const struct address *a);
 
 /* Defined in reachability.c. */
-/* Returns the entry of the host `ip` for the interface of the address, or NULL. */
+/* Returns the reachability state of the gateway or `verify` host `ip` on the address's interface, or NULL. */
 const struct neighbor *reachability_find_neighbor(const struct address *a, const struct ip *ip);
 void reachability_report_isolation(struct address *a);
 void reachability_free(struct reachability_state *survey);
@@ -407,21 +441,22 @@ void reachability_free(struct reachability_state *survey);
 /* Defined in conflict.c. */
 void conflict_queue_probe(struct address *a, instant now);
 void conflict_evaluate(struct address *a, instant now);
-/* Records a conflict that the probe before a failover has found. */
+/* Records that the host `mac` also uses the address, as found by the duplicate address probe before adding
+ * it. The conflict counts as confirmed immediately. */
 void conflict_confirm(struct address *a, struct mac mac, instant now);
 /* Returns true if `heard` is merely another reply to the periodic duplicate address check, from a host whose
  * conflict has already been recorded. Such a reply needs no new announcement. */
 bool conflict_is_repeated(const struct address *a, const struct neighbor_event *heard);
-/* Describes a confirmed conflict. Leaves `text` unchanged if there is none. */
+/* Describes a confirmed duplicate address conflict in `text`. Leaves `text` unchanged if there is none. */
 void conflict_describe(const struct address *a, char text[static REACHABILITY_TEXT_SIZE]);
 
 /* Defined in duplicate_probe.c. */
 void vip_probe_start(struct address *a, instant now);
-/* Begins a probe ahead of address_acquire(). The timer sends the first request, because many addresses are
- * probed at once. */
+/* Begins a duplicate address probe ahead of address_acquire(). The first request is sent later, from the
+ * timer, so that starting many probes at once does not block the event loop. */
 void vip_probe_start_early(struct address *a, instant now);
 void vip_probe_step(struct address *a, instant now);
-/* Returns true if an early probe has a result that is still fresh. The result is the state, ADDRESS_ABSENT or
- * ADDRESS_DUPLICATE. */
+/* Returns true if a duplicate address probe that ran ahead of address_acquire() is recent enough to be used.
+ * Its result is in `a->state`: ADDRESS_ABSENT or ADDRESS_DUPLICATE. */
 bool vip_probe_has_fresh_result(const struct address *a, instant now);
 void vip_probe_on_conflict(struct address *a, const struct neighbor_event *heard);

@@ -73,7 +73,8 @@ void vip_announce_step(struct address *a, instant now)
                 neighbor_set_listen_mode(a->endpoint, NEIGHBOR_LISTEN_CLAIMS);
                 return;
         }
-        /* After a stall, keep a minimum gap instead of sending the missed steps in a burst. */
+        /* If this process was stalled, keep a minimum gap between announcements instead of sending the missed
+         * ones in a burst. */
         instant next = instant_add(a->announce_start, announce_schedule_offset(a->announce_step));
         address_schedule_task(a, VIP_TASK_ANNOUNCE,
                               instant_max(next, instant_add(now, announce_schedule_offset(1))));

@@ -1,17 +1,19 @@
 /* Periodically checks whether another host replies for a virtual IP, so that the conflict is known before it
  * blocks a failover.
  *
- * The active node must get no reply for its address. A standby node must get replies only from the MAC
- * addresses that also reply for the active node's own address. While the group is stopped, no node may get a
- * reply. */
+ * The active node must get no reply for its address. A standby node must get replies only from the active
+ * node, whose MAC addresses it learns by querying that node's own IP address. While the group is stopped, no
+ * node may get a reply. */
 #include "net/address/address.h"
 
 #include "base/text.h"
 
-#define CHECK_INTERVAL_S  20
-#define CHECKS_PER_SECOND 24 /* With many addresses, the interval grows to keep this rate. */
-/* A conflict is reported only if it is seen in this many consecutive rounds. While a group moves, this node
- * can briefly be wrong about which node is active, and so mistake that node's reply for a conflict. */
+#define CHECK_INTERVAL_S 20
+/* The maximum rate of duplicate address checks. With many addresses, each is checked less often. */
+#define CHECKS_PER_SECOND 24
+/* A duplicate address is reported only if it is seen in this many consecutive checks. While a group moves,
+ * this node can briefly be wrong about which node is active, and so mistake that node's reply for a
+ * conflict. */
 #define ROUNDS_TO_CONFIRM 3
 #define RESULT_MAX_AGE    span_s(50)
 

@@ -103,8 +103,8 @@ void vip_probe_on_conflict(struct address *a, const struct neighbor_event *heard
         address_fail_acquire(a, ADDRESS_DUPLICATE, "%s; not assigned", text);
 }
 
-/* How long the result of an early probe is valid. The network can change, and the expected address_acquire()
- * comes within this time. */
+/* How long the result of a duplicate address probe that ran ahead of address_acquire() stays valid. The time
+ * is short because the network can change, but long enough for the expected address_acquire() to arrive. */
 #define PROBE_RESULT_MAX_AGE span_s(2)
 
 bool vip_probe_has_fresh_result(const struct address *a, instant now)

@@ -1,6 +1,6 @@
-/* Sets and renews the kernel's lifetime (valid_lft) of a held address. The lifetime is a dead man's switch.
- * It backs up the eBPF lease filter (lease_gate/gate.h), and is the only such protection if there is no
- * filter. */
+/* Sets and renews the kernel's lifetime (valid_lft) of a held address. If haven stops renewing the lifetime,
+ * the kernel removes the address. This backs up the eBPF lease filter (lease_gate/gate.h), and is the only
+ * such protection if there is no filter. */
 
 #include "net/address/address.h"
 
@@ -34,8 +34,8 @@ static span lifetime_extension(const struct address *a)
                                              : 0);
 }
 
-/* Returns a different fraction of `whole` on each call, so that addresses that were written together do not
- * become due together. */
+/* Returns a different fraction of `whole` on each call, so that addresses whose lifetimes were set at the
+ * same time are not all due for renewal at the same time. */
 static span next_stagger_offset(struct vip_manager *t, span whole)
 {
         return span_us(whole.us / 256 * t->stagger++);
@@ -106,7 +106,8 @@ int vip_write_to_kernel(struct address *a, instant now)
  * burst. */
 #define UPDATES_PER_MS 5
 
-/* Reserves the next time slot for a lifetime update. */
+/* Reserves and returns the next free time for renewing an address's lifetime. The times are spaced to allow
+ * UPDATES_PER_MS renewals per millisecond. */
 static instant reserve_update_slot(struct vip_manager *t, instant now)
 {
         t->write_at = instant_max(now, instant_add(t->write_at, span_us(1000 / UPDATES_PER_MS)));
@@ -145,10 +146,12 @@ void vip_lifetime_refresh(struct address *a, instant now)
         vip_write_to_kernel(a, now);
 }
 
-/* haven-core sends no heartbeat until all addresses are adopted. Once the time slice is used up, the update
- * of a lifetime is therefore deferred, but only for an address that the lease filter protects and that has no
- * routes. Such a lifetime has a margin of half a second in any case. The kernel reported the remaining
- * lifetime after `created_at`, so counting from `created_at` gives a safe lower bound. */
+/* Takes over the lifetime of an address that a previous haven-core left in the kernel. This must be quick,
+ * because haven-core sends no heartbeat until all addresses are adopted. Once the time slice for address work
+ * is used up, rewriting the lifetime is therefore deferred. That is done only if the eBPF lease filter
+ * protects the address and it has no routes; such a lifetime always has half a second to spare. The remaining
+ * lifetime was read from the kernel after `created_at`, so counting from `created_at` never overestimates
+ * it. */
 int vip_lifetime_adopt(struct address *a, instant now)
 {
         struct vip_manager *t = a->manager;
@@ -173,7 +176,8 @@ void vip_lifetime_invalidate_all(struct vip_manager *t)
                 a->refresh_at = instant_min(a->refresh_at, now);
 }
 
-/* With the lease filter, the update can wait for its time slot. */
+/* Replaces an infinite lifetime with a finite one. If the eBPF lease filter already enforces the lease, the
+ * update is not urgent and is rate-limited like any other. */
 void vip_lifetime_make_finite(struct address *a, instant now)
 {
         a->refresh_at = now;

@@ -6,12 +6,13 @@
 
 #include <stdlib.h>
 
-/* The minimum length of one round of requests. It is a little less than the one second at which the caller
- * runs, so that each such call ends a round. */
+/* The minimum time between two batches (rounds) of requests to the neighbors. The caller runs once a second,
+ * and this value is slightly less, so that timer jitter does not make a call skip its round. */
 #define ROUND_DURATION_MIN span_ms(900)
 #define PROBE_INTERVAL     span_s(10)
-#define MISSES_UNTIL_UNVERIFIED                                                                              \
-        3 /* After this many missing replies, an address no longer counts as verified. */
+/* When a neighbor has left this many consecutive requests unanswered, an address no longer counts as
+ * verified. */
+#define MISSES_UNTIL_UNVERIFIED 3
 
 static struct neighbor *find_neighbor(const struct vip_manager *t, unsigned ifindex, const struct ip *ip)
 {
@@ -27,8 +28,8 @@ const struct neighbor *reachability_find_neighbor(const struct address *a, const
         return find_neighbor(a->manager, a->ifindex, ip);
 }
 
-/* Records that the address depends on the host `ip`, and returns its entry. Returns NULL if the host is not
- * probed. */
+/* Records that the address needs the gateway or `verify` host `ip` to be reachable, and returns the host's
+ * entry. Returns NULL if `ip` is unset, is a virtual IP or belongs to this node, or if out of memory. */
 static struct neighbor *add_neighbor_dependency(struct address *a, struct network_segment *s,
                                                 const struct ip *ip)
 {
@@ -152,7 +153,9 @@ struct neighbor *reachability_collect_replies(struct vip_manager *t, instant now
         return survey->neighbors;
 }
 
-/* Returns the neighbor whose loss cuts the node off from the clients of the address, or NULL. */
+/* Returns the address's gateway if other nodes reach it but this node does not. If there is no gateway,
+ * returns such a `verify` host. This node is then considered cut off from the clients. Otherwise returns
+ * NULL. */
 static const struct neighbor *find_unreachable_neighbor(const struct address *a)
 {
         if (a->gateway)
@@ -183,9 +186,9 @@ void reachability_report_isolation(struct address *a)
         a->on_isolation(a->user, a->isolated, text);
 }
 
-/* Updates the verification of a held address from the latest round. The address stays verified only while the
- * neighbors that verified it keep replying to this node. When a neighbor replies again after an interruption,
- * the address is announced again. */
+/* Updates the verification of a held address from the latest replies to the periodic network checks. The
+ * address stays verified only while the neighbors that verified it keep replying to this node. When a
+ * neighbor replies again after an interruption, the address is announced again. */
 static void update_verification(struct address *a)
 {
         const struct neighbor *silent = NULL;

@@ -1,7 +1,7 @@
 /* Periodic checks of the networks of the virtual IPs, on active and standby nodes alike.
  *
  * Each gateway and each `verify` host is probed once per interface, however many addresses depend on it. Each
- * address is checked for replies from a host other than the active node. The survey has no timer. At least
+ * address is checked for replies from a host other than the active node. This module has no timer. At least
  * once a second, the caller sets the role of each address, calls reachability_collect_replies(), evaluates
  * the neighbors, and calls reachability_send_probes(). */
 #pragma once
@@ -11,7 +11,8 @@
 #define REACHABILITY_NODES_MAX 64
 #define REACHABILITY_TEXT_SIZE 200
 
-/* A gateway or a `verify` host on one interface. */
+/* The reachability state of one host that is probed periodically on one interface: a gateway, or a host from
+ * the `verify` setting. */
 struct neighbor {
         struct neighbor *next;
         struct network_segment *segment;
@@ -19,8 +20,8 @@ struct neighbor {
         char device[VIP_IFNAME_SIZE];
         uint64_t groups; /* A mask of the groups with an address that depends on this host. */
         bool is_gateway;
-        /* The addresses' clients cannot be reached without this host. That applies to the gateway. If there
-         * is no gateway, it applies to the `verify` hosts while none of them replies. */
+        /* The clients of the virtual IPs are considered unreachable without this host. This is true for the
+         * gateway. If there is no gateway, it is true for the `verify` hosts while none of them replies. */
         bool is_essential;
         bool has_active_vip; /* This node holds an address that depends on the host. */
         /* An address that this node holds, and that depends on the host, is not verified yet. */
@@ -33,7 +34,7 @@ struct neighbor {
         instant answered;         /* When the last answered request was sent; INSTANT_LONG_AGO if never. */
 
         /* The caller sets the remaining fields. */
-        bool urgent;   /* Probe the host in every round. */
+        bool urgent;   /* Probe the host every second, instead of every 10 seconds. */
         bool isolated; /* This node does not reach the host, but another node does. */
         uint8_t isolation_score[REACHABILITY_NODES_MAX];
 };
@@ -53,12 +54,12 @@ struct address_role {
  * there is no such problem. */
 struct address_findings {
         char conflict[REACHABILITY_TEXT_SIZE]; /* Another host replies for the address. */
-        /* A required neighbor is reachable, but ignores the address. */
+        /* The gateway or a `verify` host is reachable, but does not answer requests from the virtual IP. */
         char unverified[REACHABILITY_TEXT_SIZE];
         /* The address is outside all subnets of its interface, and has neither a default route of its own nor
          * a `verify` host to confirm that it is reachable. */
         char off_subnet[REACHABILITY_TEXT_SIZE];
-        /* The interface has neighbors, but haven cannot send to them. */
+        /* haven cannot send ARP or NDP announcements on the interface, although it has neighbors. */
         char unannounced[REACHABILITY_TEXT_SIZE];
 };
 
@@ -71,7 +72,9 @@ void address_set_skip_probe(struct address *a, bool skip);
 void address_set_role(struct address *a, const struct address_role *role);
 void address_get_findings(const struct address *a, struct address_findings *ret_findings);
 
-/* Reads the replies. Returns the list of neighbors, which is valid until the next call. */
+/* Reads the replies to the requests that reachability_send_probes() sent. Returns the list of neighbors,
+ * which is valid until the next call. */
 struct neighbor *reachability_collect_replies(struct vip_manager *t, instant now);
-/* Applies the results to the addresses, and sends the requests that are due. */
+/* Updates the state of each virtual IP from the results for its neighbors, and sends the ARP or NDP requests
+ * that are due. */
 void reachability_send_probes(struct vip_manager *t, instant now);

@@ -35,8 +35,8 @@ int vip_remover_remove(struct vip_remover *r, const struct ip *ip, uint8_t prefi
         if (error < 0)
                 return error;
         error = ifindex ? netlink_address_remove(&r->requests, ip, prefix, ifindex) : -ENODEV;
-        /* The interface index can have changed, for example if a bridge was recreated or a driver
-         * reloaded. */
+        /* If the address was not found, search all interfaces. The interface index may have changed, for
+         * example because a bridge was recreated or a driver was reloaded. */
         return is_not_found_error(error) ? remove_from_all_interfaces(r, ip, prefix) : error;
 }
 

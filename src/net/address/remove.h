@@ -3,16 +3,18 @@
  *
  * One `struct vip_remover` serves a whole batch of addresses. If possible, remove the addresses in reverse
  * order of their addition. When the first IPv4 address of a network is removed, the kernel has to set up all
- * the others again. */
+ * the others again, which is slow. */
 #pragma once
 
 #include "net/address/netlink/interfaces.h"
 #include "net/address/netlink/netlink.h"
 
-/* Initialize this struct with zeros. */
+/* The state that a batch of address removals shares. Initialize it with zeros. */
 struct vip_remover {
         struct netlink requests;
-        struct interfaces all; /* Read once, when an address is not on the expected interface. */
+        /* All addresses of the host. They are read only once, the first time that an address is not on the
+         * expected interface. */
+        struct interfaces all;
         bool read;
         int read_error;
 };

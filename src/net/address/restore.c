@@ -35,8 +35,9 @@ static bool restore_address(struct address *a, instant now)
                 return false;
         }
         if (a->endpoint && a->carrier)
-                neighbor_send_announcement(
-                        a->endpoint); /* A neighbor's request might have gone unanswered meanwhile. */
+                /* Announce the address, because a neighbor may have asked for it in vain while it was
+                 * missing. */
+                neighbor_send_announcement(a->endpoint);
         return true;
 }
 

@@ -35,8 +35,8 @@ static const char *error_text(int error)
         }
 }
 
-/* Records the result of adding the routes. A change is reported in a later loop iteration, because the caller
- * is in the middle of an operation. */
+/* Records the result of adding the address's routes. If the result has changed, the event is reported in a
+ * later event loop iteration, because its callback must not run in the middle of the caller's operation. */
 static void record_route_result(struct address *a, int error, const char *what)
 {
         if (error == a->route_error)
@@ -72,7 +72,8 @@ void vip_routes_add(struct address *a, uint32_t valid_s)
                         snprintf(what, sizeof(what), "the route \"%s\"", route_format(&a->route[i], text));
                 }
         }
-        /* Add the rule last, because the table is useless without its routes. */
+        /* Add the policy rule, which directs the address's traffic to its routing table, only after that
+         * table has its routes. */
         int r = a->table ? netlink_rule_add(requests, &a->ip, a->table) : 0;
         if (r < 0 && r != -EEXIST && error == 0) {
                 error = r;

@@ -20,10 +20,14 @@ TAILQ_HEAD(vip_work_queue, address);
 struct vip_scheduler {
         uv_prepare_t prepare;
         uv_timer_t resume_timer;
-        int handles;                /* The number of handles that are not closed yet. */
-        instant slice_start;        /* When work began in this loop iteration, or INSTANT_LONG_AGO. */
-        instant urgent_deferred_at; /* When urgent work last had to wait. */
-        instant paused_until;       /* The end of the pause after a full slice of urgent work. */
+        int handles;         /* The number of libuv handles that are not closed yet. */
+        instant slice_start; /* When work on virtual IPs began in this loop iteration, or INSTANT_LONG_AGO. */
+        /* When urgent work (adding an address or keeping it in the kernel) was last postponed because its
+         * time slice was used up. */
+        instant urgent_deferred_at;
+        /* No address task runs before this time. The pause follows a time slice that urgent work has used
+         * up. */
+        instant paused_until;
         struct vip_work_queue urgent, normal;
 };
 

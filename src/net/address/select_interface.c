@@ -11,14 +11,15 @@
 #include <string.h>
 #include <unistd.h>
 
-/* haven receives no notifications of routes, because a router can have a million of them. An address that
- * waits for a default route therefore polls. */
+/* How often an address that is waiting for a default route looks for one. haven does not subscribe to route
+ * notifications, because a router can have a million routes. */
 #define ROUTE_POLL_INTERVAL span_s(1)
 #define ROUTE_MAX_AGE       span_ms(100)
 
-/* Returns true if the address is placed on the interface of the default route while no interface is in its
- * network. That applies only to a single host address, as providers assign them. An address with a subnet
- * must wait for that subnet, whose interface might merely be late or have lost its own address. */
+/* Returns true if the address may fall back to the interface of the default route when no interface is in its
+ * subnet. This is allowed only for a /32 or /128 address, such as hosting providers assign. Any other address
+ * must wait for an interface in its subnet, because that interface might just be starting late or have lost
+ * its own address. */
 static bool follows_default_route(const struct address *a)
 {
         return !a->wanted_device[0] && !a->had_subnet && a->prefix == 8 * ip_size(&a->ip);
@@ -45,7 +46,8 @@ static const struct net_interface *select_interface(struct address *a)
         a->had_subnet |= link != NULL;
         if (!follows_default_route(a))
                 return link;
-        /* The default route disappears while its interface is down. Keep the interface in that case. */
+        /* The default route disappears while its interface is down. Keep using the previously selected
+         * interface in that case. */
         unsigned ifindex = default_interface(a->manager, a->ip.family);
         link = interfaces_by_index(all, ifindex ? ifindex : a->ifindex);
         if (!link)
@@ -53,9 +55,9 @@ static const struct net_interface *select_interface(struct address *a)
         return link;
 }
 
-/* Enables enable_promote_secondaries on the interface, and returns true if it is in effect. Without it, Linux
- * removes all IPv4 addresses of a network together with the first one. Removing a virtual IP that was added
- * before the node's own address would then remove that address too. */
+/* Enables the promote_secondaries sysctl on the interface, and returns true if it is in effect. Without it,
+ * Linux removes all IPv4 addresses of a network together with the first one. Removing a virtual IP that was
+ * added before the node's own address would then remove that address too. */
 static bool enable_promote_secondaries(const struct net_interface *link)
 {
         char path[64 + IFNAMSIZ], value = '0';
@@ -78,8 +80,8 @@ static bool enable_promote_secondaries(const struct net_interface *link)
         return value != '0';
 }
 
-/* How long the value of enable_promote_secondaries is cached. The cache avoids reading /proc for each of a
- * thousand addresses that are added to one interface at once. */
+/* How long the value of the promote_secondaries sysctl is cached. The cache avoids reading /proc for each of
+ * a thousand addresses that are added to one interface at once. */
 #define SYSCTL_CACHE_MAX_AGE span_ms(100)
 
 static bool ensure_promote_secondaries(struct vip_manager *t, const struct net_interface *link)
@@ -167,7 +169,8 @@ static void set_carrier(struct address *a, const struct net_interface *link)
                 else
                         vip_announce_stop(a);
         }
-        if (a->state == ADDRESS_PROBING && !carrier) { /* A probe is meaningless without a carrier. */
+        /* Cancel the duplicate address probe, because no reply can arrive without a carrier. */
+        if (a->state == ADDRESS_PROBING && !carrier) {
                 a->probe_early = false;
                 address_reset(a, a->acquiring ? ADDRESS_WAITING : ADDRESS_ABSENT, "not assigned");
         }

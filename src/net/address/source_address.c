@@ -14,12 +14,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* The minimum time between two reorderings, so that two programs that both want their address to be last do
- * not loop. */
+/* The minimum time between two attempts to move a virtual IP behind the node's own address in the interface's
+ * address list. Without this limit, haven and another program that also wants its address last would keep
+ * reordering in a tight loop. */
 #define REORDER_INTERVAL_MIN span_s(2)
 
-/* Returns the node's own addresses from a cache, which is rebuilt when the tables change. There are usually
- * only a few of them, among possibly thousands of virtual IPs. */
+/* Returns the node's own addresses, that is, all except virtual IPs. They come from a cache, which is rebuilt
+ * when the host's addresses change. There are usually only a few of them, among possibly thousands of virtual
+ * IPs. */
 static const struct local_address *get_host_addresses(struct vip_manager *t, size_t *ret_count)
 {
         struct interfaces *all = &t->interfaces;
@@ -71,8 +73,9 @@ bool vip_subnet_route_exists(const struct address *a)
 {
         size_t count;
 
-        /* The node's own traffic must keep using the parent of a macvlan. Link-local routes are per
-         * interface. */
+        /* An address on a macvlan interface must not add a route to the node's own subnet, because the node's
+         * own traffic must keep using the parent interface. Link-local addresses are exempt, because each
+         * interface has its own link-local route. */
         if (a->vmac.wanted && !ip_is_link_local(&a->ip) && vip_is_in_host_subnet(a))
                 return true;
         if (a->ip.family == AF_INET6)
@@ -109,7 +112,8 @@ void vip_order_after_host_address(struct address *a)
                 interfaces_find_address(&a->manager->interfaces, a->ifindex, &a->ip);
         instant now = instant_now(), next = instant_add(a->reordered_at, REORDER_INTERVAL_MIN);
 
-        /* Without enable_promote_secondaries, removing the first address would also remove the node's own. */
+        /* Reordering removes the virtual IP and adds it again. This requires the promote_secondaries sysctl;
+         * without it, the kernel would remove the node's own address together with the virtual IP. */
         if (!here || a->ip.family != AF_INET || !a->promote_secondaries || vip_is_lease_expired(a, now) ||
             (!precedes_host_address(a, here) && here->no_route == vip_subnet_route_exists(a)))
                 return;

@@ -23,8 +23,8 @@
         (1u << TCP_ESTABLISHED | 1u << TCP_SYN_SENT | 1u << TCP_FIN_WAIT1 | 1u << TCP_FIN_WAIT2 |            \
          1u << TCP_CLOSE_WAIT | 1u << TCP_LAST_ACK | 1u << TCP_CLOSING)
 
-/* destroy_listed_sockets() builds the requests in a buffer of the same size as the reply, so a request must
- * not be larger than the message about its connection. */
+/* destroy_listed_sockets() builds one SOCK_DESTROY request for each connection in a reply, in a buffer of the
+ * reply's size. A request must therefore be no larger than one entry of the reply. */
 static_assert(sizeof(struct inet_diag_req_v2) <= sizeof(struct inet_diag_msg), "orders fit where answers do");
 
 struct reset_context {
@@ -85,8 +85,8 @@ static int request_socket_dump(struct mnl_socket *list, uint8_t family, const st
         return mnl_socket_sendto(list, message, message->nlmsg_len) == -1 ? -errno : 0;
 }
 
-/* Closes the connections that one reply lists. All requests go into one send, which returns when the kernel
- * has sent all resets. */
+/* Closes the connections listed in one sock_diag reply. All SOCK_DESTROY requests are passed in one system
+ * call, which returns when the kernel has sent all TCP resets. */
 static void destroy_listed_sockets(struct reset_context *s, const char *reply, int left)
 {
         _Alignas(struct nlmsghdr) char orders[REPLY_SIZE];
@@ -137,7 +137,8 @@ int tcp_reset_connections(const struct ip *local, instant until)
         if (!s.destroy)
                 return -errno;
         reset_family_connections(&s, (uint8_t)local->family, local, until);
-        if (s.error == 0 && local->family == AF_INET) /* Dual-stack sockets are listed under IPv6. */
+        /* IPv4 connections of dual-stack sockets are listed under AF_INET6. */
+        if (s.error == 0 && local->family == AF_INET)
                 reset_family_connections(&s, AF_INET6, local, until);
         mnl_socket_close(s.destroy);
         return s.error ? s.error : s.closed;

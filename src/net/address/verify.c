@@ -11,9 +11,9 @@
 
 #include <string.h>
 
-/* The time until a missing verification is reported, which allows six rounds of requests. A neighbor on a LAN
- * replies in less than 1 ms. If it has not replied by then, it still sends to the old node, or a switch is
- * blocking this one (spanning tree takes up to 30 s). */
+/* How long to wait for the neighbors to confirm a virtual IP before reporting it as unverified. The requests
+ * are sent six times in this period. A neighbor on a LAN replies in less than 1 ms. If it has not replied by
+ * then, it still sends to the old node, or a switch is blocking this one (spanning tree takes up to 30 s). */
 #define VERIFY_TIMEOUT_S 3
 
 #define NEIGHBOR_CACHE_MAX_AGE_MS 10
@@ -63,8 +63,8 @@ static const struct neighbor_cache *get_cached_neighbors(const struct address *a
         return n;
 }
 
-/* Selects the neighbors to ask. This is repeated in each round, because the kernel might have learned a
- * gateway meanwhile. */
+/* Selects the neighbors that are asked to confirm the address. The selection is repeated each time requests
+ * are sent, because the kernel might have learned a gateway meanwhile. */
 static void choose_neighbors(struct address *a, instant now)
 {
         const struct neighbor_cache *n = get_cached_neighbors(a, now);
@@ -135,8 +135,8 @@ void vip_verify_on_timeout(struct address *a)
         address_schedule_task(a, VIP_TASK_VERIFY_TIMEOUT, INSTANT_NEVER);
         if (!list_missing_replies(a, text))
                 return;
-        /* An adopted address is normally not announced. Announce it now, because some neighbors have not
-         * replied. */
+        /* An address that was kept across a restart of haven-core is normally not announced. Start announcing
+         * it now, because some neighbors have not replied. */
         a->silent = a->verify_reported = false;
         address_set_state(a, ADDRESS_HELD, "assigned to %s, not verified: no reply from %s", a->device, text);
         address_emit_event(
@@ -170,7 +170,9 @@ void vip_verify_on_reply(struct address *a, const struct ip *by, instant now)
         char missing[VIP_STATUS_TEXT_SIZE];
         bool is_news = false;
 
-        if (a->queried_count == 0) /* Traffic has arrived before the first request. */
+        /* A neighbor has sent traffic before this node's first request, so the neighbors to ask are not
+         * selected yet. */
+        if (a->queried_count == 0)
                 choose_neighbors(a, now);
         for (size_t i = 0; i < a->required_count; i++)
                 is_news |= ip_equal(&a->queried[i], by) && !vip_verify_has_replied(a, by);

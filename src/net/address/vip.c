@@ -28,7 +28,8 @@ static void on_interfaces_changed(void *user)
 {
         struct vip_manager *t = user;
 
-        /* Attach the filter first, because an address might be added to a new interface. */
+        /* Attach the eBPF lease filter to new interfaces first, because the loop below might add an address
+         * to one of them. */
         vip_gate_attach_missing(t);
         for (struct address *a = t->first; a; a = a->next)
                 if (!a->freed)

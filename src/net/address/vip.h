@@ -23,7 +23,7 @@ struct vip_manager;
 struct address;
 
 enum address_state {
-        /* The interface is missing or not known yet, or a probe is waiting for a carrier.
+        /* The interface is missing or not known yet, or the duplicate address probe is waiting for a carrier.
          * address_status_text() gives the reason. */
         ADDRESS_WAITING,
         ADDRESS_ABSENT,    /* The interface is known, and this node does not hold the address. */
@@ -37,19 +37,21 @@ enum address_event {
         ADDRESS_EV_ACQUIRED, /* The address was added, and the first announcement was sent. */
         ADDRESS_EV_REFUSED,  /* The address was not added; `text` names the other host or the error. */
         ADDRESS_EV_RELEASED, /* The address was removed from the kernel. */
-        /* The first verification; `text` names the neighbor and the time that it took. */
+        /* The neighbors have confirmed for the first time that they send the address's traffic to this node.
+         * `text` names a neighbor and the time that this took. */
         ADDRESS_EV_VERIFIED,
         ADDRESS_EV_UNVERIFIED, /* Not verified within VERIFY_TIMEOUT_S; the announcements continue. */
         ADDRESS_EV_REMOVED,    /* Other software or the kernel removed the address, and it was restored. */
-        ADDRESS_EV_LOST,       /* The address was removed too often, or cannot be restored. */
-        /* Another host claims the held address, which was announced again. `text` contains that host's MAC
-         * address. */
+        /* The address is gone, because other software removed it too often or it cannot be added again. */
+        ADDRESS_EV_LOST,
+        /* Another host claims the address that this node holds, and haven has announced it again in response.
+         * `text` contains that host's MAC address. */
         ADDRESS_EV_CONFLICT,
         /* A route cannot be added and will be retried, or all routes have now been added. */
         ADDRESS_EV_ROUTES,
         /* The interface is down, has no carrier, or is gone. This is reported even if the address is not
-         * held. An address that is to be taken, or was held on an interface that is gone, is added as soon as
-         * possible. */
+         * held. If the address was being acquired, or was held on an interface that has disappeared, it is
+         * added automatically as soon as possible. */
         ADDRESS_EV_CARRIER_LOST,
         ADDRESS_EV_CARRIER_RESTORED,
 };
@@ -72,7 +74,7 @@ struct address_options {
         const char *label;      /* IPv4 only: the suffix after the interface name; "" or NULL for none. */
         struct ip broadcast;    /* IPv4 only; derived from the prefix if the family is 0. */
         span announce_interval; /* 0 for no periodic announcements. */
-        int announce_repeat;    /* The copies of each periodic announcement; 0 counts as 1. */
+        int announce_repeat;    /* How many times each periodic announcement is sent; 0 counts as 1. */
         uint32_t metric;        /* The metric of the route to the address's network; 0 for the default. */
 };
 
@@ -82,7 +84,8 @@ struct address_spec {
         /* "" or NULL selects the interface whose network covers the address. For a /32 or /128 address
          * outside all networks, it selects the interface of the default route. */
         const char *device;
-        /* Neighbors to ask in addition to the gateway and the kernel's neighbor table. */
+        /* Hosts that must confirm that the address is reachable. They are asked in addition to the gateway
+         * and the hosts in the kernel's neighbor table. */
         const struct ip *verify;
         size_t verify_count;
         struct mac mac;   /* The virtual MAC address; all zeros for none. It requires the lease filter. */
@@ -126,10 +129,10 @@ void address_acquire(struct address *a, bool probe, instant lease_end);
 /* Starts the duplicate address probe early, for example while earlier resources are starting. A later
  * address_acquire() with `probe` uses the result if it is still fresh. The early probe reports no event. */
 void address_start_early_probe(struct address *a);
-/* Cancels an early probe and discards its result. */
+/* Cancels the duplicate address probe that address_start_early_probe() began, and discards its result. */
 void address_cancel_early_probe(struct address *a);
-/* Returns true if the address is on any interface, regardless of who added it. An address on lo belongs to a
- * real server, and counts only if lo is the configured device. */
+/* Returns true if the address is on any interface, regardless of who added it. An address on lo is ignored
+ * unless lo is the configured device, because a load balancer's real servers keep the virtual IP there. */
 bool address_is_in_kernel(const struct address *a);
 /* Takes over an address that an earlier haven-core has left in the kernel. It is then held as after
  * address_acquire(), but is announced only if its verification fails. */
@@ -143,13 +146,14 @@ void address_set_routes(struct address *a, const struct address_routes *routes);
  * kernel. */
 void address_clear_routes(struct address *a);
 /* Extends the lease of the address. The call is cheap, because it updates the kernel's lifetime only after
- * half of that has passed. */
+ * half of that lifetime has passed. */
 void address_renew_lease(struct address *a, instant lease_end);
 /* Updates the kernel lifetime of all held addresses to match their lease, regardless of how long that takes.
  * Intended for a process that is about to exit. Returns 0 or a negative errno. */
 int vip_write_all_lifetimes(struct vip_manager *t);
-/* Records that the lease expired before the address was released, so that no later lease applies to it. Until
- * the next address_acquire(), the address is blocked in the lease filter and is not added again. */
+/* Records that the node's lease expired before the address was released. A later lease renewal does not make
+ * the address usable again. Until the next address_acquire(), the address is blocked in the lease filter and
+ * is not added again. */
 void address_expire_lease(struct address *a);
 /* Repeats the whole schedule of announcements, for example after a network partition, a conflict or a loss of
  * carrier. */
@@ -182,26 +186,28 @@ bool vip_find_interface(struct vip_manager *t, const struct ip *local, char name
  * on each interface. Addresses that are taken or released later are registered automatically. `instance`
  * distinguishes this havend from others in the network namespace. */
 #define VIP_GATE_TEXT_SIZE 200 /* Equal to LEASE_GATE_ERROR_SIZE. */
-/* Removes from the kernel the addresses that are registered in the filter of an earlier run. */
+/* Removes from the kernel the virtual IPs that a previous havend left behind. They are found in that havend's
+ * eBPF lease filter, which is still attached. */
 void vip_gate_remove_leftovers(struct vip_manager *t, uint32_t instance);
-/* Loads a new filter, which replaces any that this process has loaded before. Returns 0, or a negative errno
- * with a message in `reason`; in that case nothing has changed. */
+/* Loads a new eBPF lease filter, which replaces any that this process has loaded before. Returns 0, or a
+ * negative errno with a message in `reason`; in that case nothing has changed. */
 int vip_gate_load(struct vip_manager *t, uint32_t instance, char reason[static VIP_GATE_TEXT_SIZE]);
 int vip_gate_add_address(struct vip_manager *t, const struct ip *ip, uint8_t prefix, bool leased);
 void vip_gate_attach_all(struct vip_manager *t);
-/* Detaches the filter from every interface, including the filter of an earlier run. This is slow. */
+/* Detaches the eBPF lease filter from every interface, including the filter of an earlier run. This is
+ * slow. */
 void vip_gate_close(struct vip_manager *t, uint32_t instance);
-/* Like vip_gate_close(), but does not wait. The filter stops dropping packets at once, and a thread
- * detaches it. */
+/* Like vip_gate_close(), but does not wait. The eBPF lease filter stops dropping packets at once, and a
+ * thread detaches it. */
 void vip_gate_disable(struct vip_manager *t, uint32_t instance);
-/* Sets the fnmatch(3) patterns of the interfaces that do not get the filter. `patterns` is NULL-terminated or
- * NULL, and is copied. Returns 0 or -ENOMEM. */
+/* Sets the fnmatch(3) patterns of the interfaces that do not get the eBPF lease filter. `patterns` is
+ * NULL-terminated or NULL, and is copied. Returns 0 or -ENOMEM. */
 int vip_gate_exclude_interfaces(struct vip_manager *t, char *const *patterns);
-/* With `required`, no address is added unless the filter is attached to every interface. */
+/* With `required`, no address is added unless the eBPF lease filter is attached to every interface. */
 void vip_gate_set_required(struct vip_manager *t, bool required);
-/* Sets the expiry of the node's lease, for the filter and for addresses that are waiting to be added. This
- * needs no system call. */
+/* Sets the expiry of the node's lease, for the eBPF lease filter and for addresses that are waiting to be
+ * added. This needs no system call. */
 void vip_set_lease_expiry(struct vip_manager *t, instant end);
-/* Returns true if the filter is fully in effect, and writes the number of interfaces to `text`. Otherwise
- * `text` names an interface that is not protected, or is left unchanged if no filter is loaded. */
+/* Returns true if the eBPF lease filter is fully in effect, and writes the number of interfaces to `text`.
+ * Otherwise `text` names an interface that is not protected, or is left unchanged if no filter is loaded. */
 bool vip_gate_get_status(struct vip_manager *t, char text[static VIP_GATE_TEXT_SIZE]);

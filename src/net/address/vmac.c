@@ -1,5 +1,5 @@
-/* The part of a virtual IP that concerns its virtual MAC address, and the lease filter's entries for such MAC
- * addresses.
+/* Supports virtual IPs that have a virtual MAC address, and registers those MAC addresses in the eBPF lease
+ * filter.
  *
  * Such a virtual IP is configured on a macvlan interface (vmac_worker.c). Its `ifindex` and `device` still
  * name the parent interface, which determines the carrier and the neighbors. Duplicate address probes are
@@ -100,7 +100,7 @@ static const char *find_fault(const struct address *a)
 bool vmac_has_fault(const struct address *a, char text[static VIP_STATUS_TEXT_SIZE])
 {
         char mac[MAC_TEXT_SIZE];
-        /* An address that is already in use stays in use. */
+        /* Report no fault for an address that this node already holds, so that it stays in service. */
         const char *why = a->vmac.wanted && !address_is_held(a) ? find_fault(a) : NULL;
 
         if (!why)

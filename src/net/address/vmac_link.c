@@ -10,7 +10,8 @@
 #include <linux/rtnetlink.h>
 #include <unistd.h>
 
-/* A name is "hv", four hexadecimal digits of the instance, and eight of a hash. */
+/* The name of a macvlan interface is "hv", four hex digits of the havend instance ID, and eight hex digits of
+ * a hash. This is the length of the part before the hash. */
 #define PREFIX_LENGTH 6
 
 void vmac_link_name(uint32_t instance, unsigned parent, struct mac mac, char name[static IFNAMSIZ])
@@ -39,8 +40,8 @@ bool vmac_link_is_used(const struct interfaces *all, const struct net_interface 
         return false;
 }
 
-/* In the private mode, the macvlan would hide from its parent all broadcasts that another node sends from the
- * same MAC address. The bridge mode does not. */
+/* Creates the macvlan in bridge mode. In private mode, the parent interface would not receive the broadcasts
+ * that another node sends from the same MAC address. */
 int vmac_link_create(struct netlink *n, const char *name, unsigned parent, struct mac mac)
 {
         char buffer[NETLINK_REQUEST_SIZE];
@@ -61,7 +62,8 @@ int vmac_link_create(struct netlink *n, const char *name, unsigned parent, struc
         return r == -EEXIST ? 0 : r;
 }
 
-/* Sets a sysctl of an interface to `value`, unless its value is one of the digits in `fine`. */
+/* Sets a sysctl of an interface to `value`, unless its current value is already one of the acceptable digits
+ * listed in `fine`. */
 static int set_sysctl(const char *family, const char *device, const char *name, const char *value,
                       const char *fine)
 {
@@ -87,7 +89,8 @@ int vmac_link_configure(const char *name, const char *parent, bool ipv4)
                 /* Replies leave through the parent, so a strict reverse path filter would drop the
                  * requests. */
                 {"ipv4", name, "rp_filter", "2", "2"},
-                /* A link-local or autoconfigured address would be the same on all nodes. */
+                /* Disable IPv6 link-local and autoconfigured addresses. They derive from the MAC address, so
+                 * they would be the same on all nodes. */
                 {"ipv6", name, "addr_gen_mode", "1", "1"},
                 {"ipv6", name, "accept_ra", "0", "0"},
                 {"ipv4", ipv4 ? parent : NULL, "arp_ignore", "1", "128"},
@@ -113,7 +116,9 @@ static int change_link(struct netlink *n, uint16_t type, const struct ifinfomsg 
 
         *head = *change;
         int r = netlink_transact(n, request, NULL, NULL);
-        return r == -ENODEV ? 0 : r; /* The notification of the removal is on its way. */
+        /* ENODEV is not an error: the interface was just deleted, and the kernel's notification will
+         * follow. */
+        return r == -ENODEV ? 0 : r;
 }
 
 int vmac_link_set_up(struct netlink *n, unsigned ifindex, bool up)

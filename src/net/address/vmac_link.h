@@ -13,10 +13,11 @@ bool vmac_link_is_ours(uint32_t instance, const struct net_interface *link);
 /* Returns true if the interface has any IP address. */
 bool vmac_link_is_used(const struct interfaces *all, const struct net_interface *link);
 
-/* Creates the interface, which is down. Succeeds if it exists already. */
+/* Creates the macvlan interface and leaves it down. Succeeds if the interface already exists. */
 int vmac_link_create(struct netlink *n, const char *name, unsigned parent, struct mac mac);
-/* Sets the sysctls with which the macvlan answers only for its own addresses. With `ipv4`, also keeps the
- * parent from answering or asking with those addresses. */
+/* Sets the sysctls that make the macvlan interface answer ARP only for its own addresses. With `ipv4`, also
+ * keeps the parent interface from answering for those addresses or using them as the sender of its ARP
+ * requests. */
 int vmac_link_configure(const char *name, const char *parent, bool ipv4);
 int vmac_link_set_up(struct netlink *n, unsigned ifindex, bool up);
 int vmac_link_delete(struct netlink *n, unsigned ifindex);

@@ -1,9 +1,9 @@
 /* Keeps the macvlan interfaces of the virtual MAC addresses in the state that their virtual IPs need.
  *
- * Every node creates the interface in advance, so that a node that cannot create it is known to be
- * ineligible. The interface is up only while it has a virtual IP or is about to get one. The changes are
- * slow, so a thread makes them, one at a time. Safety does not depend on that thread: the lease filter blocks
- * the MAC address from before the interface is up until its first virtual IP is added. */
+ * Every node creates the interface in advance, so that a node that cannot create it is known to be unable to
+ * run the group before a failover. The interface is up only while it has a virtual IP or is about to get one.
+ * The changes are slow, so a thread makes them, one at a time. Safety does not depend on that thread: the
+ * lease filter blocks the MAC address from before the interface is up until its first virtual IP is added. */
 #include "net/address/address.h"
 #include "net/address/vmac_link.h"
 
@@ -15,7 +15,7 @@
 #include <sched.h>
 #include <stdlib.h>
 
-/* The actions are listed by rising urgency. */
+/* The changes that can be made to a macvlan interface, from the least to the most urgent. */
 enum vmac_action { ACTION_NONE, ACTION_DELETE, ACTION_CREATE, ACTION_DOWN, ACTION_UP };
 
 struct vmac_job {
@@ -31,9 +31,12 @@ struct vmac_worker {
         struct vip_manager *manager;
         uv_timer_t timer;
         struct worker_thread *thread;
-        struct netlink requests; /* For the thread. */
-        struct vmac_job job;     /* Belongs to the thread while that is busy. */
-        instant release_at;      /* After a failure, no interface is set down or deleted before this time. */
+        struct netlink requests; /* The netlink socket that only the worker thread uses. */
+        /* The current job. The event loop must not access it while the worker thread is busy. */
+        struct vmac_job job;
+        /* After setting an interface down or deleting it has failed, neither is tried again before this
+         * time. */
+        instant release_at;
 };
 
 static void run_job(void *user)
@@ -42,8 +45,8 @@ static void run_job(void *user)
         struct vmac_job *j = &k->job;
         int r = j->action == ACTION_CREATE ? vmac_link_create(&k->requests, j->name, j->parent, j->mac) : 0;
 
-        /* Configure the interface again before each use, because udev applies its own sysctls to a new
-         * one. */
+        /* Set the sysctls again each time the interface is brought up, because udev may have overwritten them
+         * after the interface was created. */
         if (r == 0 && (j->action == ACTION_CREATE || j->action == ACTION_UP))
                 r = vmac_link_configure(j->name, j->parent_name, j->ipv4);
         if (r == 0 && (j->action == ACTION_UP || j->action == ACTION_DOWN))
@@ -63,8 +66,9 @@ static bool needs_macvlan_up(const struct address *a)
         return a->carrier && !a->lapsed && (a->acquiring || address_is_held(a));
 }
 
-/* Returns the job that the address needs. The creation is repeated once for an existing interface, to
- * configure it, and after each failure, to find out whether the failure persists. */
+/* Returns the change that the address's macvlan interface needs, if any. ACTION_CREATE also sets the sysctls,
+ * so it runs once even for an interface that already exists. It runs again after each failure, to find out
+ * whether the failure persists. */
 static struct vmac_job job_for_address(const struct address *a, instant now)
 {
         const struct net_interface *link = interfaces_by_index(&a->manager->interfaces, a->vmac.ifindex);
@@ -147,8 +151,8 @@ static void on_timer(uv_timer_t *timer)
                 uv_timer_start(&k->timer, on_timer, (uint64_t)span_to_ms(VMAC_RETRY_DELAY), 0);
 }
 
-/* Records the result for the addresses. The next job is chosen a millisecond later, when the kernel's
- * notification of this change has been read. */
+/* Stores the job's result in the addresses that use the macvlan interface. The next job is chosen a
+ * millisecond later, when the kernel's notification of this change has been read. */
 static void on_job_done(void *user)
 {
         struct vmac_worker *k = user;
@@ -202,7 +206,8 @@ int vmac_worker_start(struct vip_manager *t)
 
 void vmac_schedule_update(struct vip_manager *t)
 {
-        /* An earlier configuration might have left an interface behind. */
+        /* Start the worker even if no address needs it, if an earlier configuration has left a macvlan
+         * interface that must be deleted. */
         for (size_t i = 0; !t->vmac_worker && i < t->interfaces.link_count; i++)
                 if (vmac_link_is_ours(t->instance, &t->interfaces.links[i]) && vmac_worker_start(t) < 0)
                         return;

@@ -54,7 +54,7 @@ static bool skip_reply(struct bgp_query *q)
         return true;
 }
 
-/* Makes the connection read-only. BIRD cannot undo that. */
+/* Reads BIRD's greeting, and irreversibly restricts the connection to read-only commands. */
 static bool init_connection(struct bgp_query *q)
 {
         return skip_reply(q) && bgp_query_send(q, "restrict", '\n') && skip_reply(q);
@@ -68,8 +68,8 @@ static const char *value_after_label(const struct reply_line *l, const char *lab
         return strncmp(l->text, label, length) == 0 ? l->text + length + strspn(l->text + length, " ") : NULL;
 }
 
-/* A session has a channel for each address family. The channel is up only if the session is established and
- * the peer has accepted the family. */
+/* Reads the state of BIRD's BGP sessions. BIRD lists one "channel" for each address family of a session. The
+ * channel is up only if the session is established and the peer has accepted the family. */
 static bool query_sessions(struct bgp_query *q)
 {
         char name[256] = "", type[16] = "";
@@ -98,9 +98,9 @@ static bool query_sessions(struct bgp_query *q)
         return true;
 }
 
-/* Reads a route with its attributes, as the session's export filter leaves them. A route that BIRD has
- * learned by BGP leads to another node, and does not count. BIRD 2 and BIRD 3 label the attributes
- * differently. */
+/* Reads BIRD's reply to `show route ... export`. If this node's route is exported to the session, counts the
+ * session in `export` and checks the route's MED. A route that BIRD has learned by BGP leads to another node,
+ * so it does not count. BIRD 2 and BIRD 3 label the attributes differently. */
 static bool read_export(struct bgp_query *q, uint32_t med, struct bgp_route_export *export)
 {
         bool found = false, learned = false, has_med = false;

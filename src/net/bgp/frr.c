@@ -37,7 +37,8 @@ static json_t *run_json_command(struct bgp_query *q, const char *command)
         return NULL;
 }
 
-/* FRR shows a session as established in an address family even if the peer has not accepted the family. */
+/* Returns true if the BGP session is usable for this address family. FRR shows "Established" even if the peer
+ * has not accepted the family, so the peer state "NoNeg" must be ruled out too. */
 static bool is_established(const json_t *peer)
 {
         const char *state = json_string_value(json_object_get(peer, "state"));

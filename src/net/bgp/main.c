@@ -1,5 +1,5 @@
-/* haven-bgp: watches a routing daemon for haven-core. It only reads; the daemon finds the addresses to
- * announce in the kernel.
+/* haven-bgp: watches a routing daemon for haven-core. It never configures the daemon, which learns from the
+ * kernel which addresses to announce.
  *
  *         haven-bgp bird|frr SOCKET SESSIONS HASH [ADDRESS=MED]...
  *
@@ -19,11 +19,12 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-/* The pause between two queries starts short, because a route that was just added is about to be
- * announced. */
+/* The first pause between two queries of the routing daemon. It is short, so that the announcement of a newly
+ * added route is noticed quickly. */
 #define POLL_INTERVAL_INITIAL span_ms(20)
 #define POLL_INTERVAL_NORMAL  span_ms(250)
-/* The pause is at least this many times as long as the last query, which limits the load on the daemon. */
+/* The pause between queries lasts at least this many times as long as the last query took, which limits the
+ * load on the daemon. */
 #define POLL_INTERVAL_FACTOR 20
 
 enum { ARG_DAEMON = 1, ARG_SOCKET, ARG_SESSIONS, ARG_HASH, ARG_ROUTES };
@@ -81,7 +82,8 @@ static bool must_report(const struct bgp_query *q, const struct monitor_request 
         return bgp_report_hash(&q->report) != r->hash || instant_reached(instant_now(), r->until);
 }
 
-/* Returns a connected socket, or -1 if a failure to connect must be reported. */
+/* Tries repeatedly to connect to the routing daemon, and returns the socket. Returns -1 if haven-core does
+ * not know of this failure yet, or if the next periodic report is due. */
 static int await_daemon(struct bgp_query *q, const struct monitor_request *r)
 {
         int fd;

@@ -87,7 +87,8 @@ static bool run_once(struct bgp_query *q, const struct bgp_daemon_ops *daemon, c
         return true;
 }
 
-/* A command is refused if its session has just gone down, or if the daemon is being reconfigured. */
+/* How often a query is tried if the routing daemon refuses a command. That happens briefly when a session has
+ * just gone down or the daemon is being reconfigured. */
 #define QUERY_ATTEMPTS_MAX 3
 
 bool bgp_query_run(struct bgp_query *q, const struct bgp_daemon_ops *daemon, const struct ip *ip,

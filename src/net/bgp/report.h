@@ -8,7 +8,8 @@
 #define BGP_NAMES_SIZE  128
 #define BGP_REPORT_SIZE (BGP_ROUTES_MAX + 1024)
 
-/* haven-bgp exits after this time even if nothing has changed, which shows that it is still working. */
+/* haven-bgp prints a report and exits after this time even if nothing has changed, so that haven-core knows
+ * that the monitoring still works. */
 #define BGP_REPORT_INTERVAL span_s(5)
 /* The time limit for each reply of the routing daemon. */
 #define BGP_REPLY_TIMEOUT span_s(5)
@@ -35,7 +36,7 @@ struct bgp_session_names {
 
 struct bgp_report {
         enum bgp_daemon_status status;
-        char cause[200];                      /* Set unless `status` is BGP_STATUS_OK. */
+        char cause[200];                      /* The error message, if `status` is not BGP_STATUS_OK. */
         struct bgp_session_names sessions[2]; /* Indexed by bgp_family_index(). */
         char routes[BGP_ROUTES_MAX + 1]; /* One enum bgp_route_status for each address that was asked for. */
 };

@@ -13,9 +13,11 @@
 
 /* haven-cloud is killed if its reply is this much later than its own time limit. */
 #define REPLY_GRACE span_s(5)
-#define REPLY_CALLS_MAX                                                                                      \
-        200 /* The limit on a reply's count of API calls, because the helper is not trusted. */
-/* A periodic check replaces a process of this age, so that the check tests the current credentials file. */
+/* The largest count of API calls that is accepted in a reply. The count is validated because haven-cloud is
+ * not trusted. */
+#define REPLY_CALLS_MAX 200
+/* A haven-cloud process of this age is restarted before a periodic check. The process reads the credentials
+ * file only once, and the check should test the current contents. */
 #define HELPER_MAX_AGE span_s(600)
 
 struct cloud_account {
@@ -25,10 +27,14 @@ struct cloud_account {
         struct cloud_address *first;
         size_t count;
         struct cloud_budget budget;
-        uv_timer_t timer;         /* While busy, the time limit of the reply; otherwise the next request. */
-        struct supervised helper; /* haven-cloud. It needs no backoff, because only a request starts it. */
+        /* While `busy`, fires when the reply is overdue. Otherwise fires when the next request is due. */
+        uv_timer_t timer;
+        /* The haven-cloud process. It needs no restart backoff, because it is started only when there is a
+         * request. */
+        struct supervised helper;
         bool busy;
-        struct cloud_address *requester; /* The sender of the running request; NULL if it has left. */
+        /* The address for which the current request runs, or NULL if that address has been unregistered. */
+        struct cloud_address *requester;
         struct reconcile_step step;
         instant sent;
 };
@@ -60,7 +66,8 @@ static void finish_request(struct cloud_account *c, const struct cloud_reply *re
                 cloud_budget_throttle(&c->budget, now, span_s(reply->retry_after_s));
         else
                 c->budget.throttles = 0;
-        /* After a refusal, a new process reads the credentials again and forgets all cached IDs. */
+        /* Stop haven-cloud if it asks for that or the provider refused the request. The next process reads
+         * the credentials again and has no cached IDs. */
         if (reply->restart || reply->result == CLOUD_REFUSED)
                 stop_helper(c);
         set_timer(c, SPAN_ZERO);
@@ -162,7 +169,7 @@ static void send_request(struct cloud_account *c, struct cloud_address *a, struc
                 send_message(c, &a->request, sizeof(a->request));
 }
 
-/* Moves the address to the end of the list, so that addresses of equal rank take turns. */
+/* Moves the address to the end of the list, so that addresses with equally urgent requests take turns. */
 static void move_to_end(struct cloud_account *c, struct cloud_address *a)
 {
         struct cloud_address **at = &c->first;
@@ -253,7 +260,9 @@ int cloud_address_register(struct cloud_address *a, const struct cloud_setup *se
         text_copy(c->program, sizeof(c->program), setup->program);
         cloud_budget_set_limits(&c->budget, a->request.vip.type, setup->nodes);
         if (!c->busy)
-                stop_helper(c); /* A reload takes a changed credentials file into account. */
+                /* Make the next request start a new process, so that a reload picks up a changed credentials
+                 * file. */
+                stop_helper(c);
         cloud_address_reschedule(a);
         return 0;
 }

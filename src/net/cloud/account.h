@@ -11,11 +11,12 @@
 
 struct cloud_account;
 
-/* One virtual IP. The owner sets the members before `account`. */
+/* A virtual IP that is moved through a cloud provider's API. The caller sets the members before `account`. */
 struct cloud_address {
         struct cloud_request request;
         struct reconcile_state state;
-        /* Returns the time until which an assignment may be begun. */
+        /* Returns the time until which this node may start an API call that assigns the address, normally the
+         * end of its lease. */
         instant (*permitted_until)(void *user);
         /* Called after `state` has been updated from a reply. Must not call cloud_address_unregister(). */
         void (*on_reply)(void *user, enum cloud_operation operation, instant sent,
@@ -39,5 +40,6 @@ int cloud_address_register(struct cloud_address *a, const struct cloud_setup *se
 void cloud_address_unregister(struct cloud_address *a);
 /* Must be called after a change of `state`, so that a request that has become due is sent. */
 void cloud_address_reschedule(struct cloud_address *a);
-/* Returns the interval between reads: `wanted`, or a longer one if the rate limit requires it. */
+/* Returns how often to ask the provider where the address is assigned. The result is the interval `wanted`,
+ * or a longer one if the rate limit requires it. */
 span cloud_address_poll_interval(const struct cloud_address *a, span wanted);

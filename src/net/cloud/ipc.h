@@ -15,25 +15,28 @@
 #define CLOUD_HOLDER_SIZE 64
 #define CLOUD_ERROR_SIZE  200
 
-/* The time limit of a request in haven-cloud. A script's assignment may take `provider-timeout` instead. */
+/* The time limit of a request in haven-cloud. When a user's script assigns the address, the setting
+ * `provider-timeout` applies instead. */
 #define CLOUD_REQUEST_TIMEOUT span_s(25)
 
-/* The settings that one haven-cloud process serves. Unused bytes are zero, so memcmp() compares two of
- * them. */
+/* The provider account that one haven-cloud process works with. Unused bytes are zero, so that two of these
+ * structs can be compared with memcmp(). */
 struct cloud_account_settings {
         char credentials[PROVIDER_TEXT_SIZE];
-        char url[PROVIDER_TEXT_SIZE]; /* Without a final slash. "" for AWS means the URL of the region. */
+        /* The API's base URL, without a final slash. For AWS, "" selects the endpoint of the region. */
+        char url[PROVIDER_TEXT_SIZE];
         char metadata_url[PROVIDER_TEXT_SIZE];
         char ca[PROVIDER_TEXT_SIZE];
         char region[PROVIDER_ID_SIZE];
         char command[PROVIDER_COMMAND_SIZE]; /* The words of the script's command, each with its NUL. */
         uint32_t command_argc;
         char node[PROVIDER_ID_SIZE]; /* The name of this node. */
-        /* A script can run for minutes, so each address has its own process. */
+        /* The virtual IP, if the provider is a script. It makes the settings unique, so that each address
+         * gets its own haven-cloud process, because a script can run for minutes. */
         char script_ip[PROVIDER_ID_SIZE];
 };
 
-/* One virtual IP. */
+/* The virtual IP that a request to haven-cloud concerns. */
 struct cloud_vip {
         enum provider_type type;
         struct ip ip;
@@ -45,8 +48,10 @@ struct cloud_vip {
 };
 
 enum cloud_operation {
-        CLOUD_READ,   /* Finds out where the provider sends the traffic. */
-        CLOUD_CHECK,  /* Reads, and tests without changing anything whether an assignment would work. */
+        CLOUD_READ, /* Finds out where the provider sends the traffic. */
+        /* Like CLOUD_READ, but also tests, without changing anything, whether the address could be assigned
+         * to this node. */
+        CLOUD_CHECK,
         CLOUD_ASSIGN, /* Begins to move the address to this node, or takes the next step of that move. */
 };
 
@@ -57,7 +62,7 @@ struct cloud_request {
         struct cloud_vip vip;
 };
 
-/* The answer to CLOUD_NEEDS_PERMISSION. */
+/* haven-core's answer when haven-cloud asks whether it may change an assignment (CLOUD_NEEDS_PERMISSION). */
 struct cloud_permission {
         instant until; /* The end of the node's lease, or INSTANT_LONG_AGO for a refusal. */
 };
@@ -80,10 +85,12 @@ enum cloud_location {
 
 struct cloud_reply {
         enum cloud_result result;
-        enum cloud_location location; /* Known if the read succeeded, even if the rest of a check did not. */
-        uint32_t calls;               /* The number of API calls that were made. */
-        uint32_t retry_after_s;       /* The pause that the provider has asked for, or 0. */
-        uint32_t restart;             /* Nonzero if the process must be killed, together with its children. */
+        /* Where the address is assigned. Set whenever that could be read, even if a later step of CLOUD_CHECK
+         * failed. */
+        enum cloud_location location;
+        uint32_t calls;         /* The number of API calls that were made. */
+        uint32_t retry_after_s; /* The pause that the provider has asked for, or 0. */
+        uint32_t restart;       /* Nonzero if haven-cloud must be killed, together with its children. */
         char holder[CLOUD_HOLDER_SIZE]; /* The provider's name for the machine that has the address. */
         char error[CLOUD_ERROR_SIZE];
 };

@@ -4,7 +4,8 @@
 #define THROTTLE_BACKOFF_MIN span_s(1)
 #define THROTTLE_BACKOFF_MAX span_s(16)
 #define RETRY_AFTER_MAX      span_s(300)
-/* The calls for one address in one interval, on average: a read, and in every second interval a check. */
+/* The average number of API calls per address and polling interval. The assignment is read in every interval,
+ * and a CLOUD_CHECK runs in every second one. */
 #define CALLS_PER_INTERVAL 2
 
 static const struct {

@@ -8,7 +8,8 @@
 
 /* One token bucket. */
 struct cloud_token_bucket {
-        span refill;     /* The time in which one call becomes available; zero for no limit. */
+        /* The time that the bucket takes to gain a token for one more API call; zero for no limit. */
+        span refill;
         span depth;      /* The time in which the empty bucket fills. */
         instant full_at; /* When the bucket is full again. */
 };
@@ -19,14 +20,16 @@ struct cloud_budget {
         unsigned throttles;   /* The number of consecutive throttled requests. */
 };
 
-/* Sets the limits. Calls that were already made stay counted. */
+/* Sets this node's share of the provider's rate limit, in a cluster of `nodes` nodes. Calls that were already
+ * made stay counted. */
 void cloud_budget_set_limits(struct cloud_budget *b, enum provider_type kind, size_t nodes);
 /* Returns the earliest time for the next request. */
 instant cloud_budget_next_allowed(const struct cloud_budget *b, bool urgent);
 void cloud_budget_spend(struct cloud_budget *b, instant now, bool urgent, unsigned calls);
 /* Pauses all requests after a throttled one: for `retry_after`, or longer if the throttling persists. */
 void cloud_budget_throttle(struct cloud_budget *b, instant now, span retry_after);
-/* Returns the shortest interval at which the budget allows `addresses` addresses to be verified. */
+/* Returns the shortest polling interval that keeps the periodic API calls for `addresses` virtual IPs within
+ * the rate limit. */
 span cloud_budget_min_interval(const struct cloud_budget *b, size_t addresses);
 /* Returns the pause after `failures` consecutive failures, which doubles from `first` up to `most`. */
 span cloud_backoff(unsigned failures, span first, span most);

@@ -1,4 +1,4 @@
-/* The schedule of reads and assignments for one virtual IP. */
+/* Schedules the cloud API requests that query and change the assignment of one virtual IP. */
 #include "net/cloud/reconcile.h"
 
 #include "base/text.h"
@@ -6,13 +6,16 @@
 
 #define FOLLOW_UP_DELAY_MIN span_s(1)
 #define RETRY_DELAY_MIN     span_ms(500)
-#define RETRY_DELAY_MAX     span_s(8) /* While the address is not confirmed. */
-#define POLL_INTERVAL_MIN   span_ms(200)
-#define POLL_INTERVAL_MAX   span_s(5)
-/* How long an accepted assignment may remain invisible before it is repeated. */
+/* The longest retry delay while the address is not yet confirmed on this node. */
+#define RETRY_DELAY_MAX   span_s(8)
+#define POLL_INTERVAL_MIN span_ms(200)
+#define POLL_INTERVAL_MAX span_s(5)
+/* How long to wait for an assignment that the provider has accepted to take effect, before it is requested
+ * again. */
 #define REASSIGN_DELAY_MIN span_s(5)
 #define REASSIGN_DELAY_MAX span_s(60)
-/* A new permission or token needs a few seconds to take effect, so one refusal is not final. */
+/* The number of consecutive refusals by the provider after which haven gives up. One refusal is not final,
+ * because a new permission or token needs a few seconds to take effect. */
 #define REFUSALS_MAX 4
 
 void reconcile_init(struct reconcile_state *r, span interval)
@@ -63,7 +66,8 @@ struct reconcile_step reconcile_next_step(const struct reconcile_state *r)
                                       .due = r->wanted ? r->due : INSTANT_NEVER,
                                       .urgent = urgent};
 
-        /* A check must not slow down an assignment, so it replaces a read only if that is delayed anyway. */
+        /* Send a requested CLOUD_CHECK in place of the next CLOUD_READ. A check takes longer, so while the
+         * address is being moved here, do this only if the move is already stalled. */
         if (r->check_requested && step.operation == CLOUD_READ && (!urgent || is_delayed(r))) {
                 step.operation = CLOUD_CHECK;
                 step.urgent |= r->check_urgent;
@@ -83,7 +87,8 @@ static void on_assign_reply(struct reconcile_state *r, instant now, const struct
 {
         r->assign_next = false;
         if (reply->result != CLOUD_OK) {
-                /* The call might have taken effect nevertheless, so a read comes before the next attempt. */
+                /* The failed call might still have taken effect, so query the assignment before trying
+                 * again. */
                 count_failure(&r->writing, reply);
                 r->due = r->rewrite_at =
                         instant_add(now, cloud_backoff(r->writing.count, RETRY_DELAY_MIN, RETRY_DELAY_MAX));
@@ -103,7 +108,9 @@ static void on_assignment_confirmed(struct reconcile_state *r, instant now)
         r->follow_up = span_multiply(r->follow_up, 2);
 }
 
-/* `freed` means that the previous holder has just lost the address, which ends the first of two steps. */
+/* Schedules the next request after the provider has reported that the address is not on this node. `freed`
+ * means that the address has just become unassigned. Some providers move an address in two steps, unassign
+ * and assign, so the second step can then follow at once. */
 static void on_assignment_missing(struct reconcile_state *r, instant now, bool freed)
 {
         r->confirmed = false;

@@ -12,30 +12,39 @@
 /* Consecutive failed requests of one type. */
 struct reconcile_failures {
         unsigned count;
-        unsigned refusals; /* How many of the latest ones were refusals. */
+        unsigned refusals; /* How many of the latest failures in a row had the result CLOUD_REFUSED. */
         char error[CLOUD_ERROR_SIZE];
 };
 
 struct reconcile_state {
-        span interval;        /* The time between reads while the address is here. */
-        bool passive;         /* The address is in maintenance, so it is read but not assigned. */
+        span interval; /* How often the provider is polled while the address is assigned to this node. */
+        bool passive;  /* The address is in maintenance, so its assignment is polled but never changed. */
         bool check_requested; /* The caller wants a CLOUD_CHECK. Cleared by its reply. */
         bool check_urgent;
 
-        /* The provider's view, as of the latest successful read. */
+        /* Where the provider has the address assigned, as of the latest successful query. */
         enum cloud_location location;
         char holder[CLOUD_HOLDER_SIZE];
         instant read_at;
 
-        bool wanted;    /* The address must be assigned to this node. */
-        bool confirmed; /* The latest read since reconcile_acquire() has found the address here. */
-        /* Since when the reads have not found the wanted address here; INSTANT_NEVER otherwise. */
+        bool wanted; /* The address must be assigned to this node. */
+        /* The latest query of the provider since reconcile_acquire() found the address assigned to this
+         * node. */
+        bool confirmed;
+        /* When the provider first reported that the address is not assigned to this node although it should
+         * be. INSTANT_NEVER if that is not the case. */
         instant missing_since;
-        instant invalidated_at; /* A read that began before this time might miss a change. */
+        /* The assignment may have changed at this time, so a query that was sent earlier cannot confirm
+         * it. */
+        instant invalidated_at;
         instant due;
         bool assign_next; /* The next request is CLOUD_ASSIGN. */
-        span follow_up;   /* The time until the next read, which doubles until it reaches `interval`. */
-        unsigned writes;  /* The accepted assignments that have had no effect so far. */
+        /* The delay until a confirmed assignment is polled again. It starts short and doubles until it
+         * reaches `interval`. */
+        span follow_up;
+        /* The number of assign requests that the provider has accepted without the address arriving at this
+         * node. */
+        unsigned writes;
         instant written_at, rewrite_at;
         struct reconcile_failures reading, writing;
 };
@@ -49,9 +58,11 @@ struct reconcile_step {
 void reconcile_init(struct reconcile_state *r, span interval);
 /* Begins to assign the address to this node. */
 void reconcile_acquire(struct reconcile_state *r, instant now);
-/* Ends reconcile_acquire(), without any request to the provider. */
+/* Stops trying to keep the address assigned to this node. Nothing is sent to the provider, so the current
+ * assignment remains. */
 void reconcile_release(struct reconcile_state *r);
-/* Reads a wanted address at once and then often, because another node might have assigned it. */
+/* If the address should be on this node, polls its assignment at once and then at short intervals. Use this
+ * when another node might have assigned the address to itself. */
 void reconcile_force_recheck(struct reconcile_state *r, instant now);
 struct reconcile_step reconcile_next_step(const struct reconcile_state *r);
 /* Records the reply to a request that was sent at `sent`. */
@@ -59,5 +70,5 @@ void reconcile_handle_reply(struct reconcile_state *r, enum cloud_operation oper
                             instant now, const struct cloud_reply *reply);
 /* Returns true if the provider has refused so often that further attempts are pointless. */
 bool reconcile_is_refused(const struct reconcile_state *r);
-/* Returns the error that keeps the address from being read or assigned, or "". */
+/* Returns the latest error from querying or changing the address's assignment, or "". */
 const char *reconcile_error(const struct reconcile_state *r);

@@ -5,6 +5,6 @@
 #include "config/config.h"
 #include "net/cloud/ipc.h"
 
-/* Fills the account and the subject of a request, except for the subject's device. */
+/* Fills `account` and `vip` of a request from the configuration. The caller sets `vip.device`. */
 void cloud_request_from_config(const struct config_resource *config, const char *node,
                                struct cloud_request *ret_request);

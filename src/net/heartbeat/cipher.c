@@ -119,7 +119,8 @@ enum packet_result cipher_decrypt(const struct packet_cipher *s, const uint8_t *
                 return r.failed ? PACKET_TOO_SHORT : PACKET_BAD_MAGIC;
         uint8_t version = reader_get_u8(&r);
         if (!r.failed && version > PACKET_VERSION)
-                /* Checked first, because a later version may have other size limits. */
+                /* The version is checked before the size, because a later version may have other size
+                 * limits. */
                 return PACKET_FUTURE_VERSION;
         if (n < PACKET_HEADER_SIZE + PACKET_TAG_SIZE)
                 return PACKET_TOO_SHORT;

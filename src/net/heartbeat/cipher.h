@@ -18,7 +18,7 @@ struct packet_cipher {
         uint32_t cluster; /* text_hash() of the cluster's name */
         size_t count;
         struct {
-                uint32_t id; /* sent in the header; reveals nothing about the key */
+                uint32_t id; /* Identifies the key in packet headers, without revealing anything about it. */
                 uint8_t key[KEY_BYTES];
         } key[KEYS_MAX];
 };
@@ -29,12 +29,13 @@ void cipher_init(struct packet_cipher *s, const char *cluster, const struct keyr
 /* As cipher_init(), but encrypts with the second key if there is one. This is for peers that may not have the
  * first key yet. */
 void cipher_init_with_second_key(struct packet_cipher *s, const char *cluster, const struct keyring *keys);
-/* Returns whether both have the same cluster and the same keys, in the same order. */
+/* Returns whether the two ciphers have the same cluster and the same keys, in the same order. */
 bool cipher_equal(const struct packet_cipher *a, const struct packet_cipher *b);
 /* Erases the keys from memory. */
 void cipher_wipe(struct packet_cipher *s);
 
-/* Builds the packet for a body of `n` bytes. Returns the number of bytes written, or -EMSGSIZE. */
+/* Encrypts a body of `n` bytes, and writes it to `packet` with the header and the authentication tag. Returns
+ * the number of bytes written, or -EMSGSIZE. */
 int cipher_encrypt(const struct packet_cipher *s, const uint8_t *body, size_t n, uint8_t *packet,
                    size_t size);
 /* As cipher_encrypt(), but with a nonce from the caller, who must never use it again with this key. For

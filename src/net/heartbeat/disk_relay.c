@@ -1,4 +1,5 @@
-/* A medium that passes heartbeats between the transport and the arbiter disk (disk_relay.h). */
+/* Passes heartbeats between the transport and the shared disk that serves as the quorum tiebreaker
+ * (disk_relay.h). */
 #include "net/heartbeat/disk_relay.h"
 
 #include <errno.h>

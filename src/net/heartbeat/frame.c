@@ -4,8 +4,8 @@
 #include <assert.h>
 
 #define FRAME_DELIMITER 0
-/* Longest run of nonzero bytes after one code byte. Its code is 0xff, the only code that does not stand for a
- * zero after the run. */
+/* The longest run of nonzero bytes that one COBS code byte can describe. Such a run has the code 0xff, which,
+ * unlike all other codes, does not imply a zero byte after the run. */
 #define COBS_RUN_MAX 254
 
 /* Adds one byte to a reflected CRC-32 (IEEE 802.3), four bits at a time. */

@@ -13,8 +13,8 @@
 #include <stdint.h>
 
 #define FRAME_CRC_SIZE 4
-/* The maximum size of the frame for a packet of `n` bytes. It adds the CRC, a code byte for every 254 bytes
- * or part thereof, and both delimiters. */
+/* The maximum size of the frame for a packet of `n` bytes. It adds the CRC, a COBS overhead byte for every
+ * 254 bytes or part thereof, and both delimiters. */
 #define FRAME_SIZE(n) ((n) + FRAME_CRC_SIZE + ((n) + FRAME_CRC_SIZE) / 254 + 1 + 2)
 
 /* Writes the frame for a packet of `n` > 0 bytes, and returns its length. `frame` must have room for
@@ -33,7 +33,7 @@ struct frame_reader {
         bool synchronized;
         bool overflowed; /* the current input is longer than any valid frame */
         size_t capacity, n;
-        uint8_t bytes[]; /* capacity `capacity`, of which `n` are used */
+        uint8_t bytes[]; /* Has room for `capacity` bytes, of which `n` are used. */
 };
 
 /* The number of bytes to allocate for a reader of packets of up to `n` bytes. */

@@ -29,9 +29,9 @@ struct keyring {
 /* Generates a random key with the given number. */
 void key_generate(uint32_t number, struct key *ret_key);
 
-/* Changes `keys` by the next of the three steps of a key rotation (see above), and returns a description of
- * that step. The step is inferred from the keys, of which the one with the higher number is the new one.
- * Nodes that are one step apart still have a key in common. */
+/* Performs the next step of a key rotation on `keys`, and returns its description. The steps are: add a new
+ * key, start sending with it, and remove the old key. The current step is inferred from the keys; the new key
+ * has the higher number. Nodes that are one step apart still have a key in common. */
 const char *key_rotate(struct keyring *keys);
 
 /* Reads the key file. Returns 0 or a negative errno, such as -EACCES for unsafe permissions or -EBADMSG for
@@ -44,7 +44,8 @@ int key_save(const char *path, const struct keyring *keys);
 
 void key_wipe(struct keyring *keys);
 
-/* The size of the password that databases and mirrors use among themselves, including the null byte. */
+/* The buffer size, including the NUL, for the password that authenticates database replication and file
+ * mirroring between nodes. */
 #define KEY_PASSWORD_SIZE (2 * KEY_BYTES + 1)
 /* Derives the password for databases and mirrors from the cluster key, as a hexadecimal string. If there are
  * two keys, the older one is used, because some nodes may have only that key during a rotation. */

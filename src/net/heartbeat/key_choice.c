@@ -9,8 +9,8 @@
 void key_choice_on_keys_changed(struct key_choice *c, const struct packet_cipher *seal)
 {
         c->has_first = c->heard && c->key == seal->key[0].id;
-        /* Forget the last trial. It was sent with the previous first key, so its acknowledgment proves
-         * nothing about the new one. */
+        /* Forget the last message that tested the peer for the first key. The first key may be a different
+         * one now, so an acknowledgment of that message would prove nothing. */
         c->trial_seq = 0;
         c->until_trial = 0;
         c->unanswered = 0;
@@ -37,7 +37,7 @@ size_t key_choice_select(struct key_choice *c, const struct packet_cipher *seal,
 {
         if (seal->count < 2 || c->has_first)
                 return 0;
-        /* The peer's key is unknown, so alternate between both. */
+        /* It is not known which key the peer has, so alternate between this node's two keys. */
         if (!c->heard || c->key != seal->key[1].id)
                 return seq % 2;
         if (c->until_trial-- > 0)

@@ -15,19 +15,21 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* One in this many messages (about every 5 s) is sent as a trial with the first key, and is lost if the peer
- * lacks that key. */
+/* While a peer is not known to have this node's preferred (first) key, one in this many messages uses that
+ * key as a trial, about every 5 s. The message is lost if the peer lacks the key. */
 #define KEY_CHOICE_TRIAL_INTERVAL 50
 
-/* The state for one peer. All zeros means that nothing is known about the peer. */
+/* What this node knows about the cluster keys that one peer has. All zeros means that nothing is known about
+ * the peer. */
 struct key_choice {
         bool heard;
-        uint32_t key;         /* ID of the key of the peer's last message */
-        bool has_first;       /* the peer can decrypt packets that use this node's first key */
-        uint32_t trial_seq;   /* sequence number of the last trial message */
-        uint32_t until_trial; /* messages until the next trial */
-        uint32_t echoed;      /* the newest message of this node that the peer has echoed */
-        uint32_t unanswered;  /* messages from the peer since `echoed` last changed */
+        uint32_t key;   /* ID of the key of the peer's last message */
+        bool has_first; /* the peer can decrypt packets that use this node's first key */
+        /* Sequence number of the last message that tested whether the peer has the first key. */
+        uint32_t trial_seq;
+        uint32_t until_trial; /* Number of messages until the first key is tried again. */
+        uint32_t echoed; /* Sequence number of this node's newest message that the peer has acknowledged. */
+        uint32_t unanswered; /* Number of consecutive messages from the peer that acknowledged nothing new. */
 };
 
 /* Must be called when this node's keys have changed. */
@@ -36,5 +38,6 @@ void key_choice_on_keys_changed(struct key_choice *c, const struct packet_cipher
  * `echo` is the sequence number of this process's message that the peer acknowledges in it, or 0 if none. */
 void key_choice_on_message(struct key_choice *c, const struct packet_cipher *seal, uint32_t key,
                            uint32_t echo);
-/* Returns the index into seal->key of the key for message `seq`. */
+/* Selects the key that encrypts message `seq` to this peer. Returns 0 for the first key, or 1 for the
+ * second. */
 size_t key_choice_select(struct key_choice *c, const struct packet_cipher *seal, uint32_t seq);

@@ -4,7 +4,7 @@
  * A medium serves all links of its types (enum link_type in config.h). Links are identified by their index in
  * config.link, which is the same on all nodes. A medium carries opaque bytes, and identifies their sender by
  * its address, its serial line or its place on the disk. This is not proof of the sender, so transport.c
- * authenticates each packet and compares the two.
+ * authenticates each packet and checks that it names the same sender.
  *
  * A medium never blocks. It queues at most one unsent packet per receiver, because a newer packet makes an
  * older one obsolete. A missing address or device is not a fatal error: the medium reports it through
@@ -22,8 +22,9 @@
 
 struct medium;
 
-#define MEDIUM_NODE_SELF (-1) /* in `on_error_change`: this node's own end of the link */
-#define MEDIUM_NODE_NONE (-1) /* in `on_rejected`: the sender is not a node */
+/* The `node` argument of `on_error_change` if the error is at this node's own end of the link. */
+#define MEDIUM_NODE_SELF (-1)
+#define MEDIUM_NODE_NONE (-1) /* The `node` argument of `on_rejected` if the sender is not a cluster node. */
 
 /* Callbacks from the medium, which run in the event loop. They may send packets, but must not free the
  * medium. */
@@ -47,7 +48,7 @@ struct medium_hooks {
         size_t max_size;
 };
 
-/* The operations of one type of medium. */
+/* The operations of one type of heartbeat medium: UDP, serial line or shared disk. */
 struct medium_ops {
         unsigned link_types; /* bit LINK_x is set for each type of link that the medium serves */
         /* Opens all links of node `self` that the medium serves. `config` is used only during the call.
@@ -60,9 +61,9 @@ struct medium_ops {
         /* Sends a packet to a node that shares the link with this node. Returns 0 or a negative errno, which
          * `on_error_change` also reports. */
         int (*send)(struct medium *m, int node, int link, const uint8_t *bytes, size_t n);
-        /* Sends a padded packet for the size test (size_test.h). Errors are not reported, because a link can
-         * fail this test and still carry heartbeats. This member is NULL if the medium does not support the
-         * test. */
+        /* Sends a padded packet to test whether the link carries large packets (size_test.h). Errors are not
+         * reported, because a link can fail this test and still carry heartbeats. This member is NULL if the
+         * medium does not support the test. */
         void (*send_test)(struct medium *m, int node, int link, const uint8_t *bytes, size_t n);
         /* Returns the current error of sending to `node` on the link: 0 or a negative errno. */
         int (*error)(const struct medium *m, int node, int link);
@@ -75,4 +76,4 @@ struct medium {
 };
 
 extern const struct medium_ops medium_udp, medium_serial;
-extern const struct medium_ops medium_disk_relay; /* see disk_relay.h */
+extern const struct medium_ops medium_disk_relay; /* Heartbeats over the shared quorum disk (disk_relay.h). */

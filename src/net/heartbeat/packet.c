@@ -28,7 +28,8 @@ enum { BALLOT_FLAG_REPLY = 1U << 0, BALLOT_FLAG_GRANTED = 1U << 1, BALLOT_FLAGS_
 /* Flags in the upper four bits of the state byte in SECTION_REPLICA_REPORTS. */
 enum {
         REPLICA_FLAG_PRIMARY_EXITED = 1U << 6,
-        REPLICA_FLAG_HAS_REQUEST = 1U << 7, /* a request follows */
+        /* The fields `requested`, `serial` and `epoch` of struct replica_report follow. */
+        REPLICA_FLAG_HAS_REQUEST = 1U << 7,
 };
 
 static const char *const result_names[PACKET_RESULT_COUNT] = {

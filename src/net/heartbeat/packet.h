@@ -24,40 +24,42 @@
 /* The reasons for rejecting a packet, roughly in the order in which they are checked. */
 enum packet_result {
         PACKET_ACCEPTED,
-        PACKET_UNKNOWN_ADDRESS,  /* from an address that no node has on this link */
-        PACKET_NOISE,            /* bytes on a serial line that are not a valid frame */
-        PACKET_TOO_SHORT,        /* shorter than any valid packet */
-        PACKET_TOO_LONG,         /* longer than any valid packet */
-        PACKET_BAD_MAGIC,        /* does not begin like a haven packet */
-        PACKET_FUTURE_VERSION,   /* from a later release, in a format that this one cannot read */
-        PACKET_OTHER_CLUSTER,    /* names another cluster */
-        PACKET_UNKNOWN_KEY,      /* uses a key that is not in this node's key file */
-        PACKET_AUTH_FAILED,      /* authentication failed: modified in transit, or forged */
-        PACKET_BAD_LENGTH,       /* truncated, or longer than its length fields say */
-        PACKET_BAD_VALUE,        /* a value is out of range */
-        PACKET_BAD_DOCUMENT,     /* the replicated state in it cannot be decoded */
-        PACKET_UNKNOWN_SECTION,  /* has a required section that this release does not know */
-        PACKET_OTHER_MEMBERSHIP, /* the sender has other members, and its node indices do not match */
-        PACKET_FROM_SELF,        /* this node's own packet, reflected */
-        PACKET_UNKNOWN_SENDER,   /* from a node that the configuration does not have */
-        PACKET_WRONG_SENDER,     /* created by one node, but sent from the address of another */
-        PACKET_NOT_FOR_US,       /* meant for another node */
-        PACKET_OLD_INCARNATION,  /* from before the sender's last start, or the sender lost its state */
-        PACKET_REPLAYED,         /* not newer than an earlier packet on that link */
+        PACKET_UNKNOWN_ADDRESS, /* from an address that no node has on this link */
+        PACKET_NOISE,           /* bytes on a serial line that are not a valid frame */
+        PACKET_TOO_SHORT,       /* shorter than any valid packet */
+        PACKET_TOO_LONG,        /* longer than any valid packet */
+        PACKET_BAD_MAGIC,       /* does not begin like a haven packet */
+        PACKET_FUTURE_VERSION,  /* from a later release, in a format that this one cannot read */
+        PACKET_OTHER_CLUSTER,   /* names another cluster */
+        PACKET_UNKNOWN_KEY,     /* uses a key that is not in this node's key file */
+        PACKET_AUTH_FAILED,     /* authentication failed: modified in transit, or forged */
+        PACKET_BAD_LENGTH,      /* truncated, or longer than its length fields say */
+        PACKET_BAD_VALUE,       /* a value is out of range */
+        PACKET_BAD_DOCUMENT,    /* the replicated state in it cannot be decoded */
+        PACKET_UNKNOWN_SECTION, /* has a required section that this release does not know */
+        /* The sender is configured with a different list of nodes, so its node indices do not match. */
+        PACKET_OTHER_MEMBERSHIP,
+        PACKET_FROM_SELF,      /* This node's own packet has come back to it. */
+        PACKET_UNKNOWN_SENDER, /* from a node that the configuration does not have */
+        PACKET_WRONG_SENDER,   /* created by one node, but sent from the address of another */
+        PACKET_NOT_FOR_US,     /* meant for another node */
+        /* The packet predates the sender's last restart, or the sender has lost its persistent state. */
+        PACKET_OLD_INCARNATION,
+        PACKET_REPLAYED, /* not newer than an earlier packet on that link */
         PACKET_RESULT_COUNT,
 };
 
-/* Returns a short description for operators, such as "broken seal". */
+/* Returns a short description of the result for operators, such as "unknown key". */
 const char *packet_result_name(enum packet_result refusal);
 
 /* Encodes the body of a message. Returns the number of bytes written, or -EMSGSIZE. */
 int packet_encode(const struct message *m, uint8_t *body, size_t size);
 
-/* Appends a post to an encoded body of `n` bytes in a buffer of `size` bytes. A post is extra data, such as
- * alert state, that travels with a heartbeat but is not passed to the cluster state machine. Returns the new
- * length, or `n` if the post does not fit. */
+/* Appends piggybacked data (`post`) to an encoded body of `n` bytes in a buffer of `size` bytes. Such data,
+ * for example alert state, travels with a heartbeat but is not passed to the cluster state machine. Returns
+ * the new length, or `n` if the data does not fit. */
 size_t packet_append_piggyback(uint8_t *body, size_t n, size_t size, const uint8_t *post, size_t post_n);
-/* Returns the post in a body that packet_decode() has accepted, or NULL if it has none. */
+/* Returns the piggybacked data in a body that packet_decode() has accepted, or NULL if it has none. */
 const uint8_t *packet_find_piggyback(const uint8_t *body, size_t n, size_t *ret_n);
 
 /* Decodes a body that cipher_decrypt() has authenticated. *ret_message is valid only if the result is

@@ -10,7 +10,9 @@ enum {
         GROUP_FLAG_DEGRADED = 1U << 4,
         GROUP_FLAG_START_FAILED = 1U << 5,
         GROUP_FLAG_ADDRESS_CONFLICT = 1U << 6,
-        GROUP_FLAG_HAS_SEALED_EPOCH = 1U << 7, /* `sealed` follows; otherwise it equals `epoch` */
+        /* The highest epoch that the node will never start again (group_report.sealed) is encoded too.
+         * Without this flag, it equals group_report.epoch. */
+        GROUP_FLAG_HAS_SEALED_EPOCH = 1U << 7,
 };
 
 void packet_put_group_reports(struct writer *w, const struct message *m)

@@ -26,16 +26,16 @@
 enum replay_window_result {
         WINDOW_NEW,             /* newer than every earlier packet from this sender */
         WINDOW_DUPLICATE,       /* new on this link, but another link has delivered it or a newer one */
-        WINDOW_OLD_INCARNATION, /* from an incarnation that a later one has replaced */
+        WINDOW_OLD_INCARNATION, /* From an earlier run of the sender, which has restarted since. */
         WINDOW_REPLAYED,        /* not newer than the last packet on this link, or too far behind */
 };
 
 struct replay_window {
         bool heard;
-        struct incarnation incarnation; /* the sender's newest incarnation */
-        uint32_t seq;                   /* sequence number of its newest message */
+        struct incarnation incarnation; /* The latest known run of the sender's haven-core. */
+        uint32_t seq;                   /* sequence number of the sender's newest message */
         struct {
-                bool heard; /* a packet of the incarnation `incarnation` has arrived on this link */
+                bool heard; /* A packet from the sender's latest run has arrived on this link. */
                 uint32_t seq;
         } link[WINDOW_LINKS_MAX];
 };
@@ -44,6 +44,7 @@ struct replay_window {
  * behind its newest message. */
 bool replay_window_is_recent(const struct replay_window *w, struct incarnation of, uint32_t seq);
 
-/* Classifies an authenticated packet, and records it if it is new or a copy. */
+/* Classifies an authenticated packet as new, duplicate or replayed. Records its sequence number unless it is
+ * rejected. */
 enum replay_window_result replay_window_update(struct replay_window *w, unsigned link, struct incarnation of,
                                                uint32_t seq);

@@ -43,11 +43,14 @@ struct serial_line {
         /* While the device is closed, fires to retry the open. While it is open, fires when the next frame
          * may be sent. */
         uv_timer_t timer;
-        instant idle_at;  /* when everything that was written will have been transmitted */
-        size_t next_size; /* length of `next`, the newest packet that is not framed yet; 0: none */
+        instant idle_at; /* when everything that was written will have been transmitted */
+        /* Length of the packet in `next`, which is waiting to be sent, or 0 if there is none. */
+        size_t next_size;
         size_t frame_n, frame_written;
-        uint8_t *next;  /* hooks.most bytes */
-        uint8_t *frame; /* FRAME_SIZE(hooks.most) bytes */
+        /* The newest packet that is waiting to be sent. The buffer has hooks.max_size bytes. */
+        uint8_t *next;
+        /* The frame that is being written. The buffer has FRAME_SIZE(hooks.max_size) bytes. */
+        uint8_t *frame;
         struct frame_reader *reader;
 };
 
@@ -55,7 +58,7 @@ struct serial_links {
         struct medium medium;
         uv_loop_t *loop;
         struct medium_hooks hooks;
-        int handles; /* open handles; this structure is freed when the last one closes */
+        int handles; /* open libuv handles; this structure is freed when the last one closes */
         bool freed;
         size_t line_count;
         struct serial_line line[LINKS_MAX * NODES_MAX];
@@ -114,7 +117,8 @@ static bool is_output_drained(const struct serial_line *l)
 
 static void on_port_ready(uv_poll_t *poll, int status, int events);
 
-/* Writes as much as may be written now, and schedules the rest. */
+/* Continues writing the current frame, and starts the next one if the line is idle. Arms the poll handle or
+ * the timer for whatever remains. */
 static void send_pending_frame(struct serial_line *l)
 {
         instant now = instant_now();
@@ -241,7 +245,7 @@ static int port_open(struct serial_line *l, int fd)
         l->links->handles++;
         l->port = p;
         error = uv_poll_start(&p->poll, UV_READABLE, on_port_ready);
-        assert(error == 0); /* It fails only for a handle that is closing. */
+        assert(error == 0); /* uv_poll_start() fails only for a handle that is closing. */
         return 0;
 }
 

@@ -27,8 +27,8 @@ bool size_test_next_section(struct size_test *t, instant now, uint16_t padding,
 {
         bool request = padding > 0 && request_is_due(t, now);
 
-        /* Never put the section into two heartbeats in a row. A heartbeat with this section carries no
-         * piggybacked data, which must still get its turn. */
+        /* Never put the size test section into two heartbeats in a row. The section displaces the piggybacked
+         * data, which would otherwise never be sent. */
         t->in_last_heartbeat = !t->in_last_heartbeat && (request || t->pending_padding);
         if (!t->in_last_heartbeat)
                 return false;

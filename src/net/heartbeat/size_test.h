@@ -19,12 +19,14 @@
 
 struct transport;
 
-/* The tests between this node and one other node. All zeros is the initial state. */
+/* The state of the large-packet tests between this node and one other node. All zeros is the initial
+ * state. */
 struct size_test {
-        struct incarnation peer;  /* the peer's incarnation, to which the other fields refer */
+        /* The peer's current run. All other fields are reset when the peer restarts. */
+        struct incarnation peer;
         instant requested;        /* when this node last requested a test */
-        bool announced;           /* the peer has answered that request */
-        bool in_last_heartbeat;   /* the previous heartbeat to the peer had a section */
+        bool announced;           /* The peer has announced a test packet since this node's last request. */
+        bool in_last_heartbeat;   /* the previous heartbeat to the peer had a size test section */
         uint16_t pending_padding; /* the padding that the peer has requested; 0: no open request */
         struct {
                 uint8_t missed; /* test packets in a row that were announced and have not arrived */
@@ -37,9 +39,9 @@ struct size_test_section {
         uint16_t announcement;
 };
 
-/* Decides whether the next heartbeat to the peer must request or announce a test. If so, fills in
- * *ret_section and returns true. `padding` is the number of extra bytes that this node wants tested, or 0 for
- * no test. */
+/* Decides whether the next heartbeat to the peer must request or announce a large-packet test. If so, fills
+ * in *ret_section and returns true. `padding` is the number of extra bytes that this node wants tested, or 0
+ * for no test. */
 bool size_test_next_section(struct size_test *t, instant now, uint16_t padding,
                             struct size_test_section *ret_section);
 /* size_test_append_section() appends the section to a heartbeat, and size_test_append_padding() appends the
@@ -48,9 +50,9 @@ bool size_test_next_section(struct size_test *t, instant now, uint16_t padding,
 size_t size_test_append_section(uint8_t *body, size_t n, const struct size_test_section *section);
 size_t size_test_append_padding(uint8_t *body, size_t n, uint16_t padding);
 
-/* Returns whether a decoded body is a test packet. */
+/* Returns whether a decoded body is a padded packet that tests the link's size limit. */
 bool size_test_is_padded(const uint8_t *body, size_t n);
-/* Records that a test packet has arrived on the link. */
+/* Records that a large test packet has arrived on the link. */
 void size_test_record_success(struct size_test *t, int link);
 /* Processes the size test section in a heartbeat from the peer. A heartbeat is sent on every link, and this
  * function must be called for each link on which it was accepted. */

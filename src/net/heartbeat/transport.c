@@ -23,7 +23,8 @@ static const struct medium_ops *const medium_types[] = {&medium_udp, &medium_ser
 
 struct transport_peer {
         struct replay_window window;
-        instant logged_at[PACKET_RESULT_COUNT]; /* when each reason was last reported */
+        /* When a rejected packet was last logged, for each rejection reason. */
+        instant logged_at[PACKET_RESULT_COUNT];
         struct transport_link_stats link[LINKS_MAX];
         struct key_choice key;
         struct size_test size_test;
@@ -45,18 +46,22 @@ struct transport {
         uint32_t id[NODES_MAX]; /* text_hash() of each node's name */
         char cluster[NAME_SIZE];
         struct packet_cipher cipher;
-        /* as `cipher`, but with the second key first, for peers that lack the first */
+        /* Like `cipher`, but encrypts with the second key. Used during a key rotation for peers that lack the
+         * first key. */
         struct packet_cipher second_cipher;
         struct incarnation own; /* the incarnation of this node's outgoing messages */
         struct transport_peer peer[NODES_MAX];
         instant unknown_logged_at;
-        uint16_t test_padding; /* 0: this node requests no size tests */
+        /* The padding in bytes with which this node asks peers to test the links, or 0 for no tests
+         * (size_test.h). */
+        uint16_t test_padding;
         struct transport_packet_counter counter[PACKET_RESULT_COUNT];
         struct message in;
         size_t body_n;
         uint8_t body[PACKET_BODY_MAX];
         uint8_t packet[PACKET_MAX];
-        uint8_t extended[PACKET_MAX]; /* the same packet with piggybacked data or a size test */
+        /* A variant of `packet` that also has piggybacked data or a size test section. */
+        uint8_t extended[PACKET_MAX];
 };
 
 /* --- Receiving --- */
@@ -115,7 +120,8 @@ static enum packet_result check_sender_and_receiver(const struct transport *t, s
         enum packet_result why = check_node_indices(t, m, node);
 
         if (why != PACKET_ACCEPTED && m->members != t->members)
-                return PACKET_OTHER_MEMBERSHIP; /* The sender's node indices are meaningless here. */
+                /* The sender has a different list of nodes, so its node indices mean nothing to this node. */
+                return PACKET_OTHER_MEMBERSHIP;
         return why;
 }
 
@@ -346,8 +352,8 @@ static bool is_link_shared(const struct transport *t, int node, int link)
         return t->link[link].peers & 1U << node;
 }
 
-/* Builds the packet with piggybacked data in t->laden, and returns its length. Returns 0 if there is no such
- * data, or if it does not fit. */
+/* Builds the packet with piggybacked data in t->extended, and returns its length. Returns 0 if there is no
+ * such data, or if it does not fit. */
 static size_t build_piggyback_packet(struct transport *t, int node, const struct packet_cipher *seal,
                                      uint8_t *body, size_t n)
 {
@@ -378,8 +384,8 @@ static void send_test_packets(struct transport *t, int node, const struct packet
         }
 }
 
-/* Returns whether the heartbeat gets a size test section. A heartbeat with the replicated state gets none,
- * because it might itself be too large for the link. */
+/* Returns true if this heartbeat should request or announce a large-packet test (size_test.h). A heartbeat
+ * that carries the replicated state never does, because it might itself be too large for the link. */
 static bool plan_size_test(struct transport *t, int node, const struct message *m,
                            struct size_test_section *ret_section)
 {
@@ -389,8 +395,9 @@ static bool plan_size_test(struct transport *t, int node, const struct message *
 
 int transport_send(struct transport *t, int node, const struct message *message)
 {
-        uint8_t body[PACKET_BODY_MAX]; /* Not t->body, because the caller may be a hook that is reading it. */
-        int result = -ENETUNREACH;     /* the result if no link is shared with the node */
+        /* Do not use t->body, because the caller may be a receive hook that is still reading it. */
+        uint8_t body[PACKET_BODY_MAX];
+        int result = -ENETUNREACH; /* the result if no link is shared with the node */
 
         int length = packet_encode(message, body, sizeof(body));
         assert(length > 0); /* PACKET_BODY_MAX is large enough for any message. */

@@ -19,15 +19,16 @@
 struct transport;
 struct medium;
 
-/* Maximum size of the data that is piggybacked on a heartbeat (a post). Both together usually fit into one
- * Ethernet frame. */
+/* Maximum size of the data that is piggybacked on a heartbeat. The heartbeat and the data together usually
+ * fit into one Ethernet frame. */
 #define PIGGYBACK_SIZE_MAX 1200
 
 /* Callbacks, of which all but `on_message` may be NULL. They may send messages, but must not free the
  * transport. */
 struct transport_hooks {
-        /* The first copy of a message has arrived. `m` is valid until the hook returns. `received` is read
-         * from the clock after the packet was read. */
+        /* A new message has arrived. Messages are sent on every link, and only the first copy is delivered
+         * here. `m` is valid until the hook returns. `received` is read from the clock after the packet was
+         * read. */
         void (*on_message)(void *user, const struct message *m, int link, instant received);
         /* Another copy of a message has arrived on another link, which shows only that the link works. */
         void (*on_duplicate)(void *user, int node, int link, instant received);
@@ -54,7 +55,9 @@ struct transport_hooks {
 
 struct transport_packet_counter {
         uint64_t count;
-        struct ip from; /* source of the last such packet; family 0: its link has no addresses */
+        /* The source address of the last packet counted here. The family is 0 if its link has no IP
+         * addresses. */
+        struct ip from;
         int link;
         instant at;
 };
@@ -75,7 +78,8 @@ int transport_new(uv_loop_t *loop, const struct config *config, int self, const 
  * memory. */
 void transport_free(struct transport *t);
 
-/* Returns the medium of the arbiter disk (disk_relay.h), or NULL if there is no such link. */
+/* Returns the medium that carries heartbeats over the shared quorum disk (disk_relay.h), or NULL if there is
+ * no such link. */
 struct medium *transport_get_disk_relay(struct transport *t);
 
 /* Replaces the keys at run time. Returns false if they are unchanged. */

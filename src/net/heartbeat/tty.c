@@ -109,7 +109,8 @@ static int set_raw_mode(int fd, speed_t speed)
         /* No hangup on close, which could reset an attached device. */
         t.c_cflag &= ~(CRTSCTS | HUPCL | CSTOPB);
         t.c_iflag |= IGNBRK;
-        t.c_cc[VMIN] = 1; /* An empty read then gives EAGAIN, so that 0 means a hangup. */
+        /* With VMIN = 1, a read without data fails with EAGAIN, so a result of 0 always means a hangup. */
+        t.c_cc[VMIN] = 1;
         t.c_cc[VTIME] = 0;
         if (cfsetispeed(&t, speed) == -1 || cfsetospeed(&t, speed) == -1 || tcsetattr(fd, TCSANOW, &t) == -1)
                 return -errno;

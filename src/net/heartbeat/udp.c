@@ -30,7 +30,7 @@
 #define PACKETS_PER_ITERATION 8
 
 struct udp_peer {
-        struct ip ip; /* family 0: the node is not on this link */
+        struct ip ip; /* The peer's address on this link. The family is 0 if the peer is not on the link. */
         struct sockaddr_storage to;
         socklen_t to_size;
         int error;
@@ -52,9 +52,10 @@ struct udp_link {
         int index; /* index in config.link */
         struct udp_endpoint endpoint;
         bool open; /* false: the sockets could not be opened yet */
-        /* indexed by peer; multicast and broadcast use only this node's entry */
+        /* For unicast, one socket per peer, indexed by node. A multicast or broadcast link has a single
+         * socket, at this node's index. */
         struct link_socket *socket[NODES_MAX];
-        int error; /* error of this node's own end */
+        int error; /* A local error that affects the whole link, as a negative errno, or 0. */
         struct udp_peer peer[NODES_MAX];
 };
 
@@ -66,9 +67,9 @@ struct udp_links {
         int node_count;
         struct udp_link link[LINKS_MAX]; /* indexed like config.link */
         uv_timer_t retry;
-        int handles; /* open handles; this structure is freed when the last one closes */
+        int handles; /* open libuv handles; this structure is freed when the last one closes */
         bool freed;
-        uint8_t buffer[]; /* hooks.max_size + 1 bytes */
+        uint8_t buffer[]; /* The receive buffer, of hooks.max_size + 1 bytes. */
 };
 
 /* --- Error state of each direction --- */
@@ -119,8 +120,8 @@ static void handle_icmp_error(struct udp_link *l, const struct ip *to, const str
                 hooks->on_unreachable(hooks->user, node, l->index);
 }
 
-/* Reads one entry of the error queue, and returns false if the queue is empty. Unlike the socket's pending
- * error, the entry names the packet's destination (ip(7), IP_RECVERR). */
+/* Reads one entry of the socket's error queue, and returns false if the queue is empty. Unlike the socket's
+ * pending error, the entry names the packet's destination (ip(7), IP_RECVERR). */
 static bool read_queued_error(const struct link_socket *d)
 {
         struct sockaddr_storage to;
@@ -188,7 +189,8 @@ static bool read_packet(const struct link_socket *d)
 
 /* Handles a readable socket. Several packets are read per call, because a busy haven-core has long event loop
  * iterations and sends many messages in each. If it read only one packet per iteration, the replies would
- * pile up. It would eventually read them only after the lease that they renew has expired. */
+ * pile up. The replies renew this node's lease, so the growing delay would eventually let the lease
+ * expire. */
 static void on_readable(uv_poll_t *poll, int status, int events)
 {
         const struct link_socket *d = poll->data;
@@ -197,7 +199,7 @@ static void on_readable(uv_poll_t *poll, int status, int events)
                 drain_error_queue(d);
         for (int i = 0; i < PACKETS_PER_ITERATION && !d->closed && read_packet(d); i++)
                 ;
-        /* libuv stops polling after POLLERR, which the error queue raises. */
+        /* Restart polling. A queued ICMP error raises POLLERR, after which libuv stops polling the socket. */
         if (status < 0 && !d->closed)
                 uv_poll_start(poll, UV_READABLE, on_readable);
 }
@@ -229,7 +231,7 @@ static int start_polling_socket(struct udp_link *l, int fd, struct link_socket *
         d->poll.data = d;
         l->links->handles++;
         error = uv_poll_start(&d->poll, UV_READABLE, on_readable);
-        assert(error == 0); /* It fails only for a handle that is closing. */
+        assert(error == 0); /* uv_poll_start() fails only for a handle that is closing. */
         *ret_door = d;
         return 0;
 }
@@ -391,14 +393,15 @@ static void udp_free(struct medium *m)
 
 /* --- Sending --- */
 
-/* Sends one packet. Returns 0, or a negative errno that concerns this packet. */
+/* Sends one packet. Returns 0, or a negative errno. ICMP errors caused by earlier packets are not returned
+ * here. */
 static int send_to_peer(int fd, const struct udp_peer *p, const uint8_t *bytes, size_t n)
 {
         const struct sockaddr *to = (const struct sockaddr *)&p->to;
 
-        /* Try twice. The first sendto() can fail only to report an ICMP error for an earlier packet, and this
-         * packet is then not sent. That error is not lost: it is also in the socket's error queue, from which
-         * on_readable() attributes it to the right peer. */
+        /* Try twice. The first sendto() may fail merely to report an ICMP error for an earlier packet, and
+         * this packet is then not sent. That error is not lost: it is also in the socket's error queue, from
+         * which on_readable() attributes it to the right peer. */
         if (sendto(fd, bytes, n, MSG_NOSIGNAL, to, p->to_size) != -1)
                 return 0;
         if (sendto(fd, bytes, n, MSG_NOSIGNAL, to, p->to_size) != -1)

@@ -13,7 +13,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-/* Class selector 6, network control (RFC 4594, section 3.2), which routers and switches drop last. */
+/* The DSCP marking of heartbeats: class selector 6, network control (RFC 4594, section 3.2), which routers
+ * and switches drop last. */
 #define TRAFFIC_CLASS 0xc0
 /* The highest priority that needs no privilege (socket(7)). It must be set after IP_TOS, which also changes
  * the priority. */
@@ -74,8 +75,8 @@ static bool needs_interface(const struct ip *ip)
         return ip->family == AF_INET6 && ip_is_link_local(ip);
 }
 
-/* Binds a unicast socket. A link-local address is bound together with its interface, which then also applies
- * to the peers' addresses (ipv6(7), sin6_scope_id). */
+/* Binds a unicast socket. A link-local address is bound together with its interface, and the peers'
+ * link-local addresses are then reached through that interface too (ipv6(7), sin6_scope_id). */
 static int prepare_unicast(int fd, const struct udp_endpoint *p)
 {
         bool v6 = p->local.family == AF_INET6;
@@ -201,8 +202,8 @@ int udp_sockets_open(const struct udp_endpoint *p, int *fds, int n)
         return error;
 }
 
-/* Each packet names its source address, because the kernel would otherwise use the first address of the
- * interface. */
+/* The source address is set explicitly for each packet, because the kernel would otherwise use the first
+ * address of the interface. */
 int udp_socket_send_to_all(int fd, const struct udp_endpoint *p, const uint8_t *bytes, size_t n)
 {
         struct sockaddr_storage to;

@@ -28,8 +28,7 @@ struct udp_endpoint {
  * -EADDRNOTAVAIL or -ENODEV. */
 int udp_sockets_open(const struct udp_endpoint *p, int *fds, int n);
 
-/* Sends a packet to the multicast group or broadcast address. Returns 0, or a negative errno that concerns
- * this packet. */
+/* Sends a packet to the multicast group or broadcast address. Returns 0, or a negative errno. */
 int udp_socket_send_to_all(int fd, const struct udp_endpoint *p, const uint8_t *bytes, size_t n);
 
 /* Returns whether the socket is bound to an interface that no longer has this node's link-local address. A

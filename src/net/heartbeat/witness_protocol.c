@@ -17,8 +17,8 @@
 #define REPLY_STATE_LOST     4U
 #define REPLY_STATE_OUTDATED 8U
 
-/* The fixed part is followed by fields (base/bytes.h). An unknown field is skipped, unless its tag has the
- * bit FIELD_REQUIRED. */
+/* The tags of the optional fields (base/bytes.h) that follow the fixed part of a witness packet. An unknown
+ * field is skipped, unless its tag has the bit FIELD_REQUIRED. */
 #define FIELD_DOCUMENT      1
 #define FIELD_WATERMARK     2
 #define FIELD_STORAGE_ERROR 3

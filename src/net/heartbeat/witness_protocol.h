@@ -16,12 +16,13 @@
  * "CLUSTER/witness", which cannot be the name of any cluster. */
 const char *witness_key_context(const char *cluster, char name[static WITNESS_KEY_CONTEXT_SIZE]);
 
-/* Both encoders return the number of bytes written, or -EMSGSIZE. */
+/* These functions encode a request to the witness or its reply. They return the number of bytes written, or
+ * -EMSGSIZE. */
 int witness_request_encode(const struct witness_request *q, uint8_t *body, size_t size);
 int witness_reply_encode(const struct witness_reply *a, uint8_t *body, size_t size);
 
-/* The output of both decoders is valid only if they return PACKET_ACCEPTED. Its `document` points into
- * `body`. */
+/* These functions decode a request to the witness or its reply. The output is valid only if the result is
+ * PACKET_ACCEPTED. Its member `document`, the encoded replicated state, points into `body`. */
 enum packet_result witness_request_decode(const uint8_t *body, size_t n,
                                           struct witness_request *ret_question);
 enum packet_result witness_reply_decode(const uint8_t *body, size_t n, struct witness_reply *ret_answer);

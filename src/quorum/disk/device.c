@@ -14,8 +14,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* How often a node's records are reread while they are torn (partly written) and still changing. No haven
- * node writes fast enough to disturb this many reads in a row. */
+/* The maximum number of times that a node's vote records are reread while they are torn (partly written) and
+ * still changing. No haven node writes fast enough to disturb this many reads in a row. */
 #define REREADS_MAX 16
 
 /* --- Opening --- */

@@ -1,4 +1,4 @@
-/* Block I/O on the arbiter disk, which is a shared device or file.
+/* Block I/O on the arbiter disk, the shared device or file that serves as the quorum tiebreaker.
  *
  * These functions block for as long as the disk takes. They are for helper processes such as haven-disk and
  * for `haven disk`, and must never be called in haven-core. I/O bypasses the page cache (O_DIRECT) if the
@@ -16,7 +16,9 @@
 struct disk_device {
         int fd;
         bool block_device;
-        bool direct;    /* If false, I/O uses the page cache and is coherent only within this machine. */
+        /* True if O_DIRECT is in use. Otherwise I/O goes through the page cache, and is coherent only within
+         * this machine. */
+        bool direct;
         uint64_t bytes; /* Size of the device or file. */
 };
 
@@ -37,9 +39,9 @@ int disk_device_write(const struct disk_device *a, uint64_t at, const uint8_t *b
 int disk_device_verify_header(const struct disk_device *a, const char *cluster, uint8_t node_count,
                               struct disk_header *ret_header, char why[static DISK_ERROR_SIZE]);
 
-/* Reads a consistent snapshot of both records of `node`. `bytes` must hold 2 * DISK_RECORD_SIZE bytes, and
- * `ret_n` receives the two lengths. Returns 0 or a negative errno, which is -EAGAIN if the records kept
- * changing during the reads. */
+/* Reads a consistent snapshot of the two vote records that `node` writes alternately. `bytes` must hold 2 *
+ * DISK_RECORD_SIZE bytes, and `ret_n` receives the two lengths. Returns 0 or a negative errno, which is
+ * -EAGAIN if the records kept changing during the reads. */
 int disk_device_read_records(const struct disk_device *a, const struct disk_header *h, uint8_t node,
                              uint8_t *bytes, size_t ret_n[static 2]);
 /* Reads the message from node `from` to node `to`, and stores its length in `ret_n`. Returns 0 or a negative

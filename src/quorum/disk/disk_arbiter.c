@@ -1,5 +1,5 @@
-/* The haven-core side of the disk arbiter. It supervises the helper process haven-disk and passes it the
- * voter's operations, one at a time, through shared memory. */
+/* The haven-core side of the disk arbiter. It supervises the helper process haven-disk and passes it the disk
+ * operations of the voting algorithm (voter.h), one at a time, through shared memory. */
 #include "quorum/disk/disk_arbiter.h"
 
 #include "base/child/supervised.h"
@@ -40,10 +40,11 @@ struct disk {
         struct disk_voter voter;
 
         enum disk_phase phase;
-        struct supervised helper; /* haven-disk. */
+        struct supervised helper; /* The haven-disk process, which performs the I/O. */
         uv_timer_t *timer;
         uint32_t number; /* Sequence number of the current or last operation. */
-        instant began;   /* Start time of that operation, or of the process. */
+        /* When the latest disk operation began or, before the first one, when haven-disk was started. */
+        instant began;
         bool healthy, reported, started;
         enum disk_fault fault; /* Why the disk does not work. */
         /* The latest request asked for a vote or a lease renewal, rather than only for monitoring
@@ -60,7 +61,9 @@ struct disk {
         uint8_t message[DISK_NODES_MAX][DISK_MESSAGE_PAYLOAD_MAX];
         uint64_t message_seq;
         uint64_t received_seq[DISK_NODES_MAX];
-        instant message_due; /* Packets wait until this time, so that a burst becomes one write. */
+        /* Outgoing heartbeat packets are held until this time, so that a burst of them needs only one disk
+         * operation. */
+        instant message_due;
 };
 
 static void schedule_next_operation(struct disk *d);
@@ -134,7 +137,7 @@ static void start_helper(void *user)
         d->shared->test_error = 0;
         d->phase = DISK_STARTING;
         d->began = instant_now();
-        /* Reset the voter, to discard any operation that the previous process did not finish. */
+        /* Reset the voting state, to discard any operation that the previous haven-disk did not finish. */
         disk_voter_init(&d->voter, d->setup.self, d->setup.node_count, d->setup.writer, d->setup.interval,
                         d->began);
         int error = spawn_helper(d);
@@ -266,8 +269,8 @@ static void decode_newest_records(struct disk *d, struct voter_result *r)
         }
 }
 
-/* Returns true if one of this node's records is still authenticated with a key that is being retired. No node
- * could read that record once the key is removed. */
+/* Returns true if one of this node's records on the disk is still authenticated with a key that is being
+ * retired. No node could read that record once the key is removed. */
 static bool own_record_uses_old_key(const struct disk *d)
 {
         const struct disk_shared_memory *x = d->shared;

@@ -1,5 +1,6 @@
-/* haven-core's interface to the disk arbiter. It passes requests (struct arbiter_request) to the disk,
- * returns the answers, and carries packets ("mail") between nodes.
+/* haven-core's interface to the disk arbiter, a shared disk that serves as the quorum tiebreaker. It passes
+ * requests (struct arbiter_request) to the disk, returns the answers, and carries heartbeat packets between
+ * nodes.
  *
  * This module runs the voting algorithm (voter.h), and the helper process haven-disk does the I/O. No
  * function here waits for the disk. If the disk hangs, requests stay unanswered, and the status reports that
@@ -24,7 +25,7 @@ struct disk_setup {
         uint8_t self;
         uint8_t node_count;
         struct incarnation writer;
-        span interval; /* Time between reads in normal operation. */
+        span interval; /* Time between reads of the disk in normal operation. */
         struct disk_keys keys;
         /* The callbacks may call disk_arbiter_submit_request() and disk_arbiter_send_packet(), but not
          * disk_arbiter_free().
@@ -51,14 +52,15 @@ uint8_t disk_arbiter_slot_count(const struct disk *d);
 /* Frees the arbiter, after which no callback is called. haven-disk exits once its current write has
  * finished. */
 void disk_arbiter_free(struct disk *d);
-/* Changes the time between reads. */
+/* Changes how often the arbiter disk is read. */
 void disk_arbiter_set_interval(struct disk *d, span interval);
 
 /* Replaces the keys. The first key authenticates new records, and all keys are accepted when reading. This
  * node's records on the disk are rewritten with the first key. */
 void disk_arbiter_set_keys(struct disk *d, const struct disk_keys *keys);
 
-/* Submits a request. It replaces an earlier request that has not been started yet. */
+/* Submits a request to the arbiter disk, such as for its vote or a lease renewal. It replaces an earlier
+ * request that has not been started yet. */
 void disk_arbiter_submit_request(struct disk *d, const struct arbiter_request *question);
 /* Queues a packet for node `to`, replacing any packet that has not been written yet. Returns 0, -EMSGSIZE, or
  * -EIO while the disk does not work. */

@@ -195,8 +195,8 @@ size_t disk_record_length(const uint8_t block[static DISK_BLOCK_SIZE])
         return length_from_first_block(block, RECORD_MAGIC, DISK_RECORD_HEADER_SIZE, DISK_RECORD_SIZE);
 }
 
-/* Verifies the authentication tag. The tag was computed before the checksum, so the checksum is zeroed for
- * the comparison. */
+/* Verifies the authentication tag. The checksum field was still zero when the writer computed the tag, so it
+ * is zeroed in a copy of the record first. */
 static bool is_auth_tag_valid(const uint8_t *bytes, size_t n, const struct disk_keys *keys)
 {
         uint8_t copy[DISK_RECORD_SIZE];

@@ -5,7 +5,7 @@
  *     DISK_NODE_AREAS_OFFSET  areas of node 0, 1, ... (index in the replicated state), DISK_NODE_AREA_SIZE bytes each:
  *                             record 0, record 1     the node's ballot or lease renewal; written alternately, so that a
  *                             torn write leaves the previous record intact
- *                             mail to node 0, 1, ... the latest packet for that node (the disk as a heartbeat link)
+ *                             message to node 0, 1, ... the latest packet for that node (the disk as a heartbeat link)
  *
  * All writes are whole blocks of 4096 bytes. A record is valid only if its checksum, its position and the
  * disk's UUID are correct. The checksum detects torn writes. The authentication tag, which is keyed with the
@@ -20,15 +20,18 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define DISK_MAGIC                "HAVENDSK"
-#define DISK_VERSION              1
-#define DISK_BLOCK_SIZE           4096
-#define DISK_UUID_SIZE            16
-#define DISK_CLUSTER_NAME_SIZE    32  /* Size of the cluster name, including the terminating NUL. */
-#define DISK_NODES_MAX            16  /* The most nodes that a configuration may have. */
-#define DISK_RECORD_HEADER_SIZE   256 /* The replicated state follows this header. */
-#define DISK_RECORD_SIZE          (8 * DISK_BLOCK_SIZE) /* Holds the header and the largest replicated state. */
-#define DISK_MESSAGE_SIZE         (8 * DISK_BLOCK_SIZE) /* Holds the header and the largest packet. */
+#define DISK_MAGIC             "HAVENDSK"
+#define DISK_VERSION           1
+#define DISK_BLOCK_SIZE        4096
+#define DISK_UUID_SIZE         16
+#define DISK_CLUSTER_NAME_SIZE 32 /* Size of the cluster name, including the terminating NUL. */
+#define DISK_NODES_MAX         16 /* The most nodes that a configuration may have. */
+/* The size of a vote record's header. The replicated state follows the header. */
+#define DISK_RECORD_HEADER_SIZE 256
+/* The space for one vote record: its header and the largest replicated state. */
+#define DISK_RECORD_SIZE (8 * DISK_BLOCK_SIZE)
+/* The space for one message between nodes: its header and the largest heartbeat packet. */
+#define DISK_MESSAGE_SIZE         (8 * DISK_BLOCK_SIZE)
 #define DISK_MESSAGE_HEADER_SIZE  64
 #define DISK_MESSAGE_PAYLOAD_MAX  (DISK_MESSAGE_SIZE - DISK_MESSAGE_HEADER_SIZE)
 #define DISK_SCRATCH_OFFSET       DISK_BLOCK_SIZE /* A block for test writes, which is never read. */
@@ -52,15 +55,16 @@ enum disk_record_type {
         DISK_RENEWAL,    /* The node is the leader of `term` and renews its lease. */
 };
 
-/* A node's claim on the arbiter's vote. */
+/* The record that a node writes to the arbiter disk to request the disk's vote, or to renew its lease as the
+ * leader. */
 struct disk_record {
         uint8_t node;
         enum disk_record_type kind;
         struct incarnation writer;
         uint64_t seq; /* Increases with every write, also across restarts of the node. */
         uint32_t term;
-        struct version version; /* Version of `document`. */
-        uint64_t written;       /* Seconds since 1970, for information only. */
+        struct version version; /* Version of the replicated state in `document`. */
+        uint64_t written; /* When the record was written, in seconds since 1970, for information only. */
         /* How long the other nodes must wait, after they have seen this record change, before they may
          * override it and take over. Stored in milliseconds, rounded up. 0 means the cluster's failure
          * timeout. */
@@ -72,7 +76,7 @@ struct disk_record {
 
 enum disk_decode_result {
         DISK_OK,
-        DISK_BLANK,        /* Nothing has been written there. */
+        DISK_BLANK,        /* The area of the disk contains only zeros. */
         DISK_FOREIGN_DATA, /* Foreign data, or a record of another disk or node. */
         DISK_NEWER_FORMAT, /* Written by a newer release. */
         DISK_TORN_WRITE,   /* Checksum mismatch: a write was interrupted or is in progress. */
@@ -85,8 +89,8 @@ const char *disk_decode_result_text(enum disk_decode_result refusal);
 const char *disk_decode_result_name(enum disk_decode_result refusal);
 
 /* The keys that authenticate records, derived from the secrets in the key file and the cluster name. The
- * first key is used for writing, and any key is accepted when reading. With zero keys, tags are neither
- * written nor verified (`haven disk show` without a key). */
+ * first key is used for writing, and any key is accepted when reading. With zero keys, authentication tags
+ * are neither written nor verified (`haven disk show` without a key). */
 struct disk_keys {
         size_t count;
         uint8_t key[DISK_KEYS_MAX][DISK_KEY_SIZE];

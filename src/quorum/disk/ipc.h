@@ -2,7 +2,7 @@
  *
  * haven-core fills in the request fields and sends the operation's number over a socket. haven-disk performs
  * the operation, fills in the result fields and sends the number back. The process that last received the
- * number owns the whole structure. The buffers are aligned for O_DIRECT. */
+ * number has exclusive access to the shared memory. The buffers are aligned for O_DIRECT. */
 #pragma once
 
 #include "quorum/disk/device.h"
@@ -19,7 +19,8 @@ enum disk_ipc_state {
         DISK_IPC_DONE, /* Operation `number` has finished. */
 };
 
-/* A message from haven-disk to haven-core. In the other direction, only the number is sent. */
+/* A message from haven-disk to haven-core. In the other direction, only the operation's sequence number is
+ * sent. */
 struct disk_ipc_message {
         uint32_t state;
         uint32_t number;
@@ -38,7 +39,7 @@ struct disk_shared_memory {
         int64_t read_began_us, read_ended_us;          /* CLOCK_BOOTTIME */
         size_t read_n[DISK_NODES_MAX][2];
         size_t inbox_n[DISK_NODES_MAX];
-        /* The write test. */
+        /* The following two fields serve the periodic test of whether the disk is writable. */
         uint8_t test_write; /* Set by haven-core: write the scratch block after a successful read. */
         int32_t test_error; /* Set by haven-disk: 0 or a negative errno. */
 

@@ -37,7 +37,7 @@ struct disk {
         uint8_t slots;
 };
 
-/* Sends a status word to haven-core. Returns false if haven-core has gone away. */
+/* Sends a status message to haven-core. Returns false if haven-core has gone away. */
 static bool send_status(enum disk_ipc_state state, uint32_t number)
 {
         struct disk_ipc_message word = {.state = state, .number = number};

@@ -106,8 +106,8 @@ static bool has_active_leader(const struct disk_voter *v, const struct arbiter_r
         return false;
 }
 
-/* Returns how much longer this node must wait before it may override the records of the other nodes. Each
- * record forbids this for the time `promise_duration` after its last change. This node's own record is
+/* Returns how much longer this node must wait before it may take over from the other nodes. Each node's
+ * record forbids a takeover for the time `promise_duration` after its last change. This node's own record is
  * skipped, because for its own earlier lease the node never has to wait longer than the failure timeout. */
 static span remaining_lease_wait(const struct disk_voter *v, instant now)
 {
@@ -163,8 +163,8 @@ static bool process_own_record(struct disk_voter *v, const struct voter_result *
 
         if (there)
                 track_newest_document(v, r);
-        /* Until this incarnation has written a record, adopt the record on the disk at every read, because
-         * the last write of an earlier incarnation may reach the disk late. */
+        /* Until this run of haven-core has written a record, reload this node's state from the disk at every
+         * read. The last write of the previous run may reach the disk late. */
         if (!v->written) {
                 if (there)
                         restore_from_own_record(v, r, result->found[v->self].index, result->read_ended);
@@ -194,7 +194,8 @@ static void process_peer_record(struct disk_voter *v, uint8_t node, const struct
                         p->writer.core != r->writer.core);
 
         /* Treat every change of a record, whatever its content, as a possible lease renewal. Assume the
-         * latest time at which the change can have happened, which is the end of this read (rule 21). */
+         * latest time at which the change can have happened, which is the end of this read (docs/rules.md,
+         * rule 21). */
         if (!v->ready || changed)
                 p->changed = result->read_ended;
         if (!changed)
@@ -205,7 +206,8 @@ static void process_peer_record(struct disk_voter *v, uint8_t node, const struct
         track_newest_document(v, r);
 }
 
-/* Processes all records that were read. Returns false if they are invalid and allow no conclusion. */
+/* Updates the cached state of each node from the records just read. Returns false if a record is invalid or
+ * this node's own record is not what it wrote. No vote may be derived from the read in that case. */
 static bool process_all_records(struct disk_voter *v, const struct voter_result *result)
 {
         for (uint8_t i = 0; i < v->node_count; i++)

@@ -33,7 +33,7 @@
 
 #define VOTER_TEXT_SIZE 160
 
-/* A node's record as it was last read. */
+/* One node's vote record, as last read from the arbiter disk. */
 struct voter_peer {
         bool exists; /* The node has written at least one record. */
         struct incarnation writer;
@@ -45,14 +45,15 @@ struct voter_peer {
         /* When a read last found the record changed; the actual write was no later than this. The first read
          * counts as a change, because the record's age is unknown then. */
         instant changed;
-        instant renewed; /* When a new renewal was last seen, or INSTANT_LONG_AGO. */
-        /* How long after `changed` other nodes must not override the record; 0 means the failure timeout. */
+        instant renewed; /* When a read last found a new lease renewal in the record, or INSTANT_LONG_AGO. */
+        /* How long other nodes must wait after the record's last change (`changed`) before they take over. 0
+         * means the failure timeout. */
         span promise_duration;
 };
 
 struct disk_voter {
         uint8_t self;
-        uint8_t node_count; /* Number of slots, including those that no node uses. */
+        uint8_t node_count; /* Number of node slots on the disk, including those that no node uses. */
         struct incarnation writer;
         span interval; /* Time between reads while there is no request. */
 
@@ -62,7 +63,7 @@ struct disk_voter {
         /* The record of each node. For this node, `node[self]` is the last write that is known to have
          * reached the disk. */
         struct voter_peer node[DISK_NODES_MAX];
-        bool written;        /* This incarnation has attempted a write. */
+        bool written;        /* This run of haven-core has tried to write its record at least once. */
         bool needs_rekey;    /* This node's records must be rewritten with the current key. */
         unsigned next_index; /* Which of this node's two records is written next. */
         uint64_t last_seq;   /* Sequence number of the latest write, even if it failed. */
@@ -87,26 +88,30 @@ struct disk_voter {
                 struct arbiter_request request;
         } op;
         instant read_due;
-        span last_duration;         /* Duration of the last operation. */
-        char text[VOTER_TEXT_SIZE]; /* The reason for the last answer, or an error message. */
+        span last_duration; /* Duration of the last operation. */
+        /* The reason for granting or denying the last request, or an error message. */
+        char text[VOTER_TEXT_SIZE];
 };
 
-/* An operation for the caller to perform: an optional write, then a read of all records. */
+/* A disk operation for the caller to perform: an optional write of this node's record, and then a read of all
+ * nodes' records. */
 struct voter_operation {
         bool write;
         unsigned index; /* Which of this node's two records to write. */
         struct disk_record record;
 };
 
-/* The result of an operation. */
+/* The result of a disk operation (struct voter_operation), which the caller reports back. */
 struct voter_result {
         bool wrote;         /* The write is on the disk. A failed write may or may not have reached it. */
-        bool read;          /* All records were read afterwards. */
+        bool read;          /* The records of all nodes were read successfully, after any write. */
         bool own_stale;     /* One of this node's records uses a key that is being retired. */
-        instant read_began; /* Must be after the end of the write. */
+        instant read_began; /* When the read began. It must begin only after the write has ended. */
         instant read_ended;
         struct
-        { /* Indexed by node, including this one. Must stay valid during disk_voter_complete_operation(). */
+        /* The record that was read for each node, including this one. The data must stay valid during
+         * disk_voter_complete_operation(). */
+        {
                 enum disk_decode_result status;
                 unsigned index; /* Which of the node's two records is newer, if DISK_OK. */
                 struct disk_record record;
@@ -116,24 +121,26 @@ struct voter_result {
 void disk_voter_init(struct disk_voter *v, uint8_t self, uint8_t node_count, struct incarnation writer,
                      span interval, instant now);
 
-/* Extends the voter to all `slots` of the disk. The records in the additional slots count too, because other
- * nodes may know members that this node does not. Must be called before the first operation. */
+/* Makes the voting algorithm consider all `slots` node slots on the disk, even those beyond this node's
+ * configuration. Other nodes may already know members that this node does not, and their records must count.
+ * Must be called before the first operation. */
 void disk_voter_set_slot_count(struct disk_voter *v, uint8_t slots);
 
-/* Submits a request and copies its replicated state. The request replaces an earlier one that has not been
- * started yet. */
+/* Submits a request to the arbiter, such as for a vote or a lease renewal, and copies the replicated state in
+ * it. The request replaces an earlier one that has not been started yet. */
 void disk_voter_submit_request(struct disk_voter *v, const struct arbiter_request *question);
 
-/* Returns true and fills in `ret_operation` if an operation is due. `now` must be read just before the call,
- * because a renewed lease starts at that time. */
+/* Returns true and fills in `ret_operation` if a disk operation is due. `now` must be read just before the
+ * call, because a renewed lease starts at that time. */
 bool disk_voter_begin_operation(struct disk_voter *v, instant now, struct voter_operation *ret_operation);
 
-/* Makes the next operation due at once, even if there is no request. */
+/* Makes the next disk operation due at once, even if there is no request. */
 void disk_voter_wake(struct disk_voter *v, instant now);
 
-/* Reports the end of the operation. Returns true if this answers a request. `ret_answer` then receives the
- * answer, and `ret_asked` the time at which the operation began. The answer's document is valid until the
- * next call. If the function returns false, `v->text` describes any invalid content that was read. */
+/* Reports the result of the disk operation. Returns true if this answers a request. `ret_answer` then
+ * receives the answer, and `ret_asked` the time at which the operation began. The replicated state in the
+ * answer is valid until the next call. If the function returns false, `v->text` describes any invalid content
+ * that was read. */
 bool disk_voter_complete_operation(struct disk_voter *v, const struct voter_result *result,
                                    struct arbiter_reply *ret_answer, instant *ret_asked);
 

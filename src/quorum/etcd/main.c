@@ -23,7 +23,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#define RESPONSE_SIZE_MAX (256 * 1024) /* The largest value is 17 kB, or 23 kB in base64. */
+/* The size limit for a response from etcd. haven's largest value is 17 kB, or 23 kB in base64. */
+#define RESPONSE_SIZE_MAX (256 * 1024)
 #define BASE64_VALUE_SIZE (sodium_base64_ENCODED_LEN(CAS_VALUE_SIZE_MAX, sodium_base64_VARIANT_ORIGINAL))
 #define TLS_FILE_SIZE_MAX (256 * 1024)
 
@@ -33,7 +34,7 @@ struct tls_file {
         struct curl_blob blob; /* `data` is NULL if no file is configured. */
 };
 
-/* One of the two etcd keys that can hold the value, as it was last read. */
+/* One of the two etcd keys that can hold haven's vote data, as it was last read. */
 struct etcd_key {
         char name64[300];
         int64_t revision; /* 0 if the key does not exist. */
@@ -46,7 +47,8 @@ struct etcd_client {
         /* key[0] is the normal key. key[1] is the "quiet" key, which holds the value instead while the leader
          * renews its lease by reading rather than writing (cluster/arbiter/cas_arbiter.h). */
         struct etcd_key key[2];
-        char end64[300]; /* End of the key range that covers both keys. */
+        /* The exclusive end of the etcd key range that covers both entries of `key`, in base64. */
+        char end64[300];
         struct tls_file ca, cert, cert_key;
         /* `endpoint` is the index of the endpoint to try first, which is the one that answered last. */
         int endpoint_count, endpoint;
@@ -195,7 +197,7 @@ static int parse_response(struct etcd_client *a, const json_t *json)
                                  "invalid response from etcd; check that the endpoint is an etcd v3 server");
 }
 
-/* Returns a range request that covers haven's two keys. */
+/* Returns an etcd range request that reads both keys under which haven's vote data can be stored. */
 static json_t *build_range_request(const struct etcd_client *a)
 {
         return json_pack("{s:s,s:s}", "key", a->key[0].name64, "range_end", a->end64);
@@ -216,9 +218,9 @@ static void add_unchanged_conditions(json_t *conditions, const struct etcd_key *
                                                             "VALUE", "result", "EQUAL", "value", k->value64));
 }
 
-/* Returns a transaction that tests write access. No key has a negative version, so the put is never executed
- * and the revision does not grow. etcd still checks the permission and the quota, and commits the transaction
- * to its log. */
+/* Returns a transaction that tests write access. Its condition requires a negative key version, which is
+ * impossible, so the put is never executed and the revision does not grow. etcd still checks the permission
+ * and the quota, and commits the transaction to its log. */
 static json_t *build_write_test_request(const struct etcd_client *a)
 {
         return json_pack("{s:[{s:s,s:s,s:s,s:s}],s:[{s:{s:s}}]}", "compare", "key", a->key[0].name64,
@@ -338,9 +340,9 @@ static int query_endpoint(struct etcd_client *a, const char *body, long timeout_
         return error ? error : check_nospace_alarm(a, timeout_ms);
 }
 
-/* Performs the current request, trying each endpoint at most once. Repeating a swap on the next endpoint is
- * safe even if the first attempt was executed and only its response was lost: the second attempt then finds a
- * different revision, changes nothing and returns the current value. */
+/* Performs the current request, trying each endpoint at most once. Repeating a compare-and-swap on the next
+ * endpoint is safe even if the first attempt was executed and only its response was lost: the second attempt
+ * then finds a different revision, changes nothing and returns the current value. */
 static void perform_request(struct etcd_client *a)
 {
         a->swapping = (a->request.op == ETCD_SWAP || a->request.op == ETCD_SWAP_QUIET) &&
@@ -389,9 +391,9 @@ static int load_tls_file(const char *path, struct tls_file *f)
         return 0;
 }
 
-/* Computes the base64 names of both keys, and the end of a key range that covers both. The quiet key is the
- * normal key with '!' appended, so few other keys can sort between the two. The range end is exclusive; it is
- * the quiet key followed by a NUL byte, which is the next possible key. */
+/* Computes the base64 names of haven's two etcd keys, and the end of a key range that covers both. The second
+ * key is `key` with '!' appended, so few unrelated keys can sort between the two. The range end is exclusive,
+ * so it is the second key followed by a NUL byte. */
 static void init_key_names(struct etcd_client *a, const char *key)
 {
         char name[200];

@@ -27,7 +27,8 @@
 
 #define AGENT_DIRECTORY "/usr/sbin"
 #define EXIT_IS_OFF     2
-/* Limit for the output that is read. A list can name thousands of virtual machines. */
+/* The most bytes of an agent's output that are read. The limit is high because the action "list" can name
+ * thousands of virtual machines. */
 #define OUTPUT_MAX (1 << 20)
 
 struct fence_agent_call {
@@ -76,8 +77,9 @@ static bool append_parameter(struct fence_agent *a, const char *name, size_t nam
         return append_input(a, bare ? "%.*s=%s\n" : "%.*s=\"%s\"\n", (int)name_length, name, value);
 }
 
-/* Adds the parameters of haven-fence-disk: the disk, the slots of both nodes, and the keys that protect what
- * it writes. Returns whether they fit. */
+/* Adds the parameters of haven-fence-disk, the agent that writes a poison pill to the shared disk. They are
+ * the device, the slots of this node and the target node, and the keys that authenticate the pill. Returns
+ * false if they do not fit. */
 static bool add_pill_parameters(struct fence_agent *a, const struct config *c, int node,
                                 const struct fencer_pill_params *pill)
 {
@@ -86,7 +88,8 @@ static bool add_pill_parameters(struct fence_agent *a, const struct config *c, i
                 append_input(a, "device=%s\ncluster=%s\nnodes=%zu\nself=%d\nslot=%d\nlock=%s\n",
                              config_pill_device(c), c->cluster, c->node_count, pill->self, node, pill->lock);
 
-        /* The agent gets a shorter timeout, so that it can withdraw the pill and exit before it is killed. */
+        /* Tell the agent a timeout one second shorter than the real one, so that it can withdraw the poison
+         * pill and exit before it is killed. */
         fits &= append_input(a, "reset_ms=%lld\ntimeout_ms=%lld\n", (long long)span_to_ms(c->watchdog.reset),
                              (long long)span_to_ms(span_sub(a->timeout, span_s(1))));
         for (size_t i = 0; i < pill->keys.count; i++)

@@ -22,20 +22,22 @@ struct entry_list {
         struct fence_cache_entry entry[];
 };
 
-/* One pass over all entries, in its own thread. */
+/* One refresh of the credential cache, which reads the passwords and users of all fence devices in a thread
+ * of its own. */
 struct refresh_job {
         struct worker_thread *worker;
         struct fence_cache *cache;
-        struct entry_list *list; /* belongs to the worker thread */
+        /* The entries being filled in. Only the worker thread may access them while it runs. */
+        struct entry_list *list;
 };
 
 struct fence_cache {
         uv_loop_t *loop;
         void (*on_updated)(void *user);
         void *user;
-        struct entry_list *current;  /* the cached entries; NULL until the first pass has ended */
-        struct refresh_job *refresh; /* the running pass, or NULL */
-        struct entry_list *pending;  /* entries for the next pass, or NULL */
+        struct entry_list *current;  /* the cached entries; NULL until the first refresh has ended */
+        struct refresh_job *refresh; /* The refresh that is running, or NULL. */
+        struct entry_list *pending;  /* The entries to read in the next refresh, or NULL. */
 };
 
 static void list_free(struct entry_list *l)
@@ -127,8 +129,9 @@ static void load_entries(void *user)
 
 /* --- In the event loop --- */
 
-/* Returns whether the result of a lookup is definite, such as success or a missing file, so that it must
- * replace the cached value. Any other error is regarded as a temporary fault of a disk or a name server. */
+/* Returns true if a credential lookup has succeeded or failed permanently, for example because the file is
+ * missing. Such a result replaces the cached value. Any other error is regarded as a temporary fault of a
+ * disk or a name server. */
 static bool is_definitive_result(int error)
 {
         return error == 0 || error == -ENOENT || error == -EPERM || error == -EACCES || error == -EINVAL;

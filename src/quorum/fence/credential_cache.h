@@ -11,14 +11,14 @@
 #define FENCE_CACHE_TEXT_SIZE 160
 #define FENCE_PASSWORD_SIZE   1024
 
-/* What one device needs. This is the key of the cache. */
+/* The program, password file and user that one fence device needs. Together they form the cache key. */
 struct fence_cache_key {
         char program[256 + 16];
-        char password_file[256]; /* "": none */
-        char user[32];           /* "": root */
+        char password_file[256]; /* "" if the device has no password file. */
+        char user[32];           /* The user that runs the agent, or "" for root. */
 };
 
-/* The result of the lookup for one device. */
+/* The cached password and user IDs of one fence device, or the error from looking them up. */
 struct fence_cache_entry {
         struct fence_cache_key key;
         int error; /* 0, or a negative errno with the error and its remedy in `text` */

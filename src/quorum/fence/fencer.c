@@ -1,5 +1,5 @@
-/* The state machine that fences one node: each phase calls the agents of the current level in parallel, and
- * evaluates their results when all have ended. */
+/* The state machine that fences one node: each phase calls the agents of the current fencing level in
+ * parallel, and evaluates their results when all have ended. */
 #include "quorum/fence/fencer.h"
 
 #include "base/log.h"
@@ -34,11 +34,12 @@ struct fence_device {
         char text[FENCE_AGENT_TEXT_SIZE];
         struct fence_agent_call *call;
         enum fence_agent_result result;
-        bool power;        /* the metadata shows that the device switches power */
-        bool switched_off; /* the action "off" has succeeded, even if the level has failed */
+        bool power; /* the metadata shows that the device switches power */
+        /* This device's action "off" has succeeded. Stays true even if its fencing level fails afterward. */
+        bool switched_off;
 };
 
-/* The fencing of one node. */
+/* The state of one attempt to fence a node. */
 struct fence_job {
         struct fencer *fencer;
         int node;
@@ -49,7 +50,7 @@ struct fence_job {
         struct fence_device *device;
         int level;
         enum fence_phase phase;
-        unsigned waiting; /* number of running calls */
+        unsigned waiting; /* The number of fence agents that are still running in this phase. */
         unsigned tries;
         instant requested_at;
         char text[FENCER_TEXT_SIZE]; /* the errors so far */
@@ -58,17 +59,22 @@ struct fence_job {
 struct fencer {
         uv_loop_t *loop;
         fencer_done_fn *on_end;
-        fencer_outcome_fn *on_outcome;  /* may be NULL */
-        const char *outcome[NODES_MAX]; /* summary for each node, or NULL */
+        fencer_outcome_fn *on_outcome; /* may be NULL */
+        /* For each node, a short description of how it was fenced, or NULL. */
+        const char *outcome[NODES_MAX];
         void *user;
         struct fence_job *job[NODES_MAX];
         struct fencer_pill_params pill;
         bool has_pill;
         struct fence_cache *cache;
         struct fence_prober *prober;
-        const struct config *cached_config; /* only compared, never dereferenced */
+        /* The configuration for which the cache was last refreshed. The pointer is only compared, to detect a
+         * reload, and is never dereferenced. */
+        const struct config *cached_config;
         instant refresh_due;
-        uint32_t recheck; /* last seen value of problem_sink.recheck */
+        /* The last seen value of problem_sink.recheck_generation. A change forces a refresh of the credential
+         * cache. */
+        uint32_t recheck;
 };
 
 static void run_phase(uv_timer_t *timer);
@@ -94,9 +100,9 @@ static void finish_job(struct fence_job *j)
 }
 
 /* Returns whether a device that was switched off may be switched on again. This requires `action = reboot`,
- * and a device that does not merely isolate the node. There is a further condition for a device of a failed
- * level: if the level that succeeded keeps the node off (`action = off`), the device must stay off too,
- * because it could boot the node. */
+ * and a device that does not merely isolate the node. A device of an earlier, failed fencing level must also
+ * stay off if the successful level has `action = off`. Switching it on could boot a node that is meant to
+ * stay off. */
 static bool may_switch_on(const struct fence_job *j, const struct fence_device *d)
 {
         for (size_t i = 0; d->agent.level != j->level && i < j->count; i++) {
@@ -211,9 +217,9 @@ static void verify_reservations(struct fence_job *j)
         schedule_phase(j, SPAN_ZERO);
 }
 
-/* Checks that each device of the level that was asked for its list of nodes has listed this node, and fails
- * the level otherwise. It would be unsafe to just skip such a device: it may control the node's second power
- * supply under a wrong label, and the node would then keep running. */
+/* Evaluates the "list" actions. The whole fencing level fails if any of the queried devices does not list the
+ * target node. It would be unsafe to just skip such a device: it may control the node's second power supply
+ * under a wrong label, and the node would then keep running. */
 static void finish_list_phase(struct fence_job *j)
 {
         bool failed = false;
@@ -294,7 +300,8 @@ static void finish_metadata_phase(struct fence_job *j)
         schedule_phase(j, SPAN_ZERO);
 }
 
-/* Describes what one device of the successful level has done, and returns a summary of it. */
+/* Writes to `text` what one device of the successful fencing level has done to the node. Returns a shorter,
+ * static version for the node's status. */
 static const char *describe_outcome(const struct fence_device *d, char *text, size_t size)
 {
         if (d->agent.self_confirming) {
@@ -377,8 +384,8 @@ static void finish_on_phase(struct fence_job *j)
                         continue;
                 if (d->agent.level == j->level) {
                         const char *summary = describe_outcome(d, what, sizeof(what));
-                        /* The node has only one summary. If several devices differ, show one that was not
-                         * powered on again. */
+                        /* The node's status shows only one fencing outcome. If the devices' outcomes differ,
+                         * prefer that of a device that did not restore the power. */
                         if (!f->outcome[j->node] || !d->power || d->result != AGENT_DONE)
                                 f->outcome[j->node] = summary;
                 } else {

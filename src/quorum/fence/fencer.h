@@ -29,7 +29,7 @@ struct fence_cache;
  * configuration. */
 struct fencer_pill_params {
         char program[272];
-        char lock[256]; /* local file that is locked while a pill is being written */
+        char lock[256]; /* local file that is locked while a poison pill is being written */
         int self;
         struct disk_keys keys;
 };
@@ -53,15 +53,15 @@ void fencer_refresh_cache(struct fencer *f, const struct config *c);
  * -EALREADY if the node is already being fenced, -ENODEV if it has no device, or -ENOMEM. */
 int fencer_fence_node(struct fencer *f, const struct config *c, int node);
 
-/* Reports what finally became of a device that was switched off, for example that its power was restored. It
- * is called once for each such device, after a successful fencing and all the steps that follow it. `text` is
- * the message for the operator. */
+/* Reports the final state of a fence device that ran the action "off", for example that it has restored the
+ * node's power. It is called once for each such device, after the fencing has succeeded and any power-on step
+ * has ended. `text` is the message for the operator. */
 typedef void fencer_outcome_fn(void *user, int node, const char *text);
 void fencer_set_outcome_callback(struct fencer *f, fencer_outcome_fn *on_outcome);
 /* Returns a short description of how the node was fenced, such as "powered off and on again", for the node's
  * status. Returns "" if this fencer has not fenced the node or has not finished. */
 const char *fencer_outcome(const struct fencer *f, int node);
-/* Clears the outcome, because the node is online again. */
+/* Forgets how the node was fenced (fencer_outcome()). Called when the node is online again. */
 void fencer_clear_outcome(struct fencer *f, int node);
 
 /* Returns the cache of the devices' passwords, users and programs (credential_cache.h), which is valid as

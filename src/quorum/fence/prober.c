@@ -27,16 +27,19 @@
  * locking the account. */
 #define LOGIN_FAILURES_MAX   3
 #define LOGIN_RETRY_INTERVAL span_s(900)
-/* No queries run for this long after a node has gone offline, because it may be fenced next. */
+/* Fence devices are not queried for this long after a node has gone offline, because they may be needed to
+ * fence that node. */
 #define FAILOVER_PAUSE span_s(30)
 
-/* The check of one device for one target node. */
+/* The periodic check of whether one fence device could fence one node. */
 struct device_probe {
         struct device_probe *next;
         struct fence_prober *prober;
         char device[NAME_SIZE], node[NAME_SIZE];
         int level;
-        bool wanted; /* the current pass has found this pair in the configuration */
+        /* The device is still configured for the node, and the node is online. Otherwise the entry is
+         * removed. */
+        bool wanted;
         struct readiness_check check;
         instant not_before;
         /* hash of the password, the user ID and any lookup error, to detect that one of them has changed */
@@ -44,12 +47,14 @@ struct device_probe {
         uint32_t changes;  /* incremented to make the check due at once, for example when `inputs` changes */
         unsigned refusals; /* consecutive failures that may have been refused logins */
         bool has_password;
-        bool tests_device;              /* confirm = yes */
-        bool may_omit;                  /* list-nodes = yes */
+        bool tests_device; /* The check may run the agent's action "status" (setting `confirm = yes`). */
+        /* It is acceptable if the device's "list" action omits the node (setting `list-nodes = yes`). */
+        bool may_omit;
         enum fence_agent_action action; /* action of the running query */
-        /* Advice for the last failure of type agent_unusable. It is shown after the words "on NODE, ". */
+        /* Advice for the operator after the fence agent could not be run (problem agent_unusable). It is
+         * shown after the words "on NODE, ". */
         const char *remedy;
-        span cooldown;             /* pause for the device after each query */
+        span cooldown; /* How long the device gets no further query from this node after each query. */
         struct fence_agent *agent; /* parameters of the running query */
         struct fence_agent_call *call;
 };
@@ -190,8 +195,8 @@ static void on_agent_result(void *user, enum fence_agent_result result, const ch
         span took = span_between(q->check.started, now);
 
         if (result == AGENT_IS_OFF && q->agent->unfences)
-                /* A storage device that reports "off" is working. The node that lacks access raises its own
-                 * problem about that. */
+                /* For storage fencing, "off" means only that the node has no access; the device itself works.
+                 * That node reports its missing access itself. */
                 result = AGENT_DONE;
         if (result == AGENT_DONE && ((q->action == AGENT_LIST && q->tests_device) ||
                                      (q->action == AGENT_STATUS && q->agent->disks[0]))) {
@@ -401,8 +406,8 @@ static bool is_node_unlisted(const struct device_probe *q)
         return q->may_omit && q->check.failures > 0 && q->check.type == &not_listed;
 }
 
-/* Returns whether the node might still be fenced at some level, as far as the devices' lists of nodes show.
- * That is the case if there is a level in which no device is known to omit the node. */
+/* Returns true if there is at least one fencing level in which no device is known to omit the node from its
+ * "list" output. Such a level might still be able to fence the node. */
 static bool any_level_may_list_node(const struct fence_prober *p, const char *node)
 {
         unsigned levels = 0, omitting = 0;
@@ -428,16 +433,17 @@ static void report_probe_problem(const struct device_probe *q, const struct prob
         text_format(check.cause, sizeof(check.cause), "%s cannot fence %s with this device: %s", own->node,
                     q->node, q->check.cause);
         to.object = object;
-        /* A failed query is listed under the node that could not be fenced. A query that hangs is listed
-         * under this node. */
+        /* Attribute the problem of a failed query to the node that could not be fenced. A query that merely
+         * hangs stays attributed to this node. */
         if (check.failures > 0)
                 to.node = q->node;
         struct problem *problem = readiness_report(&check, &to);
         if (!problem)
                 return;
-        /* If another level can fence the node, the problem is only a warning. An outlet that is reported as
-         * off remains severe, because it may belong to another machine. Fencing would then succeed at that
-         * level without stopping the node, and would never reach the working level. */
+        /* If another level can fence the node, the problem is only a warning. The exception is an outlet that
+         * is reported as off while the node is online, because the outlet may belong to another machine.
+         * Fencing would then succeed at that level without stopping the node, and would never reach the
+         * working level. */
         if (check.type != &outlet_off && has_working_level(q->prober, q->node))
                 problem->severity = SEVERITY_WARNING;
         if (check.type == &agent_unusable)

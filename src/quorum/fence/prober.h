@@ -13,17 +13,19 @@ struct fence_prober;
 
 struct fence_prober_input {
         const struct config *config;
-        uint64_t targets; /* a bit for each other node that is online */
-        bool fencing;     /* some node is being fenced */
+        /* The nodes that this node might have to fence: one bit for each other node that is online. */
+        uint64_t targets;
+        bool fencing; /* some node is being fenced */
 };
 
-/* `known` must outlive the prober. Returns NULL if out of memory. */
+/* Creates the state for the periodic checks of the fence devices. The credential cache `known` must outlive
+ * it. Returns NULL if out of memory. */
 struct fence_prober *fence_prober_new(uv_loop_t *loop, const struct fence_cache *known);
 void fence_prober_free(struct fence_prober *p);
-/* Kills the running queries. They are repeated later. */
+/* Kills the fence agents that are running for periodic checks. Those checks are repeated later. */
 void fence_prober_cancel_queries(struct fence_prober *p);
-/* Starts the queries that are due, and reports the results. `pill` is NULL if this node cannot write poison
- * pills. */
+/* Starts the periodic queries of fence devices that are due, and reports failures as problems to `to`. `pill`
+ * is NULL if this node cannot write poison pills. */
 void fence_prober_run(struct fence_prober *p, const struct fence_prober_input *view,
                       const struct fencer_pill_params *pill, const struct problem_sink *to);
 

@@ -54,7 +54,7 @@ const char *stonith_find_error(const char *output)
         if (!at)
                 return NULL;
         at = strchr(at, ' ') + 1;
-        /* The external plugins put the time here, as in "+Dec 27 20:58:25 ". */
+        /* Skip the timestamp that external plugins put before the message, as in "+Dec 27 20:58:25 ". */
         if (at[0] == '+' && strcspn(at, "\n") > strlen("+Mmm dd hh:mm:ss "))
                 at += strlen("+Mmm dd hh:mm:ss ");
         return at;

@@ -12,13 +12,15 @@
 #define STONITH_VARIABLES_MAX 128
 
 struct stonith_call {
-        char *argument[STONITH_ARGUMENTS_MAX + 1]; /* without the program; NULL-terminated */
+        /* The arguments of stonith(8), without the program name, ending with NULL. */
+        char *argument[STONITH_ARGUMENTS_MAX + 1];
         char *environment[STONITH_VARIABLES_MAX + 1];
-        char text[FENCE_AGENT_INPUT_SIZE]; /* holds the variables, including a password */
+        /* The storage for the strings in `environment`. It can contain a password. */
+        char text[FENCE_AGENT_INPUT_SIZE];
 };
 
-/* Builds the arguments and the environment of a call. `base` is the environment that every fence agent gets.
- * `a` must outlive the result. Returns 0 or -E2BIG. */
+/* Builds the arguments and the environment for running stonith(8). `base` is the environment that every fence
+ * agent gets. `a` must outlive the result. Returns 0 or -E2BIG. */
 int stonith_build_call(const struct fence_agent *a, enum fence_agent_action action, char *const *base,
                        struct stonith_call *ret_call);
 /* Returns the first error message in the output, without its prefix, or NULL. Later messages only repeat that

@@ -25,17 +25,19 @@
 enum access_state {
         ACCESS_UNKNOWN,
         ACCESS_GRANTED,
-        ACCESS_FAILED,  /* the unfencing has failed and will be retried */
-        ACCESS_REVOKED, /* the device reports that this node is off */
+        ACCESS_FAILED, /* the unfencing has failed and will be retried */
+        /* The fence device reports "off" for this node, so the node has no access to the storage. */
+        ACCESS_REVOKED,
 };
 
-/* The access of this node through one device. */
+/* The state of this node's access to the storage that one fence device controls. */
 struct device_access {
         struct device_access *next;
         struct unfencer *unfencer;
         char device[NAME_SIZE];
         uint32_t digest;
-        bool wanted; /* the current pass has found the device in the configuration */
+        /* Set by unfencer_run() if the device is still configured. Otherwise the entry is removed. */
+        bool wanted;
         enum access_state state;
         bool unfenced; /* "on" has succeeded since havend started */
         bool verifying;
@@ -54,7 +56,9 @@ struct unfencer {
         unfencer_event_fn *on_event;
         void *user;
         struct device_access *first;
-        uint32_t recheck; /* last seen value of problem_sink.recheck */
+        /* The last seen value of problem_sink.recheck_generation. A change makes all agent calls due at
+         * once. */
+        uint32_t recheck;
         uint64_t boot;
         enum unfencer_storage_use use;
         const char *obstacle;
@@ -276,8 +280,8 @@ void unfencer_verify(struct unfencer *u)
         for (struct device_access *a = u->first; a; a = a->next) {
                 if (!a->unfenced)
                         continue;
-                /* Cancel a running query, because the node may have been fenced after that query got its
-                 * answer. */
+                /* Cancel a running status query and start a new one. The running query may have read the
+                 * device's state before the node was fenced. */
                 if (a->call)
                         fence_agent_cancel(a->call);
                 a->call = NULL;

@@ -12,7 +12,7 @@
 
 struct unfencer;
 
-/* Whether this node is running groups that have exclusive data. */
+/* Whether this node runs groups with `exclusive = data`, which need access to the fenced storage. */
 enum unfencer_storage_use { UNFENCER_UNUSED, UNFENCER_STOPPING, UNFENCER_IN_USE };
 
 struct unfencer_input {
@@ -23,21 +23,24 @@ struct unfencer_input {
         const char *obstacle; /* why the node must not be unfenced at present (a static string), or NULL */
 };
 
-/* Reports the unfencing of this node, or the loss of its access. */
+/* Reports the unfencing of this node, or the loss of its access to the storage. */
 typedef void unfencer_event_fn(void *user, bool has_access, const char *text);
 
 /* Creates an unfencer. `known` and `run_dir` must outlive it. Returns NULL if out of memory. */
 struct unfencer *unfencer_new(uv_loop_t *loop, const struct fence_cache *known, const char *run_dir,
                               unfencer_event_fn *on_event, void *user);
 void unfencer_free(struct unfencer *u);
-/* Starts the calls that are due. Must be called several times a second. */
+/* Starts the fence agent calls that are due: "on" to unfence this node, or "status" to monitor its access.
+ * Must be called several times a second. */
 void unfencer_run(struct unfencer *u, const struct unfencer_input *view);
-/* Makes the status queries due immediately. unfencer_is_verifying() is true until they have ended. */
+/* Asks each device at once whether this node still has access to the storage. unfencer_is_verifying() is true
+ * until those queries have ended. */
 void unfencer_verify(struct unfencer *u);
 bool unfencer_is_verifying(const struct unfencer *u);
-/* Returns whether every device is known to give this node access. Returns true if there is no device. */
+/* Returns whether every fence device with `unfence = yes` is known to give this node access to its storage.
+ * Returns true if there is no device. */
 bool unfencer_has_access(const struct unfencer *u);
-/* Returns whether access is missing because the unfencing has failed or the access was revoked, and not
- * merely because the unfencing is pending. */
+/* Returns whether this node's storage access is missing because the unfencing has failed or the access was
+ * revoked, and not merely because the unfencing is pending. */
 bool unfencer_has_failed(const struct unfencer *u);
 void unfencer_problems(struct unfencer *u, const struct problem_sink *to);

@@ -2,8 +2,9 @@
  * calling convention of the fence-agents package, and haven-core runs it for `agent = disk`.
  *
  * The action "off" succeeds in only two cases: the node has accepted the pill and its watchdog has had time
- * to reset it, or the node was seen running and then shows a different boot ID. A node that does not read its
- * pills cannot be fenced in this way. The pill is then withdrawn, and the action fails. */
+ * to reset it, or the node was seen running and then shows a different boot ID, which proves that it has
+ * rebooted. A node that does not read its pills cannot be fenced in this way. The pill is then withdrawn, and
+ * the action fails. */
 #include "base/duration.h"
 #include "base/text.h"
 #include "quorum/disk/device.h"
@@ -23,7 +24,8 @@
 #include <unistd.h>
 
 #define POLL_INTERVAL_MS 200
-/* How long to wait for the target to update its status block. A running haven-pill does so every second. */
+/* How long to wait for the node that is to be fenced to update its status block on the shared disk. A running
+ * haven-pill does so every second. */
 #define STATUS_UPDATE_TIMEOUT span_s(4)
 
 /* The parameters from standard input. */
@@ -128,9 +130,9 @@ static enum disk_decode_result read_target_status(const struct pill_agent *g,
         return pill_status_decode(io_block, g->header.uuid, (uint8_t)t->slot, &t->keys, ret_life);
 }
 
-/* Stores `pill` as this node's pill for the target node. The block also holds this node's pills for all other
- * nodes, and several fence agents may run at once, so the update is made under a lock. If `pill` is NULL, the
- * block is written back unchanged, which tests write access. */
+/* Stores `pill` as this node's pill for the target node. The same disk block holds this node's pills for all
+ * other nodes, and several fence agents may run at once, so the update is made under a lock. If `pill` is
+ * NULL, the block is written back unchanged, which tests write access. */
 static int pill_write(const struct pill_agent *g, const struct poison_pill *pill)
 {
         const struct pill_agent_params *t = g->params;
@@ -188,7 +190,8 @@ static enum target_change poll_target_status(const struct pill_agent *g, struct 
         struct pill_node_status now;
 
         if (read_target_status(g, &now) != DISK_OK)
-                return TARGET_UNCHANGED; /* The block may be torn, so wait for the next read. */
+                /* The target may be in the middle of writing the block, so wait for the next read. */
+                return TARGET_UNCHANGED;
         if (memcmp(now.boot, status->boot, PILL_BOOT_ID_SIZE) != 0)
                 return *alive ? TARGET_REBOOTED : TARGET_BOOT_ID_DIFFERS;
         if (now.count == status->count)
@@ -220,7 +223,8 @@ static int wait_for_watchdog_reset(const struct pill_agent *g, struct pill_node_
                             duration_format(wait, text));
 }
 
-/* Returns the time from the acknowledgment of a pill until the reset is certain. */
+/* Returns how long to wait, after the target has acknowledged a poison pill, until its watchdog has certainly
+ * reset it. */
 static span time_until_reset(const struct pill_agent *g, const struct pill_node_status *status)
 {
         return span_add(span_add(timing_add_drift(status->watchdog), g->params->reset), span_s(3));

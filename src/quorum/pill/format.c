@@ -118,7 +118,8 @@ enum disk_decode_result pill_status_decode(const uint8_t block[static DISK_BLOCK
         l.watchdog = span_ms(reader_get_u32(&r));
         l.taken = reader_get_u64(&r);
         l.written = reader_get_u64(&r);
-        assert(!r.failed); /* The fields are shorter than a block. */
+        /* The reader cannot run out of input, because the fields take up less than one block. */
+        assert(!r.failed);
         *ret_life = l;
         return DISK_OK;
 }

@@ -26,20 +26,22 @@
 struct pill_node_status {
         uint8_t node;
         uint8_t boot[PILL_BOOT_ID_SIZE];
-        uint64_t count;   /* Incremented each time haven-pill has read the pills. */
-        span watchdog;    /* The watchdog timeout, stored in milliseconds. 0 if none is armed. */
-        uint64_t taken;   /* Number of the accepted pill, or 0. */
-        uint64_t written; /* Seconds since 1970, for information only. */
+        /* Incremented each time the node has checked the disk for poison pills. A changing value shows that
+         * the node is running. */
+        uint64_t count;
+        span watchdog;  /* The watchdog timeout, stored in milliseconds. 0 if none is armed. */
+        uint64_t taken; /* The ID (poison_pill.number) of the poison pill that the node has accepted, or 0. */
+        uint64_t written; /* When the block was written, in seconds since 1970, for information only. */
 };
 
 struct poison_pill {
-        uint64_t number; /* 0 if there is no pill. */
+        uint64_t number; /* A random ID of the poison pill, or 0 if there is no pill. */
         uint8_t boot[PILL_BOOT_ID_SIZE];
-        uint64_t written; /* Seconds since 1970, for information only. */
+        uint64_t written; /* When the pill was written, in seconds since 1970, for information only. */
 };
 
 struct pill_table {
-        uint8_t node; /* The sender. */
+        uint8_t node; /* The node that wrote these poison pills. */
         struct poison_pill to[DISK_NODES_MAX];
 };
 

@@ -91,8 +91,8 @@ static int check_for_pills(struct pill_receiver *p)
 }
 
 /* Returns -ESTALE if the disk has been reinitialized since it was opened, and otherwise 0 or a read error.
- * The operator is not told the remedy here. If the disk is also the arbiter disk, haven-disk detects the same
- * condition, and haven-core reports the remedy. */
+ * This program logs only the error. If the disk is also the quorum tiebreaker, haven-disk detects the same
+ * condition, and haven-core tells the operator what to do. */
 static int check_disk_uuid(struct pill_receiver *p)
 {
         struct disk_header now;

@@ -215,8 +215,8 @@ static int start_witness(struct witness_process *p)
         if (error)
                 log_error("%s: %s", p->state_dir, strerror(-error));
         if (!error)
-                /* Do this before dropping privileges, because only root can create the socket in the run
-                 * directory. */
+                /* Open the control socket before dropping privileges, because only root can create the socket
+                 * in the run directory. */
                 error = open_control_socket(p);
         if (!error)
                 error = witness_listen(p);

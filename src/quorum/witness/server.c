@@ -40,9 +40,9 @@ static void reject_packet(struct witness_process *p, enum packet_result why, con
 
 /* Answers a request that names a served cluster but is encrypted with an unknown key. The reply is an empty
  * body that is encrypted with this witness's key. A node that lacks this key cannot decrypt the reply, and so
- * learns that the keys differ. A node that has it as its other key, during a key rotation, ignores the reply.
- * The reply cannot be abused for a flood: it is shorter than the request, is rate-limited, and is never
- * answered itself. */
+ * learns that the keys differ. During a key rotation, a node may have the witness's key in addition to the
+ * one that it used; that node ignores the reply. The reply cannot be abused for a flood: it is shorter than
+ * the request, is rate-limited, and is never answered itself. */
 static void send_unknown_key_reply(struct served_cluster *s, uv_udp_t *udp, const struct sockaddr *to,
                                    size_t request_size)
 {
@@ -109,8 +109,8 @@ static void log_state_change(const struct served_cluster *s)
 }
 
 /* Encodes and encrypts the answer, and stores it in `s->reply`. The answer may be sent only later, after the
- * state has been saved. That delay is safe: the answer then understates the time since the last lease
- * renewal, so the node waits longer than necessary. */
+ * state has been saved. The answer says how long ago a lease was last renewed, and the delay makes that value
+ * too small. This is safe, because the node then only waits longer before it takes over. */
 static void prepare_reply(struct witness_process *p, struct served_cluster *s, uv_udp_t *udp,
                           const struct sockaddr *to, const struct witness_reply *a)
 {
@@ -152,7 +152,7 @@ static void handle_queued_requests(struct served_cluster *s);
 
 static void on_saved(struct served_cluster *s, int error)
 {
-        if (error == 0) { /* An answer may be sent only once its state is on disk. */
+        if (error == 0) { /* The vote is now on disk and survives a crash, so the answer may be sent. */
                 s->witness.dirty = false;
                 log_state_change(s);
                 send_reply(s);
@@ -190,7 +190,8 @@ static void handle_request(struct witness_process *p, struct served_cluster *s, 
                 send_reply(s);
 }
 
-/* Queues a request that arrives during a write, so that a slow disk does not cause requests to be lost. */
+/* Queues a request that arrives while the cluster's state file is being written, so that a slow disk does not
+ * cause requests to be lost. */
 static void queue_request(struct witness_process *p, struct served_cluster *s, uv_udp_t *udp,
                           const struct sockaddr *from, size_t n)
 {

@@ -8,7 +8,8 @@
  *     BLAKE2b of all preceding bytes, 16 bytes
  *
  * A file with nothing between the version byte and the hash records that the witness has discarded its state,
- * because the state was older than what the witness had already reported.
+ * because the state was older than what the witness had already told the nodes, for example after a restore
+ * from a backup.
  *
  * A witness without valid state cannot vote until the leader readmits it (rules.md rule 6). A new witness
  * starts in the same way. */
@@ -66,7 +67,7 @@ static size_t encode_state(const struct witness_state *k, uint8_t bytes[static F
         return (size_t)(w.at - bytes) + FILE_HASH_SIZE;
 }
 
-/* Returns NULL on success, and otherwise an error message. */
+/* Parses the contents of a witness state file. Returns NULL on success, and otherwise an error message. */
 static const char *decode_state(const uint8_t *bytes, size_t n, struct witness_state *ret_kept)
 {
         struct witness_state *k = ret_kept;
@@ -158,5 +159,5 @@ void witness_file_save(struct witness_process *p, struct served_cluster *s,
         w->n = encode_state(&s->witness.state, w->bytes);
         w->work.data = s;
         int error = uv_queue_work(p->loop, &w->work, write_in_worker, on_written);
-        assert(error == 0); /* It fails only if the work function is NULL. */
+        assert(error == 0); /* uv_queue_work() fails only if the work function is NULL. */
 }

@@ -2,7 +2,7 @@
  * has no privileges.
  *
  * src/cluster/arbiter/witness_vote.c decides how to vote. The code in this directory decrypts requests, saves
- * each promise to disk before the answer is sent, counts rejected packets, and reports its status on a
+ * each vote to disk before the answer is sent, counts rejected packets, and reports its status on a
  * control socket. */
 #pragma once
 
@@ -20,13 +20,13 @@
 #define WITNESS_RATE_LIMIT  500
 #define WITNESS_BURST_LIMIT 200
 
-#define WITNESS_KEY_ERROR_RATE_LIMIT                                                                         \
-        32 /* Maximum number of "unknown key" replies per second for each cluster. */
+/* Maximum number of "unknown key" replies per second for each cluster. */
+#define WITNESS_KEY_ERROR_RATE_LIMIT 32
 
 /* The packets that were rejected for one reason. */
 struct witness_rejection_stats {
         uint64_t count;
-        char from[IP_TEXT_SIZE]; /* Sender of the last one. */
+        char from[IP_TEXT_SIZE]; /* The sender of the last rejected packet. */
 };
 
 #define WITNESS_FILE_HASH_SIZE 16
@@ -60,12 +60,15 @@ struct served_cluster {
         char name[NAME_SIZE];
         struct packet_cipher cipher;
         struct witness witness;
-        char write_error[128]; /* The error of the last write of its file, or empty. */
+        char write_error[128]; /* The error from the last write of this cluster's state file, or "". */
         uint64_t asked, stale_requests, too_many;
         instant last_request; /* Time of the last request. */
         instant refilled;
-        int64_t tokens_us;        /* Rate limit credit, in microseconds. */
-        instant key_errors_since; /* Start of the second that `key_errors` counts. */
+        /* The level of the token bucket. It grows with elapsed time, and each request costs
+         * 1/WITNESS_RATE_LIMIT s. */
+        int64_t tokens_us;
+        /* Start of the one-second window in which `key_errors` counts "unknown key" replies. */
+        instant key_errors_since;
         unsigned key_errors;
         struct witness_process *process;
         struct witness_write_job write_job;
@@ -91,7 +94,7 @@ struct witness_storage_check {
         instant started;
         size_t size; /* `size` and `result` belong to the worker thread while `busy` is set. */
         int result;
-        int error; /* Result of the latest finished test: 0 or a negative errno. */
+        int error; /* Result of the latest finished write test: 0 or a negative errno. */
 };
 
 struct witness_process {
@@ -115,7 +118,7 @@ int witness_listen(struct witness_process *p);
 /* Frees the queued requests. Call this only when no write is in progress. */
 void witness_free_queued_requests(struct served_cluster *s);
 
-/* Loads the cluster's saved state into `s->witness.kept`. If there is no valid state, zeroes it and logs the
+/* Loads the cluster's saved state into `s->witness.state`. If there is no valid state, zeroes it and logs the
  * reason. */
 void witness_file_load(struct witness_process *p, struct served_cluster *s);
 /* Starts saving the cluster's state. `done` is called from the event loop with 0, or with a negative errno

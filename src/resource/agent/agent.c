@@ -14,10 +14,11 @@
 #include <sys/stat.h>
 #include <sys/wait.h>
 
-#define DEFAULT_OCF_ROOT       "/usr/lib/ocf"
-#define AGENT_TEMP_DIR         "/run/resource-agents"
-#define EXIT_REASON_PREFIX     "ocf-exit-reason:"
-#define CRM_FEATURE_SET        "3.16.2" /* The Pacemaker feature set that haven claims; some agents check it. */
+#define DEFAULT_OCF_ROOT   "/usr/lib/ocf"
+#define AGENT_TEMP_DIR     "/run/resource-agents"
+#define EXIT_REASON_PREFIX "ocf-exit-reason:"
+/* The Pacemaker feature set that haven claims; some agents check it. */
+#define CRM_FEATURE_SET        "3.16.2"
 #define STANDARD_VARIABLES_MAX 32 /* The maximum number of variables that add_standard_variables() adds. */
 
 const char *agent_root_directory(void)
@@ -86,8 +87,8 @@ static void add_standard_variables(struct env_list *l, const struct agent_call *
         add_variable(l, "OCF_EXIT_REASON_PREFIX=" EXIT_REASON_PREFIX);
         add_variable(l, "OCF_OUTPUT_FORMAT=text");
         add_variable(l, "HA_RSCTMP=" AGENT_TEMP_DIR);
-        /* Without a syslog facility, agents log to standard error, where haven can use the messages to
-         * explain a failure. Many agents give no other reason. */
+        /* Turn off the agents' syslog output. They then log to standard error, where haven can use the
+         * messages to explain a failure. Many agents give no other reason. */
         add_variable(l, "HA_LOGFACILITY=none");
         add_variable(l, "HA_logfacility=none");
         add_variable(l, "HA_debug=0");

@@ -29,7 +29,7 @@ enum agent_exit {
         AGENT_DEGRADED_PROMOTED = 191,
 };
 
-/* One call of an agent. */
+/* The parameters of one invocation of an OCF resource agent. */
 struct agent_call {
         const struct config_resource *resource;
         const char *action;     /* The action, such as "start", "stop" or "monitor". */

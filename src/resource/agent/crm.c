@@ -32,7 +32,9 @@ struct invocation {
         bool quiet, cluster_wide, permanent;
         char name[256];
         const char *node, *value, *default_value, *parameter, *resource;
-        char node_option; /* The option of crm_node: 'n', 'p', 'q', 'l' or 'i'. */
+        /* Which query crm_node was asked for: 'n' (name), 'p' (partition), 'q' (quorum), 'l' (list) or 'i'
+         * (ID). */
+        char node_option;
         bool locate;
 };
 
@@ -274,7 +276,7 @@ static void apply_option(struct invocation *c, char means, const char *value)
         case 'q':
         case 'l':
         case 'i': c->node_option = means; break;
-        default: break; /* The option is ignored, or selects GET, which is the default. */
+        default: break; /* The option is ignored, or selects ATTRIBUTE_GET, which is the default. */
         }
 }
 

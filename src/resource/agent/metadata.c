@@ -9,7 +9,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define TEXT_MAX 65536 /* The limit for one element; the longest known text has a few thousand characters. */
+/* The maximum length of the text in one XML element. The longest known agent description has a few thousand
+ * characters. */
+#define TEXT_MAX 65536
 
 struct metadata_parser {
         XML_Parser parser;

@@ -4,8 +4,10 @@
 
 /* A replica that needs longer than this to apply its backlog is reported as lagging, because a switchover
  * would be delayed by that time. */
-#define LAG_THRESHOLD_MS        2000
-#define BLOCKING_QUERY_GRACE_MS 500 /* Before a switchover, blocking queries get this long to finish. */
+#define LAG_THRESHOLD_MS 2000
+/* Before a switchover, queries that keep the replica from applying changes get this long to finish before
+ * they are killed. */
+#define BLOCKING_QUERY_GRACE_MS 500
 #define POLL_DELAY_MIN_MS       5
 #define POLL_DELAY_MAX_MS       100
 
@@ -14,9 +16,11 @@ static struct {
         struct epoch switchover;
         bool caught_up; /* The replica has caught up since `switchover` was announced. */
         bool behind;
-        uint64_t goal;  /* Position at which the current round ends; 0 if there is no backlog. */
-        uint64_t began; /* Start time of the current round. */
-        bool late;      /* The current round was still unfinished after LAG_THRESHOLD_MS. */
+        /* The position that the replica had received when the current lag measurement began. The measurement
+         * ends when that position is applied. 0 if there is no backlog. */
+        uint64_t goal;
+        uint64_t began; /* When the current lag measurement began, in milliseconds. */
+        bool late; /* The replica has needed more than LAG_THRESHOLD_MS in the current lag measurement. */
 } catch_up;
 
 void data_kill_blocking_sessions(struct data_context *d)
@@ -53,9 +57,9 @@ void data_catch_up_update(struct data_context *d)
         uint64_t now = data_now_ms();
         bool is_replica = d->observed.role == DATA_ROLE_REPLICA;
 
-        /* Start measuring again if the server is not a replica, was restarted, or has a new switchover
-         * announced. Only a round (catch_up.h) that began after the announcement shows that the replica is
-         * ready for the switchover. */
+        /* Restart the lag measurement if the server is not a replica, if it was restarted, or if a new
+         * switchover has been announced. Only a measurement that began after the announcement shows that the
+         * replica is ready for the switchover. */
         if (!is_replica || d->inspection.pid != catch_up.server ||
             !epoch_equal(d->desired.switchover, catch_up.switchover)) {
                 catch_up.behind &= is_replica && d->inspection.pid == catch_up.server;

@@ -12,8 +12,8 @@
  * `caught_up` (the replica is ready for the announced switchover). Before a switchover, also ends the client
  * sessions that keep the replica from applying changes. Call this after the engine's inspect(). */
 void data_catch_up_update(struct data_context *d);
-/* Returns the delay in ms before the next loop iteration: `pause`, or less while a switchover waits for the
- * replica to catch up. */
+/* Returns how many ms haven-data should sleep before it inspects the database again. This is the normal delay
+ * `pause`, or less while a switchover waits for the replica to catch up. */
 uint32_t data_catch_up_poll_delay(const struct data_context *d, uint32_t pause);
-/* Ends the sessions that keep this replica from applying changes or from being promoted. */
+/* Ends the database client sessions that keep this replica from applying changes or from being promoted. */
 void data_kill_blocking_sessions(struct data_context *d);

@@ -1,7 +1,7 @@
 /* The interface between haven-data and its database engines (PostgreSQL, MariaDB and DRBD).
  *
  * haven-data is a single-threaded loop that manages one server. In each iteration, the engine inspects the
- * server (a "look") and then takes one step toward the desired state (protocol.h). A look or a step may block
+ * server and then takes one step toward the desired state (protocol.h). An inspection or a step may block
  * on the server or the disk for at most DATA_TIMEOUT_MS; nothing else depends on this process. Longer work
  * runs as a "job", which is a child process that runs while the loop continues.
  *
@@ -30,19 +30,21 @@ enum data_step_result {
         DATA_STEP_DONE, /* The desired state is reached. The next iteration runs after `inspect_interval_ms`. */
         /* Work is in progress. The next iteration runs soon, or at once when a job or the server exits. */
         DATA_STEP_PENDING,
-        /* The status text has the reason. The step is retried after a delay that grows to 10 s, or to 2 s if
-         * the goal is DATA_GOAL_PRIMARY. */
+        /* The step failed, and the status text gives the reason. The step is retried after a delay that grows
+         * to 10 s, or to 2 s if the goal is DATA_GOAL_PRIMARY. */
         DATA_STEP_FAILED
 };
 
 struct data_engine {
         const char *name;
-        /* Maximum size of the synchronous set: 2 if the primary can wait for only one replica; 0 if
-         * unlimited. */
+        /* Maximum size of the synchronous set, which is the primary plus its synchronous replicas: 2 if the
+         * primary can wait for only one replica; 0 if unlimited. */
         uint8_t sync_set_max;
-        /* Subdirectory of the data directory that may be on a separate disk; NULL if there is none. */
+        /* The subdirectory of the data directory that holds the transaction log and may be on a separate
+         * disk. NULL if there is none. */
         const char *log_directory;
-        uint16_t inspect_interval_ms; /* Interval between looks while idle; 0 means 250 ms. */
+        /* The interval between inspections of the server while there is nothing to do; 0 means 250 ms. */
+        uint16_t inspect_interval_ms;
         /* Initializes the engine. Called once, as the server's user, after the settings and the state file
          * have been read. A nonzero result terminates haven-data; the engine gives the reason with
          * data_set_status(). */
@@ -52,16 +54,17 @@ struct data_engine {
          * `replica`, `data` and, if known, `lag`. An engine that has probe() also fills in d->inspection.
          *
          * `data` is DATA_REPLICA_EMPTY if there is no data, and DATA_REPLICA_UNVERIFIED if there is any; the
-         * caller then checks the marker. It is DATA_REPLICA_STALE if the engine can tell that the data is
-         * older than d->persistent records, and DATA_REPLICA_UNKNOWN while the engine cannot tell yet.
+         * caller then checks the data's marker file (persistent_state.h). It is DATA_REPLICA_STALE if the
+         * engine can tell that the data is older than d->persistent records, and DATA_REPLICA_UNKNOWN while
+         * the engine cannot tell yet.
          *
          * `role` must be DATA_ROLE_PRIMARY for every server that accepts writes, regardless of who promoted
          * it. A running server that does not respond in time keeps its previous role (d->previous.role).
          * DATA_ROLE_FAILED is reserved for failed steps. */
         void (*inspect)(struct data_context *d);
-        /* Takes one step toward replicating from d->desired.owner. If the owner is DATA_NO_NODE or this node,
-         * the server is to run read-only, or stay stopped if there is no data. A server that accepts writes
-         * is stopped first. */
+        /* Takes one step toward replicating from d->desired.owner. That node is the primary. If it is
+         * DATA_NO_NODE or this node, the server is to run read-only, or stay stopped if there is no data. A
+         * server that accepts writes is stopped first. */
         enum data_step_result (*step_as_replica)(struct data_context *d);
         /* Takes one step toward being the primary. Called only if d->desired.epoch has not ended and the
          * local data may be used.
@@ -91,10 +94,11 @@ struct data_engine {
         unsigned (*kill_blocking_sessions)(struct data_context *d);
 };
 
-/* Results of a look that are not reported to haven-core. Zeroed before each look. */
+/* The results of the engine's inspect() that are not reported to haven-core. Zeroed before each
+ * inspection. */
 struct data_inspection {
         pid_t pid;         /* Main process of the server; 0 if it is not running. */
-        bool unresponsive; /* The server is running, but did not respond completely during the look. */
+        bool unresponsive; /* The server is running, but did not respond completely during the inspection. */
         bool restarting;   /* The engine is restarting the server as part of a promotion. */
         /* Replication positions of a replica, in any increasing unit. They are equal when nothing is left to
          * apply. */
@@ -105,8 +109,8 @@ struct data_inspection {
 struct data_job {
         pid_t pid;     /* 0 if no job is running. */
         int output_fd; /* Pipe from the job's standard output and error; -1 if closed. */
-        /* Name given by the engine. Remains set after the job exits, until data_job_clear() resets it to
-         * NULL. */
+        /* The job's name, as passed to data_job_start(). Remains set after the job exits, until
+         * data_job_clear() resets it to NULL. */
         const char *name;
         int status;             /* Status from waitpid(2), valid after the job has exited. */
         char output_tail[2048]; /* The end of the job's output, with NUL bytes replaced by spaces. */
@@ -130,19 +134,20 @@ struct data_context {
         bool has_desired; /* haven-core has sent a desired state. */
         /* Observed state, and its value at the end of the previous iteration. */
         struct data_observed_state observed, previous;
-        /* The last look found no data. observed.data can then be DATA_REPLICA_STALE instead of
-         * DATA_REPLICA_EMPTY. That happens if this node once had data according to its state file, and the
-         * cluster might otherwise start with an empty database. */
+        /* The last inspection found no data. This differs from observed.data in one case: if the state file
+         * shows that this node once had data, observed.data can be DATA_REPLICA_STALE instead of
+         * DATA_REPLICA_EMPTY. That keeps the cluster from starting with an empty database. */
         bool empty;
         struct data_inspection inspection;
         /* How long inspection.unresponsive and observed.stalled have been true for this server process. */
         uint64_t unresponsive_ms, stalled_ms;
         struct data_persistent_state persistent;
         struct data_job job;
-        struct data_job side_job; /* A second job, independent of `job`. */
+        /* A second background child process, which can run at the same time as `job`. */
+        struct data_job side_job;
         struct data_server_process server;
-        /* A promotion is in progress: data_begin_primary_epoch() was called, but no look has seen the server
-         * as primary yet. */
+        /* A promotion is in progress: data_begin_primary_epoch() was called, but no inspection has seen the
+         * server as primary yet. */
         bool promoting;
         int ipc_fd; /* Socket to haven-core. */
         /* Descriptor that wakes the loop while it is readable, or -1. This is the pidfd of a server that
@@ -151,28 +156,29 @@ struct data_context {
         void *engine_state; /* Private state of the engine. */
 };
 
-/* Records on disk that this node becomes the primary in d->desired.epoch (K5). If haven-core permits it
- * (desired.mark and desired.committed), also writes the marker file that identifies the data (K7,
- * persistent_state.h). Must be called before the server accepts writes. Returns 0, or a negative errno, in
- * which case the promotion must not proceed. */
+/* Records on disk that this node becomes the primary in d->desired.epoch, so that the epoch cannot be used
+ * for a second promotion (replication rule K5). If haven-core permits it (desired.mark and
+ * desired.committed), also writes the marker file by which restored or replaced data is detected (replication
+ * rule K7, persistent_state.h). Must be called before the server accepts writes. Returns 0, or a negative
+ * errno, in which case the promotion must not proceed. */
 int data_begin_primary_epoch(struct data_context *d);
 /* Records that the promotion failed or that the server is no longer the primary. The server cannot be
  * promoted again until the cluster assigns the group to this node with a new epoch. */
 void data_end_primary_epoch(struct data_context *d);
 
-/* Records that the local data must not be trusted to be up to date (K7). Must be called before the data is
- * replaced, as by a rewind or a clone. The data is then reported as DATA_REPLICA_STALE until the cluster adds
- * this node to the synchronous set again. Returns 0, or a negative errno, in which case the caller must not
- * modify the data. */
+/* Records that the local data must not be trusted to be up to date (replication rule K7). Must be called
+ * before the data is replaced, as by a rewind or a clone. The data is then reported as DATA_REPLICA_STALE
+ * until the cluster adds this node to the synchronous set again. Returns 0, or a negative errno, in which
+ * case the caller must not modify the data. */
 int data_invalidate_replica(struct data_context *d);
 /* Undoes data_invalidate_replica(), so that the data counts as up to date again. Call this only if all of the
  * following hold: the data was DATA_REPLICA_VERIFIED before, it is complete again, and any writes that it has
  * lost existed on no other node. Returns 0 or a negative errno. */
 int data_revalidate_replica(struct data_context *d);
 
-/* Starts a job, whose output is collected in d->job.output_tail. `argv[0]` must be an absolute path.
- * `environment` lists additional "NAME=VALUE" entries and may be NULL. Returns 0 or a negative errno; -EBUSY
- * means that a job is already running. */
+/* Starts a background child process (a job), whose output is collected in d->job.output_tail. `argv[0]` must
+ * be an absolute path. `environment` lists additional "NAME=VALUE" entries and may be NULL. Returns 0 or a
+ * negative errno; -EBUSY means that a job is already running. */
 int data_job_start(struct data_context *d, const char *name, char *const argv[], char *const environment[]);
 static inline bool data_job_is_running(const struct data_context *d)
 {
@@ -184,8 +190,8 @@ bool data_job_has_exited(const struct data_context *d, const char *name);
 void data_job_terminate(struct data_context *d);
 /* Forgets the result of a job that has exited. */
 void data_job_clear(struct data_context *d);
-/* Start and terminate the second job, d->side_job. data_side_job_start() returns 0 or a negative errno.
- * data_side_job_terminate() does not wait for the job to exit. */
+/* These functions start and terminate the second background child process, d->side_job. data_side_job_start()
+ * returns 0 or a negative errno. data_side_job_terminate() does not wait for the job to exit. */
 int data_side_job_start(struct data_context *d, const char *name, char *const argv[]);
 void data_side_job_terminate(struct data_context *d);
 
@@ -200,7 +206,8 @@ void data_oom_protect(bool on);
 /* Sets the status text that operators see, which stays until it is replaced. The text is sanitized, so it may
  * include untrusted input. */
 void data_set_status(struct data_context *d, const char *format, ...) __attribute__((format(printf, 2, 3)));
-/* Reports a warning for the current iteration; "" means no warning. The text is sanitized. */
+/* Sets the message of the warning `kind`, or clears it if `text` is "". Warnings are reset in each main loop
+ * iteration, so the engine must repeat one for as long as it applies. The text is sanitized. */
 void data_set_warning(struct data_context *d, enum data_warning kind, const char *text);
 /* Logs a one-time event and sends it to haven-core for the event log. */
 void data_log_event(struct data_context *d, const char *format, ...) __attribute__((format(printf, 2, 3)));

@@ -19,12 +19,13 @@
 #define PROBE_INTERVAL_MS  5000 /* Interval between probes while the server responds to inspect(). */
 #define PROBE_RETRY_US     100000
 #define STALL_THRESHOLD_MS 1000
-/* The time between two loop iterations counts as at most this much unresponsiveness, because the whole
- * machine may have been paused. */
+/* One loop iteration adds at most this much to the time for which the server counts as unresponsive. A longer
+ * gap may mean that the whole machine was paused, not that the server hangs. */
 #define ITERATION_TIME_MAX_MS 3000
-#define REPLICA_GRACE_MS      3000 /* Time that replicas get to respond again after a stall. */
-#define EXIT_WAIT_MS          200
-#define IO_BLOCK_SIZE         4096
+/* Time that replicas get to respond again after the primary has recovered from a hang. */
+#define REPLICA_GRACE_MS 3000
+#define EXIT_WAIT_MS     200
+#define IO_BLOCK_SIZE    4096
 
 static struct {
         pid_t server;
@@ -32,12 +33,16 @@ static struct {
         pid_t probe;      /* Probe process; 0 if none is running. */
         uint64_t probed;  /* Start time of the last probe. */
         uint64_t counted; /* Time of the last loop iteration. */
-        uint64_t answers; /* is.answers from the last look to which the server responded. */
-        /* Replicas that responded before the server last stopped responding, and have not responded since. */
+        /* The replicas that were responding (observed.answers) when the server last answered an
+         * inspection. */
+        uint64_t answers;
+        /* The replicas that were responding before the primary became unresponsive, and have not been seen
+         * again yet. */
         uint64_t expected;
-        uint64_t recovered;        /* Time by which the `expected` replicas should respond again. */
-        bool described;            /* The status text currently describes a stall. */
-        char text[DATA_TEXT_SIZE]; /* The status text that the description of the stall replaced. */
+        uint64_t recovered; /* Time by which the `expected` replicas should respond again. */
+        bool described;     /* The status text currently says that the server is not responding. */
+        /* The normal status text, saved while the message about the unresponsive server is shown. */
+        char text[DATA_TEXT_SIZE];
 } detector = {.pidfd = -1};
 
 /* Reads one block of a file in `directory`. Bypasses the page cache, which would hide a hung disk. */
@@ -61,9 +66,9 @@ static void read_from_disk(const char *directory)
 }
 
 /* Writes one block to a temporary file. The file has no name, so no backup sees it and no crash leaves it
- * behind. It is not synced, because that would wait for the writes of a busy server. An error, such as a full
- * disk, counts as a response. A frozen file system blocks the creation of the file, even if the file system
- * does not support these flags. */
+ * behind. fsync() is not called, because it would wait for the writes of a busy server. An error, such as a
+ * full disk, counts as a response. A frozen file system blocks the creation of the file, even if the file
+ * system does not support O_TMPFILE or O_DIRECT. */
 static void write_to_disk(const char *directory)
 {
         static _Alignas(IO_BLOCK_SIZE) const char block[IO_BLOCK_SIZE] = {0};
@@ -96,8 +101,8 @@ static _Noreturn void run_probe(struct data_context *d, pid_t parent)
         _exit(EXIT_SUCCESS);
 }
 
-/* Resets the state when the server's process ID changes, because observations of one process do not apply to
- * the next. */
+/* Resets the hang detector when the server's process ID changes, because observations of one process do not
+ * apply to the next. */
 static void track_server_pid(struct data_context *d, uint64_t now)
 {
         if (d->inspection.pid == detector.server)
@@ -129,9 +134,9 @@ static void start_probe_if_due(struct data_context *d, uint64_t now)
         detector.probed = now;
 }
 
-/* Returns true if is.answers, the set of responding replicas, is unreliable. Only the primary can report
- * whether a replica responds, so an unresponsive primary is no evidence that a replica has failed. After the
- * primary has recovered, the replicas get REPLICA_GRACE_MS to respond again. */
+/* Returns true if observed.answers, the set of responding replicas, is unreliable. Only the primary can
+ * report whether a replica responds, so an unresponsive primary is no evidence that a replica has failed.
+ * After the primary has recovered, the replicas get REPLICA_GRACE_MS to respond again. */
 static bool is_replica_liveness_unknown(const struct data_context *d, uint64_t now)
 {
         if (d->inspection.unresponsive) {
@@ -201,8 +206,8 @@ void data_hang_kill_if_requested(struct data_context *d)
         if (epoch_is_none(d->desired.hung) || !epoch_equal(d->observed.epoch, d->desired.hung) ||
             detector.pidfd == -1)
                 return;
-        /* Stop the server first, so that it neither starts new children nor frees the process IDs of the old
-         * ones. */
+        /* Suspend the server first. It can then neither start new children nor reap old ones, whose process
+         * IDs could be reused before they are killed. */
         if (syscall(SYS_pidfd_send_signal, detector.pidfd, SIGSTOP, NULL, 0) == -1)
                 return;
         kill_children(detector.server);

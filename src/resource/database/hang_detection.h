@@ -9,11 +9,12 @@
 
 #include "resource/database/engine.h"
 
-/* Starts the probe process when it is due, and records whether the server responds: sets d->observed.stalled,
- * d->observed.answers_unknown, d->unresponsive_ms and d->stalled_ms. Call this after the engine's
- * inspect(). */
+/* Starts the child process that probes for a hang when it is due, and records whether the server responds:
+ * sets d->observed.stalled, d->observed.answers_unknown, d->unresponsive_ms and d->stalled_ms. Call this
+ * after the engine's inspect(). */
 void data_hang_detect(struct data_context *d);
-/* Replaces the status text while the server is stalled. Call this after the engine's step. */
+/* While the database server or its disk is not responding, replaces the status text with a message that says
+ * so. Call this after the engine's step function. */
 void data_hang_set_status(struct data_context *d);
 /* Kills the server and its children if haven-core has declared it hung, that is, if the server is still the
  * primary in the epoch d->desired.hung. Also restores the status text that data_hang_set_status() replaced.

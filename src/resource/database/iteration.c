@@ -1,5 +1,7 @@
-/* The body of haven-data's main loop. Enforces the replication rules K5, K7 and K8 for all engines, and
- * implements the functions with which engines report their status. */
+/* The body of haven-data's main loop, and the functions with which engines report their status. The loop
+ * enforces three replication rules for all engines: a demoted server needs a new epoch to be promoted again
+ * (K5), restored or replaced data is detected (K7), and a replica never returns to an outdated primary
+ * (K8). */
 #include "resource/database/iteration.h"
 
 #include "base/log.h"
@@ -18,14 +20,14 @@
 #include <sys/socket.h>
 
 #define INSPECT_INTERVAL_MS 250
-#define PENDING_DELAY_MIN_MS                                                                                 \
-        10 /* Delay after DATA_STEP_PENDING; doubles up to PENDING_DELAY_MAX_MS while nothing changes. */
+/* Delay after DATA_STEP_PENDING; doubles up to PENDING_DELAY_MAX_MS while nothing changes. */
+#define PENDING_DELAY_MIN_MS 10
 #define PENDING_DELAY_MAX_MS 200
 #define RETRY_DELAY_MIN_MS   500
 #define RETRY_DELAY_MAX_MS   10000
-#define PRIMARY_RETRY_DELAY_MAX_MS                                                                           \
-        2000 /* Maximum retry delay for a primary; short because clients are waiting. */
-#define REPORT_INTERVAL_MS 1000
+/* Maximum retry delay for a primary; short because clients are waiting. */
+#define PRIMARY_RETRY_DELAY_MAX_MS 2000
+#define REPORT_INTERVAL_MS         1000
 
 static void __attribute__((format(printf, 2, 0)))
 format_sanitized(char to[static DATA_TEXT_SIZE], const char *format, va_list args)
@@ -75,8 +77,8 @@ static int save_persistent_state(struct data_context *d)
 
 int data_begin_primary_epoch(struct data_context *d)
 {
-        /* Write the marker before the first client write. Otherwise, if the disk were replaced afterwards, it
-         * would look as if there had never been any data. */
+        /* Write the marker file and its record in the state file before the first client write. Otherwise, if
+         * the data disk were replaced afterwards, nothing would show that this node ever had data. */
         int r = d->desired.mark && d->desired.committed
                         ? data_marker_write(&d->settings, &d->persistent, &d->desired)
                         : 0;
@@ -89,8 +91,8 @@ int data_begin_primary_epoch(struct data_context *d)
         d->persistent.led = d->desired.epoch;
         d->persistent.left = false;
         r = save_persistent_state(d);
-        /* The server is already the primary, so the new epoch would be reported to haven-core. Undo the
-         * change, because the epoch is not on disk. */
+        /* The new epoch could not be saved, so restore the old one. Otherwise a server that is already the
+         * primary would report an epoch to haven-core that is not on disk. */
         if (r != 0 && d->observed.role == DATA_ROLE_PRIMARY)
                 d->persistent = before;
         d->promoting = r == 0;
@@ -141,7 +143,7 @@ static void update_lag(struct data_context *d)
 }
 
 /* Sets d->observed.epoch and d->observed.left, and records the end of the epoch if the server is no longer
- * the primary (K5).
+ * the primary (replication rule K5: a demoted server needs a new epoch to be promoted again).
  *
  * A server that accepts writes is reported with the epoch of this node's last promotion. If that epoch has
  * already ended, the server has no right to accept writes, and is reported without an epoch. */
@@ -167,7 +169,8 @@ static bool is_data_source_undecided(const struct data_context *d)
         return d->desired.serial == 0 || d->desired.begin == DATA_START_EMPTY;
 }
 
-/* Validates the data against its marker and the state file (K7). */
+/* Detects restored or replaced data (replication rule K7), by comparing the marker file in the data directory
+ * with this node's state file. */
 static void validate_local_data(struct data_context *d)
 {
         d->empty = d->observed.data == DATA_REPLICA_EMPTY;
@@ -177,8 +180,8 @@ static void validate_local_data(struct data_context *d)
                 d->observed.data = DATA_REPLICA_STALE;
 }
 
-/* Returns true if the local data is known to be the group's data, so that haven-core's permission to write
- * the marker (want.mark) applies to it. The permission could otherwise date from before the data was
+/* Returns true if the local data is known to be the group's data, so that it may be marked as up to date when
+ * haven-core permits that (desired.mark). The permission could otherwise date from before the data was
  * replaced. One of these conditions is enough:
  * - The data already has a valid marker.
  * - haven-core has withheld the permission at some time since the data was replaced (`seen_out`).
@@ -247,7 +250,9 @@ static enum data_step_result step_as_primary(struct data_context *d)
         enum data_replica_state data = d->observed.data;
 
         if (d->observed.role == DATA_ROLE_PRIMARY && epoch_is_none(d->observed.epoch))
-                return d->engine->step_as_replica(d); /* The server accepts writes without authorization. */
+                /* The server accepts writes although the cluster has not made it the primary, so demote
+                 * it. */
+                return d->engine->step_as_replica(d);
         if (order < 0 || (order == 0 && d->persistent.left))
                 return wait_for_promotion(
                         d,
@@ -269,8 +274,8 @@ static enum data_step_result step_as_primary(struct data_context *d)
 }
 
 /* Takes one step as a replica. Records the version of the cluster state that names the primary, and ignores
- * any desired state that is based on an older version (K8). Going back to a former primary would discard
- * acknowledged writes. */
+ * any desired state that is based on an older version (replication rule K8). Going back to a former primary
+ * would discard acknowledged writes. */
 static enum data_step_result step_as_replica(struct data_context *d)
 {
         struct data_persistent_state *m = &d->persistent;
@@ -293,7 +298,8 @@ static enum data_step_result step_as_replica(struct data_context *d)
                 text_copy(before, sizeof(before), m->followed);
                 text_copy(m->followed, sizeof(m->followed), w->document);
                 int r = save_persistent_state(d);
-                /* Restore the old value, so that the next iteration tries again to save the new one (K8). */
+                /* Restore the old version, so that the next iteration tries again to save the new one. The
+                 * replica must not follow a new primary before that is on disk (replication rule K8). */
                 if (r != 0) {
                         text_copy(m->followed, sizeof(m->followed), before);
                         data_set_status(d, "cannot write the state file %s: %s", d->settings.memory,
@@ -321,7 +327,8 @@ static enum data_step_result step_toward_goal(struct data_context *d)
         case DATA_GOAL_DOWN: return d->engine->step_to_shutdown(d);
         default: break;
         }
-        /* A server that was running before haven took control keeps serving until the group has an owner. */
+        /* A server that was running before haven took control keeps serving until the cluster has chosen a
+         * primary. */
         if (w->owner == DATA_NO_NODE && d->observed.role == DATA_ROLE_PRIMARY &&
             epoch_is_none(d->persistent.led) && !data_state_has_history(&d->persistent)) {
                 data_set_status(
@@ -361,8 +368,9 @@ static bool is_same_task(const struct data_desired_state *a, const struct data_d
         return a->goal == b->goal && a->owner == b->owner && epoch_equal(a->epoch, b->epoch);
 }
 
-/* Returns the delay before the next iteration. An attempt usually takes several iterations before it fails.
- * The delay between attempts therefore grows until an attempt succeeds or the task changes. */
+/* Returns the delay before the next iteration. The delay after a failed step keeps growing until a step
+ * reaches the desired state, or the goal, the primary or the epoch changes. A pending step does not reset it,
+ * because an attempt usually takes several pending steps before it fails. */
 static uint32_t next_iteration_delay(const struct data_context *d, enum data_step_result step)
 {
         static struct data_desired_state task;
@@ -416,8 +424,9 @@ static void inspect_server(struct data_context *d)
 
 uint32_t data_run_iteration(struct data_context *d)
 {
-        static enum data_role seen = DATA_ROLE_STARTING; /* Role found by the previous look. */
-        static uint64_t order;                           /* want.order of the previous step. */
+        static enum data_role seen = DATA_ROLE_STARTING; /* Role found by the previous inspection. */
+        /* Sequence number (desired.order) of the desired state that the previous step acted on. */
+        static uint64_t order;
 
         data_hang_kill_if_requested(d);
         data_reap_children(d);
@@ -428,7 +437,8 @@ uint32_t data_run_iteration(struct data_context *d)
         update_primary_epoch(d);
         validate_local_data(d);
         update_marker(d);
-        /* Report these changes before the step, which may block, because other nodes are waiting for them. */
+        /* If the role has changed or the replica has caught up, report that now. Other nodes are waiting for
+         * it, and the following step may block. */
         if (d->observed.role != seen || !epoch_equal(d->observed.caught_up, d->previous.caught_up))
                 send_observed_state(d);
         seen = d->observed.role;
@@ -438,8 +448,9 @@ uint32_t data_run_iteration(struct data_context *d)
         data_hang_set_status(d);
         send_observed_state(d);
         uint32_t pause = next_iteration_delay(d, step);
-        if (d->has_desired &&
-            order != d->desired.order) { /* Report the result of a new desired state promptly. */
+        /* A new desired state was just acted on. Run the next iteration soon, so that its result is reported
+         * promptly. */
+        if (d->has_desired && order != d->desired.order) {
                 order = d->desired.order;
                 return pause < PENDING_DELAY_MIN_MS ? pause : PENDING_DELAY_MIN_MS;
         }

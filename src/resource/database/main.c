@@ -91,8 +91,9 @@ static const struct passwd *find_user(const char *name)
         return entry != NULL ? entry : getpwnam(name);
 }
 
-/* Creates the directory of the state file, accessible only to the database user. Its parent must be
- * searchable by other users, which havend's own state directory is not. */
+/* Creates the directory of the state file, accessible only to the database user. The parent directory gets
+ * mode 0711, because that user must be able to traverse it. havend's own state directory does not allow
+ * that. */
 static void create_state_directory(uid_t uid, gid_t gid)
 {
         char path[DATA_PATH_SIZE], above[DATA_PATH_SIZE], why[DATA_TEXT_SIZE];
@@ -213,7 +214,7 @@ static void initialize_process(const char *engine)
 }
 
 /* Receives all pending messages; only the latest desired state is kept. Returns true if a desired state or a
- * call arrived. */
+ * request of `haven database` arrived. */
 static bool receive_commands(void)
 {
         static struct data_decoded_message read;

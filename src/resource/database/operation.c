@@ -13,13 +13,14 @@
 
 /* An operation is abandoned after this many failed steps. Single failures are common while a server
  * starts. */
-#define FAILURES_MAX     3
-#define PAUSE_TIMEOUT_MS 60000 /* Time limit for pausing; the current transaction must be applied first. */
+#define FAILURES_MAX 3
+/* How long a replica may take to pause its replay. It must first finish applying the current transaction. */
+#define PAUSE_TIMEOUT_MS 60000
 /* A replica must be ready for this long before that is reported, because the cluster may be about to remove
  * it from the synchronous set. */
 #define READY_DEBOUNCE_MS 1000
 
-/* The call that has not been handled yet; none if its ID is 0. */
+/* The `haven database` request that is waiting to be handled. Its ID is 0 if there is none. */
 static struct data_operation_request pending_request;
 static struct data_operation_report report;
 
@@ -41,8 +42,9 @@ static bool is_operation_running(enum data_operation operation)
         return report.state == DATA_OP_STATE_RUNNING && report.operation == operation;
 }
 
-/* Returns true if a restart, a rebuild or an adopt operation is running. Until current.acted is set, these
- * operations control the server in place of the normal steps of the main loop. */
+/* Returns true if a restart, a rebuild or an adopt operation is running. Until they have stopped the server
+ * or put the new data in place (current_op.acted), these operations control the server in place of the normal
+ * steps of the main loop. */
 static bool is_disruptive_op_running(void)
 {
         return is_operation_running(DATA_OP_RESTART) || is_operation_running(DATA_OP_REBUILD) ||
@@ -88,7 +90,8 @@ static void update_readiness(const struct data_context *d, enum data_replay_stat
         report.ready = ready && data_now_ms() >= since + READY_DEBOUNCE_MS;
 }
 
-/* Returns the engine-independent reason to refuse the call, or NULL if there is none. */
+/* Checks the preconditions of a `haven database` request that apply to all engines. Returns the reason to
+ * refuse the request, or NULL. */
 static const char *find_refusal_reason(const struct data_context *d,
                                        const struct data_operation_request *call,
                                        enum data_replay_state replay)
@@ -124,7 +127,8 @@ static const char *find_refusal_reason(const struct data_context *d,
         return NULL;
 }
 
-/* Starts the operation. Returns false and sets the status text if the call is refused. */
+/* Starts the requested `haven database` operation. Returns false and sets the status text if the request is
+ * refused. */
 static bool start_operation(struct data_context *d, const struct data_operation_request *call,
                             enum data_replay_state replay)
 {
@@ -200,8 +204,8 @@ static void continue_pause(struct data_context *d, enum data_replay_state replay
 
 static enum data_step_result run_adopt_step(struct data_context *d)
 {
-        /* Finish only after the previous iteration has reported the data to haven-core, so that the cluster
-         * can choose this data. */
+        /* Report the adopt operation as finished only after haven-core has been told that the data exists,
+         * which takes one more iteration. The cluster cannot choose this data for the primary before then. */
         if (current_op.acted) {
                 finish_operation_if(d->observed.data >= DATA_REPLICA_UNVERIFIED &&
                                     d->previous.data == d->observed.data);
@@ -266,8 +270,8 @@ static enum data_step_result step_restart_or_rebuild(struct data_context *d)
         return step == DATA_STEP_FAILED ? step : DATA_STEP_PENDING;
 }
 
-/* Returns true if a message from haven-core is pending. Such a message interrupts a long query, which does
- * not count as a failure of the operation. */
+/* Returns true if a message from haven-core is pending. Such a message makes the engine abort a long database
+ * query. A step that fails for that reason is not counted as a failure of the operation. */
 static bool was_interrupted(const struct data_context *d)
 {
         return poll(&(struct pollfd){.fd = d->ipc_fd, .events = POLLIN}, 1, 0) > 0;

@@ -19,8 +19,9 @@ enum data_replay_state {
         DATA_REPLAY_OTHER,   /* The server is down, is the primary, is connecting, or needs a repair. */
 };
 
-/* The functions of an engine that implement the operations. All rely on the engine's inspect() in the same
- * loop iteration. A function that fails or refuses sets the status text with data_set_status(). */
+/* The functions of an engine that implement the operations. They use the results of the engine's inspect(),
+ * which has run earlier in the same loop iteration. A function that fails or refuses sets the status text
+ * with data_set_status(). */
 struct data_operations {
         /* Returns the server's process ID, or 0 if it is not running. */
         pid_t (*get_server_pid)(struct data_context *d);
@@ -30,7 +31,8 @@ struct data_operations {
         enum data_step_result (*pause)(struct data_context *d);
         void (*resume)(struct data_context *d);
         /* Returns true if the server would start with its current configuration files. Sets
-         * *ret_lowers_limits as described for `lowers_limits` in operation_protocol.h. */
+         * *ret_lowers_limits if the primary's files lower a limit such as max_connections (see
+         * `lowers_limits` in operation_protocol.h). */
         bool (*check_restart)(struct data_context *d, bool *ret_lowers_limits);
         /* Makes the engine's step_as_replica() replace the data with a new copy. Without `accept_loss`, the
          * old data is deleted only if the primary is known to have all of it. */
@@ -39,31 +41,35 @@ struct data_operations {
          * step_as_replica() runs in the same iteration only if this function returns DATA_STEP_DONE. */
         enum data_step_result (*rebuild_prepare)(struct data_context *d);
         bool (*rebuild_is_done)(struct data_context *d);
-        /* Goes back to the old data if it is still intact, and returns true in that case. */
+        /* Cancels a rebuild. Goes back to the old data if it is still intact, and returns true in that
+         * case. */
         bool (*rebuild_cancel)(struct data_context *d);
-        /* Takes one step toward preparing restored data to become the primary's. The server is stopped.
-         * DATA_STEP_FAILED ends the operation. */
+        /* Takes one step of `haven database adopt`, which prepares data restored from a backup so that the
+         * primary can start with it. The server is stopped. DATA_STEP_FAILED ends the operation. */
         enum data_step_result (*adopt)(struct data_context *d);
 };
 
-/* Stores a call from haven-core, which is handled in the next loop iteration. */
+/* Stores a request for a `haven database` operation, to be handled in the next loop iteration. */
 void data_operation_enqueue(const struct data_operation_request *call);
-/* Takes one step of the running operation, or else calls `usual_step`. Called in each loop iteration, after
- * the look. */
+/* Takes one step of the running `haven database` operation, or else calls `usual_step`. Called in each loop
+ * iteration, after the server has been inspected. */
 enum data_step_result data_operation_step(struct data_context *d,
                                           enum data_step_result (*usual_step)(struct data_context *d));
 
-/* Paused replicas (replay_pause.c). */
+/* The following functions handle a replica whose replay is paused (replay_pause.c). */
 /* Returns true if replication was paused or stopped deliberately, so that the engine must not restart it in
  * this iteration. */
 bool data_pause_is_in_effect(void);
-/* Detects the beginning and the end of a pause. This and the following functions are only for operation.c. */
+/* Detects the beginning and the end of a pause in the replica's replay. This and the following functions are
+ * only for operation.c. */
 void data_pause_update(struct data_context *d, enum data_replay_state replay);
 void data_pause_after_step(struct data_context *d, enum data_step_result step);
 bool data_pause_is_active(void);
-/* Records that an operator requested the current pause, and its time limit; 0 means unlimited. */
+/* Records that the current replay pause was requested by an operator. `seconds` is its time limit, or 0 for
+ * none. */
 void data_pause_record_request(struct data_context *d, uint32_t seconds);
-/* Ends the pause. Returns false and sets the status text if a requested pause had already ended early. */
+/* Ends the pause of the replica's replay. Returns false and sets the status text if a requested pause had
+ * already ended early. */
 bool data_pause_end(struct data_context *d);
 
 static inline bool data_replay_is_applying(enum data_replay_state replay)

@@ -14,7 +14,7 @@
 #include "resource/database/protocol.h"
 
 enum data_operation {
-        DATA_OP_STATUS, /* Answered by haven-core itself. */
+        DATA_OP_STATUS, /* A status query. haven-core answers it without asking haven-data. */
         DATA_OP_PAUSE,
         DATA_OP_RESUME,
         DATA_OP_CHECK, /* Checks whether the server can be restarted. */
@@ -33,7 +33,7 @@ enum data_operation_state {
 };
 
 struct data_operation_request {
-        uint32_t id; /* Identifier of the call; never 0. */
+        uint32_t id; /* Identifier of the request; never 0. */
         enum data_operation operation;
         uint32_t seconds; /* Maximum duration of a pause; 0 means unlimited. */
         bool accept_loss;
@@ -44,9 +44,9 @@ struct data_operation_request {
 };
 
 struct data_operation_report {
-        uint32_t call;                /* ID of the latest call. */
-        char refusal[DATA_TEXT_SIZE]; /* Why the latest call was refused; "" if it was accepted. */
-        uint32_t id; /* ID of the call that started the latest operation; 0 if there is none. */
+        uint32_t call;                /* ID of the latest request that haven-data has handled. */
+        char refusal[DATA_TEXT_SIZE]; /* Why the latest request was refused; "" if it was accepted. */
+        uint32_t id; /* ID of the request that started the latest operation; 0 if there is none. */
         enum data_operation operation;
         enum data_operation_state state;
         char error[DATA_TEXT_SIZE]; /* Error message for DATA_OP_STATE_FAILED. */

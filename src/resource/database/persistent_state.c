@@ -159,8 +159,8 @@ static void build_marker_path(const struct data_settings *s, char path[static DA
         text_format(path, DATA_PATH_SIZE + 16, "%s/%s", s->data, DATA_MARKER_FILE);
 }
 
-/* Returns true if the synchronous set identified by `a` and `a_serial` precedes the one identified by `b` and
- * `b_serial`. */
+/* Returns true if one version of the synchronous set (epoch `a`, serial `a_serial`) is older than another
+ * (epoch `b`, serial `b_serial`). */
 static bool is_sync_set_older(struct epoch a, uint32_t a_serial, struct epoch b, uint32_t b_serial)
 {
         int order = epoch_compare(a, b);
@@ -191,8 +191,9 @@ enum data_replica_state data_marker_validate(const struct data_settings *s,
         return good ? DATA_REPLICA_VERIFIED : DATA_REPLICA_STALE;
 }
 
-/* Writes the marker. The caller updates the state file afterwards. A crash in between does no harm in this
- * order, because a marker that is newer than the state file is accepted. */
+/* Writes the marker file in the data directory, which names the latest synchronous set that included this
+ * node. The caller updates the state file afterwards. A crash in between does no harm in this order, because
+ * a marker that is newer than the state file is accepted. */
 static int write_marker(const struct data_settings *s, struct epoch epoch, uint32_t serial)
 {
         char path[DATA_PATH_SIZE + 16];
@@ -218,7 +219,8 @@ int data_marker_write(const struct data_settings *s, struct data_persistent_stat
         return data_state_save(s, m);
 }
 
-/* Only the state file is changed, because the marker may be replaced together with the data. */
+/* The invalidation is recorded only in the state file. The marker file is in the data directory, so a record
+ * there could be overwritten together with the data. */
 int data_state_mark_invalid(const struct data_settings *s, struct data_persistent_state *m)
 {
         m->unproven = true;

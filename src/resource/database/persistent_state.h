@@ -1,5 +1,6 @@
-/* The two files with which haven-data detects restored or replaced data and ended epochs (K5, K7): the state
- * file ("memory") and the marker ("mark").
+/* The two files with which haven-data detects restored or replaced data and prevents a second promotion in
+ * the same epoch (replication rules K7 and K5): the state file, named "memory", and the marker file, named
+ * "haven.mark".
  *
  * The marker names the last synchronous set that included this node. It is stored with the data, and so goes
  * with it into a backup or onto another machine. The state file is outside the data and stays on the node.
@@ -8,31 +9,38 @@
 
 #include "resource/database/protocol.h"
 
-#define DATA_MARKER_FILE      "haven.mark" /* Name of the marker in the data directory. */
+/* The name of the marker file in the data directory. haven compares it with the node's state file to detect
+ * restored or replaced data. */
+#define DATA_MARKER_FILE      "haven.mark"
 #define DATA_ENGINE_NOTE_SIZE 256
 
 struct data_persistent_state {
-        /* Together with `serial`, identifies the last synchronous set that included this node. */
+        /* Together with `serial`, identifies the last version of the synchronous set (the primary and its
+         * synchronous replicas) that included this node. */
         struct epoch epoch;
         uint32_t serial;
-        bool unproven; /* The data is invalid until this node joins a synchronous set again. */
-        /* haven-core has withheld the permission to write the marker (want.mark was false) at some time since
-         * the data was created or invalidated. A later permission therefore refers to the current data, not
-         * to the data that was replaced. */
+        /* The local data does not count as up to date until this node joins the synchronous set again. */
+        bool unproven;
+        /* At some time since the data was created or invalidated, haven-core did not permit marking it as up
+         * to date (desired.mark was false). A later permission therefore refers to the current data, not to
+         * the data that was replaced. */
         bool seen_out;
-        /* Version of the cluster's replicated state (want.document) from which this replica last took its
-         * primary. Older versions are ignored (K8). */
+        /* The version of the cluster's replicated state (desired.document) that named this replica's current
+         * primary. Older versions are ignored, so that the replica never returns to a former primary
+         * (replication rule K8). */
         char followed[DATA_DOCUMENT_VERSION_SIZE];
         struct epoch led; /* Latest epoch in which the server was, or tried to become, the primary. */
-        bool left;        /* The epoch `led` has ended. */
+        /* The server is no longer the primary of epoch `led`, and must not be promoted in that epoch
+         * again. */
+        bool left;
         char note[DATA_ENGINE_NOTE_SIZE]; /* Private state of the engine. */
 };
 
 /* Reads the state file. A missing file yields an empty state. Returns 0 or a negative errno; -EBADMSG means
  * that the file is damaged or belongs to another cluster, group, resource or node. */
 int data_state_load(const struct data_settings *s, struct data_persistent_state *ret_memory);
-/* Finds the resource name under which this node has recorded the data at s->data for s->group, ignoring
- * s->resource. Searches the state files DIRECTORY/GROUP.NAME/memory, and returns "" in `ret_name` if none
+/* Finds the resource of group s->group whose state file names the data directory s->data. s->resource is
+ * ignored. Searches the state files DIRECTORY/GROUP.NAME/memory, and returns "" in `ret_name` if none
  * matches. Does not access the data, whose disk may hang. */
 void data_state_find_resource(const struct data_settings *s, const char *directory,
                               char ret_name[static DATA_NAME_SIZE]);
@@ -43,13 +51,14 @@ int data_state_save(const struct data_settings *s, const struct data_persistent_
 bool data_state_has_history(const struct data_persistent_state *m);
 
 /* Classifies existing data as DATA_REPLICA_UNVERIFIED, DATA_REPLICA_VERIFIED or DATA_REPLICA_STALE, by
- * comparing its marker with the state file. A marker without a record in the state file, as after
- * `haven init`, proves nothing and yields DATA_REPLICA_UNVERIFIED. */
+ * comparing the marker file in the data directory with this node's state file. A marker without a record in
+ * the state file, as after `haven init`, proves nothing and yields DATA_REPLICA_UNVERIFIED. */
 enum data_replica_state data_marker_validate(const struct data_settings *s,
                                              const struct data_persistent_state *m);
 /* Records that this node is in the synchronous set that want->epoch and want->serial identify. Writes both
  * the marker and the state file, after which the data counts as up to date. Returns 0 or a negative errno. */
 int data_marker_write(const struct data_settings *s, struct data_persistent_state *m,
                       const struct data_desired_state *want);
-/* Records in the state file that the data is invalid (`unproven`). Returns 0 or a negative errno. */
+/* Records in the state file that the data no longer counts as up to date (`unproven`). Returns 0 or a
+ * negative errno. */
 int data_state_mark_invalid(const struct data_settings *s, struct data_persistent_state *m);

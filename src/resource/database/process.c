@@ -26,8 +26,8 @@ uint64_t data_now_ms(void)
 static int oom_score_fd = -1;
 static char original_oom_score[16];
 
-/* Writes the protected value once while haven-data is still root. Such a write also sets the lowest value
- * that the process may choose later without privileges. */
+/* Writes OOM_SCORE_PROTECTED to oom_score_adj once while haven-data is still root. Such a write also sets the
+ * lowest value that the process may choose later without privileges. */
 void data_oom_prepare(void)
 {
         oom_score_fd = open("/proc/self/oom_score_adj", O_RDWR | O_CLOEXEC);

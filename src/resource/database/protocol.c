@@ -228,7 +228,7 @@ size_t data_event_encode(const char *event, char *text, size_t size)
         return json_encode_and_release(json_pack("{s:s}", "event", event), text, size);
 }
 
-/* Decoding. The functions record only the first error, in `error`. */
+/* The state while one JSON message is decoded. Only the first error is recorded in `error`. */
 
 struct decoder {
         const json_t *json;

@@ -60,8 +60,10 @@
 struct data_node {
         char name[DATA_NAME_SIZE]; /* "" if the entry is unused or the node is not in the group. */
         char address[IP_TEXT_SIZE];
-        char local[IP_TEXT_SIZE]; /* For this node if it is behind NAT, its own address; otherwise "". */
-        uint16_t port;            /* Port of the node's server; 0 means the same as the local port. */
+        /* If this entry is the local node and the node is behind NAT, the address that its interface really
+         * has. Otherwise "". */
+        char local[IP_TEXT_SIZE];
+        uint16_t port; /* Port of the node's server; 0 means the same as the local port. */
 };
 
 /* Returns the address that sockets on this machine use for the node, both to listen and to connect. */
@@ -91,7 +93,8 @@ struct data_settings {
         char config[DATA_PATH_SIZE];   /* The server's configuration; "" lets the engine find it. */
         char programs[DATA_PATH_SIZE]; /* Directory of the server's programs; "" lets the engine find it. */
         char user[DATA_NAME_SIZE];
-        /* State file, outside the data directory. Only `user` can access its directory. */
+        /* The path of haven-data's state file, outside the data directory. Only `user` can access its
+         * directory. */
         char memory[DATA_PATH_SIZE];
         /* Password of the replication user; printable, and the same on all nodes. */
         char secret[DATA_SECRET_SIZE];
@@ -99,22 +102,27 @@ struct data_settings {
         char disk[DATA_PATH_SIZE];
         /* File system to create on a blank disk, such as "xfs"; "" for none. */
         char filesystem[DATA_NAME_SIZE];
-        bool keep;     /* Snapshot the data that only this node has before the disk is overwritten. */
-        uint16_t port; /* 0 means the port in the server's configuration. */
+        /* Before a resynchronization overwrites the disk, take a snapshot of any data that exists only on
+         * this node. */
+        bool keep;
+        uint16_t port;                        /* 0 means the port in the server's configuration. */
         uint32_t start_timeout, stop_timeout; /* In seconds; 0 selects the engine's default. */
         struct data_node node[DATA_NODES_MAX];
         enum data_tls_mode tls;
         char ca[DATA_PATH_SIZE];
-        struct data_addresses virtual_ips; /* Virtual IPs of the group and of the groups that read from it. */
-        /* Addresses from which the nodes can connect, in addition to those in `node`. */
+        /* Virtual IPs of the group and of the groups that read from this database. */
+        struct data_addresses virtual_ips;
+        /* Addresses from which the nodes can connect to the database server, in addition to those in
+         * `node`. */
         struct data_addresses sources;
 };
 
 /* The data with which a new primary starts. Corresponds to enum initial_data of the cluster state machine. */
 enum data_start_mode {
-        DATA_START_VERIFIED, /* Only data that has a valid marker. */
-        DATA_START_EMPTY,    /* A new, empty database, because no node has data. */
-        DATA_START_FORCED,   /* Whatever data this node has. */
+        /* Only data whose marker file shows that it is up to date (persistent_state.h). */
+        DATA_START_VERIFIED,
+        DATA_START_EMPTY,  /* A new, empty database, because no node has data. */
+        DATA_START_FORCED, /* Whatever data this node has. */
         DATA_START_MODE_COUNT
 };
 
@@ -138,21 +146,24 @@ struct data_desired_state {
         uint64_t set;
         uint32_t serial;
         bool committed;
-        /* This node is in `set`, and haven-data may record that in the marker file (persistent_state.h),
-         * provided that the local data is the group's data (K7). */
+        /* This node is in the synchronous set `set`, so haven-data may mark the local data as up to date in
+         * the marker file (persistent_state.h). haven-data must still check that the data has not been
+         * restored or replaced (replication rule K7). */
         bool mark;
         enum data_start_mode begin;
         bool alone; /* Maintenance mode: a stopped server stays stopped, and no data is replaced. */
         /* The group's services on this node are being stopped, and this node can no longer have a replica
-         * removed from the synchronous set. haven-data may therefore make writes fail that are waiting for a
-         * replica. */
+         * removed from the synchronous set. A write that waits for an unresponsive replica could then block
+         * forever, so haven-data may make it fail. */
         bool lost;
         uint64_t order; /* Sequence number of this message; always increases. */
         /* Version of the replicated state from which this message derives. Later versions compare greater
          * with strcmp(3). */
         char document[DATA_DOCUMENT_VERSION_SIZE];
         struct epoch switchover; /* Epoch in which this replica is about to be promoted, if any. */
-        struct epoch hung;       /* Kill the server if it is still the primary in this epoch. */
+        /* haven-core has declared the primary of this epoch hung. Kill the server if it is still the primary
+         * in that epoch. */
+        struct epoch hung;
 };
 
 enum data_role {
@@ -169,9 +180,11 @@ enum data_replica_state {
         DATA_REPLICA_UNKNOWN,    /* Not determined yet. */
         DATA_REPLICA_EMPTY,      /* No data, or a new database that contains no user data. */
         DATA_REPLICA_UNVERIFIED, /* Data that the state file has no record of; see data_marker_validate(). */
-        DATA_REPLICA_VERIFIED, /* Data with the marker of the last synchronous set that included this node. */
-        /* Data that cannot be trusted to be up to date. It is older than the state file records, belongs to
-         * another group or node, or has not been in a synchronous set since it was created. */
+        /* The data's marker file agrees with the state file, so the data has not been restored or replaced
+         * since this node was last synchronous. */
+        DATA_REPLICA_VERIFIED,
+        /* Data that cannot be trusted to be up to date. It is older than this node's state file expects,
+         * belongs to another group or node, or has not been in a synchronous set since it was created. */
         DATA_REPLICA_STALE,
         DATA_REPLICA_STATE_COUNT
 };
@@ -192,7 +205,7 @@ struct data_replica_progress {
 /* Conditions of a running server that endanger data. haven-core raises a problem for each. */
 enum data_warning {
         DATA_WARN_UNSAFE_COMMITS,   /* Some commits are acknowledged before they are replicated. */
-        DATA_WARN_ARCHIVE,          /* The log is not being archived. */
+        DATA_WARN_ARCHIVE,          /* The transaction log is not being archived. */
         DATA_WARN_UNSAFE_TABLES,    /* Some tables lose rows in a failover. */
         DATA_WARN_FILTER,           /* An option excludes changes from replication. */
         DATA_WARN_INDEXES,          /* Indexes may return wrong results. */
@@ -202,9 +215,10 @@ enum data_warning {
         DATA_WARN_CONFIG_MISMATCH,  /* Settings, access rules or extensions differ from the primary's. */
         DATA_WARN_RESTART,          /* Changed settings take effect only after a restart. */
         DATA_WARN_PAUSED,           /* The replica does not apply the changes that it receives. */
-        DATA_WARN_SLOTS_STALE,      /* A replication slot is unused and retains the log, or is invalid. */
-        DATA_WARN_SLOTS_MISSING,    /* This replica lacks a replication slot of the primary. */
-        DATA_WARN_REFUSED,          /* The replication connection is refused for a permanent reason. */
+        /* A replication slot is invalid, or is unused and keeps old WAL from being removed. */
+        DATA_WARN_SLOTS_STALE,
+        DATA_WARN_SLOTS_MISSING, /* This replica lacks a replication slot of the primary. */
+        DATA_WARN_REFUSED,       /* The replication connection is refused for a permanent reason. */
         DATA_WARNING_COUNT
 };
 
@@ -219,23 +233,30 @@ struct data_observed_state {
                  * server is never promoted in that epoch again. */
                 left;
         enum data_replica_state data;
-        bool full;         /* The disk is nearly full, so another node should be preferred. */
-        uint32_t lag;      /* Maximum staleness of reads on a replica in ms, or DATA_LAG_UNKNOWN. */
-        uint64_t position; /* Replication position, comparable only within one history; 0 if unknown. */
+        bool full;    /* The disk is nearly full, so another node should be preferred. */
+        uint32_t lag; /* Maximum staleness of reads on a replica in ms, or DATA_LAG_UNKNOWN. */
+        /* The replication position, or 0 if unknown. Positions can be compared only between servers whose
+         * data has not diverged. */
+        uint64_t position;
         char text[DATA_TEXT_SIZE];
-        /* Sequence number (want.order) of the last desired state that haven-data had acted on before it
+        /* Sequence number (desired.order) of the last desired state that haven-data had acted on before it
          * observed this state; 0 if there was none. */
         uint64_t order;
         uint64_t waits; /* Replicas that must currently confirm each write. */
-        /* Members of `waits` that have all data that this server had when it began to wait for them. */
+        /* The replicas in `waits` that also have all older writes, that is, those made before the primary
+         * began to wait for their confirmation. */
         uint64_t complete;
         uint64_t answers;           /* Replicas that are replicating and have responded recently. */
         uint64_t reported_replicas; /* Nodes whose entry in `replica` is valid. */
         /* The server cannot be queried, so `answers` is no evidence that a replica has failed. */
         bool answers_unknown;
-        bool stalled; /* A probe of the server and its disks has not finished yet (hang_detection.h). */
-        bool behind;  /* The replica needs a significant time to apply what it has received (catch_up.h). */
-        struct epoch caught_up; /* Set to want.switchover once the replica has caught up. */
+        /* A probe of the server and its disks has been running for at least a second, so the server may be
+         * hung (hang_detection.h). */
+        bool stalled;
+        bool behind; /* The replica needs a significant time to apply what it has received (catch_up.h). */
+        /* The epoch of the announced switchover (desired.switchover), once this replica has caught up and is
+         * ready for it. */
+        struct epoch caught_up;
         struct data_replica_progress replica[DATA_NODES_MAX];
         /* Message for each warning; "" if it does not apply. */
         char warning[DATA_WARNING_COUNT][DATA_WARNING_SIZE];
@@ -264,7 +285,7 @@ struct data_decoded_message {
         struct data_settings settings;
         struct data_desired_state desired;
         struct data_observed_state observed;
-        char event[DATA_TEXT_SIZE]; /* Sanitized for printing, like is.text. */
+        char event[DATA_TEXT_SIZE]; /* The text of a DATA_MESSAGE_EVENT, sanitized for printing. */
         char error[128];            /* Error message for DATA_MESSAGE_INVALID. */
 };
 

@@ -1,10 +1,10 @@
 /* Tracks in haven-data a replica whose replay is paused, either by `haven database pause` or by an
  * administrator's SQL statement.
  *
- * A paused replica still receives and acknowledges every write, so it stays synchronous. A pause belongs to
- * one epoch of the primary. It ends before this node is promoted or replicates from another node, so it never
- * prevents a failover. The server itself maintains the pause; the file "pause" next to the state file only
- * lets the next haven-data process keep track of it. */
+ * A paused replica still receives and acknowledges every write, so it stays synchronous. A pause is valid for
+ * only one epoch (one term of a node as primary). The pause ends before this node is promoted or replicates
+ * from another node, so it never prevents a failover. The server itself maintains the pause; the file "pause"
+ * next to the state file only lets the next haven-data process keep track of it. */
 #include "resource/database/operation.h"
 
 #include "base/file.h"
@@ -17,8 +17,9 @@
 #include <time.h>
 
 #define REASON_SIZE 128
-#define SWITCHOVER_CANCEL_MS                                                                                 \
-        3000 /* Time that the cluster needs to cancel a switchover that this paused replica has declined, and to return the group to the primary. */
+/* Time that the cluster needs to cancel a switchover that this paused replica has declined, and to return the
+ * group to the primary. */
+#define SWITCHOVER_CANCEL_MS 3000
 
 static struct {
         bool loaded;
@@ -29,13 +30,16 @@ static struct {
         struct epoch epoch;       /* Epoch of the primary when the pause began. */
         long long until;          /* End of the pause in Unix time; 0 means unlimited. */
         char reason[REASON_SIZE]; /* Why the pause is ending or has ended; "" while it lasts. */
-        bool holds;               /* The pause is in effect in this loop iteration. */
-        /* Until this time, a change of the primary or the epoch does not end the pause, because a switchover
-         * to this node is only announced or is being canceled. */
+        /* The pause is in effect in this loop iteration: it is active and not ending, and the server's replay
+         * state is known. */
+        bool holds;
+        /* Until this time, a change of the primary or the epoch does not end the pause. The change may come
+         * from a switchover to this node that has only been announced, and that the cluster will cancel. */
         uint64_t switchover_until;
         bool runs,
-                /* `runs`: replication was running at the last look. `steady`: in addition, the step after
-                 * that look had nothing to do, so haven cannot have stopped replication itself. */
+                /* `runs`: replication was running when the server was last inspected. `steady`: in addition,
+                 * the engine had nothing to do after that inspection, so haven cannot have stopped
+                 * replication itself. */
                 steady;
 } pause_state;
 
@@ -118,8 +122,8 @@ static const char *find_resume_reason(const struct data_context *d, enum data_re
 }
 
 /* Returns true if an operator has paused replication, or has stopped it in maintenance mode. haven sometimes
- * stops replication itself, but never in a step that returns DATA_STEP_DONE while there is a primary.
- * state.steady therefore tells an operator's stop from haven's own. */
+ * stops replication itself, but never in an engine step that returns DATA_STEP_DONE while there is a primary.
+ * pause_state.steady is set only after such a step, so a stop that follows must be an operator's. */
 static bool is_paused_by_operator(const struct data_context *d, enum data_replay_state replay)
 {
         return data_has_primary(d) && (needs_resume(replay) || (replay == DATA_REPLAY_STOPPED &&

@@ -27,8 +27,8 @@ static void add_virtual_ips(struct data_addresses *list, const struct config_gro
                         add_address(list, config_resource_ip(&g->resource[i]));
 }
 
-/* Lists the addresses from which the group's nodes can connect. The kernel can choose a virtual IP as the
- * source of a connection if the virtual IP is an IPv6 address or has routes. */
+/* Lists the source addresses that the group's nodes can use when they connect to the database. Besides the
+ * nodes' own addresses, the kernel can choose a virtual IP that is an IPv6 address or has routes. */
 static void collect_source_addresses(struct data_addresses *list, const struct config *c,
                                      const struct config_group *g)
 {

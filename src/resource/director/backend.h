@@ -1,5 +1,5 @@
-/* The interface between a director and the backend that holds its table: IPVS (ipvs/backend.c) or nftables
- * (nft/backend.c). Private to src/resource/director.
+/* The interface between a director and the backend that holds its load balancing table: IPVS (ipvs/backend.c)
+ * or nftables (nft/backend.c). Private to src/resource/director.
  *
  * director.c handles the commands, the plan and the timing. A backend knows how to read and change the
  * kernel's table. It works in steps of a few milliseconds each, and reports the outcome of its task with
@@ -14,7 +14,9 @@ struct director;
 struct director_backend_ops {
         const char *name; /* "ipvs" or "nft" */
         bool counts_bytes;
-        bool can_preload; /* True if the backend can preload the table on a standby node. */
+        /* True if the backend can load the load balancing table into the kernel of a standby node, ahead of a
+         * failover. */
+        bool can_preload;
 
         /* Initializes the backend's state without touching the kernel. Called for every backend when the
          * director is created, including the backends that will not be used. */
@@ -45,5 +47,5 @@ extern const struct director_backend_ops director_ipvs_backend, director_nft_bac
 
 /* Returns false if the kernel has no IPVS, even after an attempt to load the module. */
 bool director_ipvs_is_available(struct director *d);
-/* Returns whether a previous director process might have left its table in nftables. */
+/* Returns whether a previous director process might have left its load balancing table in nftables. */
 bool director_nft_was_used(const struct director *d);

@@ -12,12 +12,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define ACTIVE_RETRY_DELAY span_s(3) /* retry delay after a failed update of the table */
-/* Delay before a failed update of the table is retried on a standby node. Also the interval of the readiness
- * check, which tests whether a standby node could take over. */
+/* Delay before the active director retries a failed update of the kernel's load balancing table. */
+#define ACTIVE_RETRY_DELAY span_s(3)
+/* Delay before a failed update of the kernel's load balancing table is retried on a standby node. Also the
+ * interval of the readiness check, which tests whether a standby node could take over. */
 #define STANDBY_RECHECK_INTERVAL span_s(25)
 #define CONCLUSIVE_FAILURE_TIME  span_s(12)
-#define LOGGED_CHANGES_MAX       20 /* changes per batch that are logged individually */
+/* Maximum number of changes to the load balancing table that are logged individually per batch. */
+#define LOGGED_CHANGES_MAX 20
 
 static const struct director_backend_ops *const backends[] = {&director_ipvs_backend, &director_nft_backend};
 
@@ -106,7 +108,8 @@ int director_build_desired_table(struct director *d)
         int error = active ? farm_build_table(d->farm, d->now, &d->desired) : build_standby_table(d);
 
         while (farm_pop_changed_service(d->farm) != SIZE_MAX)
-                ; /* Empty the queue: `desired` already includes these changes. */
+                /* Empty the queue of changed services, because d->desired already includes their changes. */
+                ;
         return error;
 }
 
@@ -232,8 +235,9 @@ void director_probe(struct director *d)
         request_task(d, TASK_PROBE);
 }
 
-/* If a stop is in progress, a change of `ready` restarts it. A director that is ready keeps a standby table
- * after the stop, and one that is not ready keeps no table, so the goal of the stop has changed. */
+/* If the director is being stopped, a change of `ready` makes the stop begin again, because its goal has
+ * changed. A node that is eligible to take over keeps a preloaded table after the stop; any other node keeps
+ * none. */
 void director_set_eligible(struct director *d, bool ready, bool held)
 {
         bool released = d->may_preload || !held;
@@ -403,7 +407,7 @@ void director_free(struct director *d)
         uv_close((uv_handle_t *)d->timer, on_timer_closed);
 }
 
-/* A task that is in progress is restarted with the new plan. */
+/* A start, stop, probe or verification that is in progress begins again with the new plan. */
 int director_set_plan(struct director *d, struct director_plan *plan)
 {
         struct director_check_id *old = d->checks_by_id;

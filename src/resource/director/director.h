@@ -42,7 +42,7 @@ enum director_event {
 
 typedef void director_event_fn(void *user, enum director_event event, const char *text);
 
-/* The kernel facility that holds the table. */
+/* The kernel facility that holds the load balancing table. */
 enum director_backend_type {
         DIRECTOR_BACKEND_IPVS,
         DIRECTOR_BACKEND_NFT,  /* nftables, through haven-nft; NAT only */
@@ -55,13 +55,15 @@ struct director_setup {
         const char *checker_path; /* absolute path of haven-checker */
         const char *state_prefix; /* path prefix of the director's files in the run directory */
         struct sync_daemon sync;  /* connection synchronization; disabled if no interface is set */
-        /* The director never runs on this node, so it starts neither health checks nor a sync daemon. */
+        /* The director never runs on this node, so it starts neither health checks nor the IPVS connection
+         * sync daemon. */
         bool never_active;
         enum director_backend_type backend;
         /* Nftables only: apply source NAT, so that servers see the director as the client. */
         bool masquerade;
-        bool sweep; /* also remove services that the director does not own */
-        /* When stopping, leave the services that have plan_service.stays set in the kernel. */
+        bool sweep; /* Also remove virtual services that other programs have added to the kernel's table. */
+        /* When the director stops, virtual services with plan_service.keep_on_stop stay in the kernel's
+         * table. */
         bool allow_keep_on_stop;
         director_event_fn *on_event;
         /* The following callbacks are optional. `is_local_server` returns whether the configuration makes
@@ -84,25 +86,27 @@ void director_free(struct director *d);
 /* Removes a standby director's table from the kernel before returning. Does nothing if the director is
  * active. */
 void director_remove_standby_table(struct director *d);
-/* Replaces the plan. Only the differences are applied to the kernel. Takes ownership of the contents of
- * `plan`. Returns 0, or -ENOMEM, in which case the old plan stays in effect. */
+/* Replaces the director's plan (its virtual services, real servers and health checks). Only the differences
+ * are applied to the kernel. Takes ownership of the contents of `plan`. Returns 0, or -ENOMEM, in which case
+ * the old plan stays in effect. */
 int director_set_plan(struct director *d, struct director_plan *plan);
 
-/* Sets up the table and keeps it up to date. The result, DIRECTOR_EV_STARTED or DIRECTOR_EV_START_FAILED, is
- * never reported before this function returns. */
+/* Makes the director active: sets up the kernel's load balancing table and keeps it up to date. The result,
+ * DIRECTOR_EV_STARTED or DIRECTOR_EV_START_FAILED, is never reported before this function returns. */
 void director_start(struct director *d);
-/* Removes the director's services from the table, or reduces them to their standby form. The result,
- * DIRECTOR_EV_STOPPED or DIRECTOR_EV_STOP_FAILED, is never reported before this function returns. */
+/* Removes the director's virtual services from the kernel, except what an eligible standby node keeps
+ * preloaded for a failover (standby_table.h). The result, DIRECTOR_EV_STOPPED or DIRECTOR_EV_STOP_FAILED, is
+ * never reported before this function returns. */
 void director_stop(struct director *d);
 /* Tells the director whether this node is eligible to take over. If `ready` is true, the director might be
  * started at any time, so it preloads its table into the kernel.
  *
- * `held` is true while a table that a previous process left still has to be adopted or stopped. The director
- * preloads nothing until this function has been called with `held` false, or until the director has been
- * started or stopped. */
+ * `held` is true if a previous process has left a table in the kernel, and director_probe() or
+ * director_stop() has yet to deal with it. The director preloads nothing until this function has been called
+ * with `held` false, or until the director has been started or stopped. */
 void director_set_eligible(struct director *d, bool ready, bool held);
-/* Checks whether a previous process has left the table in the kernel. If so, the director adopts the table
- * and becomes active. The result is DIRECTOR_EV_PRESENT or DIRECTOR_EV_ABSENT. */
+/* Checks whether a previous process has left this director's load balancing table in the kernel. If so, the
+ * director adopts the table and becomes active. The result is DIRECTOR_EV_PRESENT or DIRECTOR_EV_ABSENT. */
 void director_probe(struct director *d);
 
 /* Drains or undrains a real server; port 0 matches every port. The state survives a restart of the daemon.
@@ -123,15 +127,16 @@ bool director_is_active(const struct director *d);
 bool director_has_pending_changes(const struct director *d);
 /* Returns whether the director is on standby with its table preloaded into the kernel. */
 bool director_has_standby_table(const struct director *d);
-/* Returns which part of the service a standby node keeps in its table. `service` is an index into
- * plan.service. */
+/* Returns which real servers of a virtual service a standby node preloads into its kernel. `service` is an
+ * index into plan.service. */
 enum standby_scope director_standby_scope(const struct director *d, size_t service);
 /* Computes the desired table entry for service `i` of the plan. For a service that is not in this node's
  * table, computes the entry that the active director would have. The caller frees the result with
  * lb_service_free_servers(). Returns 0 or -ENOMEM. */
 int director_build_service(const struct director *d, size_t i, instant now,
                            struct virtual_service *ret_service);
-/* Returns a description of what is wrong with the table, or "" if nothing is wrong. */
+/* Returns a description of what is wrong with the kernel's load balancing table or with IP forwarding, or ""
+ * if nothing is wrong. */
 const char *director_error_text(const struct director *d);
 /* Returns the name of the backend: "ipvs" or "nft". */
 const char *director_backend_name(const struct director *d);

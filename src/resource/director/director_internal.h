@@ -44,7 +44,7 @@ struct director_ipvs {
         struct ipvs_client kernel;
         enum {
                 PHASE_READ_SERVICES, /* read the list of virtual services */
-                PHASE_READ_SERVERS,  /* read their real servers */
+                PHASE_READ_SERVERS,  /* read the real servers of the virtual services */
                 PHASE_COMPARE,       /* compare with the desired table */
                 PHASE_APPLY,         /* apply the changes */
         } phase;
@@ -66,13 +66,18 @@ struct director_ipvs {
 };
 
 struct director_nft {
-        struct nft_events *events; /* NULL while the director has no table, or if listening has failed */
-        bool notified;             /* The kernel has reported a change since the last comparison. */
-        instant verify_not_before; /* the earliest time at which a notification starts a comparison */
+        /* Listener for changes to the nftables ruleset; NULL while the director has no table, or if listening
+         * has failed. */
+        struct nft_events *events;
+        /* The kernel has reported an nftables change since the director last verified its table. */
+        bool notified;
+        /* Earliest time at which a reported nftables change may start the next verification of the table. */
+        instant verify_not_before;
         char table[280];
         char program[256];
         char digest[NFT_DIGEST_SIZE]; /* digest of the table after the director's last change */
-        uint32_t generation; /* The kernel's counter of nftables changes at that time; 0 if unknown. */
+        /* The kernel's counter of nftables changes after the director's last change; 0 if unknown. */
+        uint32_t generation;
         /* True if director.actual matches the kernel for as long as the table's digest equals `digest`. */
         bool cache_valid;
         struct nft_job *job; /* the running haven-nft call, or NULL */
@@ -95,10 +100,12 @@ struct director {
         struct director_hooks hooks;
 
         bool active;
-        bool eligible; /* the director might be started at any time */
-        /* True once no table from a previous process is waiting to be adopted or stopped. */
+        bool eligible; /* This node is eligible to take over, so the director might be started at any time. */
+        /* True once a standby director may preload its table into the kernel. That must wait until any table
+         * that a previous process left there has been adopted or removed. */
         bool may_preload;
-        bool preloaded; /* not active, but the kernel might hold some of the director's services */
+        /* The director is not active, but the kernel might hold some of its virtual services. */
+        bool preloaded;
         /* this machine's addresses when the standby table was last computed */
         struct local_addresses local_addresses;
         /* Incremented for each task, so that the results of an earlier task can be recognized as stale. */
@@ -116,7 +123,8 @@ struct director {
         const struct director_backend_ops *backend;
         struct director_ipvs ipvs;
         struct director_nft nft;
-        struct readiness_check readiness; /* readiness check of a standby node */
+        /* Periodic check of whether this standby node could take over load balancing. */
+        struct readiness_check readiness;
         struct nft_job *nft_probe;
 
         instant save_due;       /* when to save changed check results, or INSTANT_NEVER */
@@ -126,11 +134,13 @@ struct director {
         uv_timer_t *timer;      /* runs a step later */
         bool freed;             /* director_free() was called; the struct is freed when `timer` is closed */
 
-        /* when to read the maintenance directories; INSTANT_NEVER if there are none */
+        /* When to reread ldirectord's `maintenancedir` directories, whose files take real servers out of use;
+         * INSTANT_NEVER if there are none. */
         instant maintenance_due;
         struct maintenance_scanner *maintenance;
         bool has_fallback_commands; /* at least one service has a fallback command */
-        /* For each service, whether its fallback command last ran with "start" or "stop" (enum told). */
+        /* For each service, whether its fallback command last ran with "start" or "stop" (enum
+         * fallback_state). */
         unsigned char *fallback_state;
         struct child *fallback_child; /* the running fallback command, or NULL */
 };
@@ -139,7 +149,7 @@ struct director {
 #define DIRECTOR_PATH_SIZE 300
 const char *director_state_path(const struct director *d, const char *what,
                                 char path[static DIRECTOR_PATH_SIZE]);
-/* Schedules a step because the desired state of a service might have changed. */
+/* Schedules an update of the kernel's table, because the desired state of a service might have changed. */
 void director_schedule_update(struct director *d);
 
 /* Task control for the backends. director_begin_task() starts a task and abandons the current one.
@@ -150,10 +160,12 @@ void director_finish_task(struct director *d, enum director_event event, const c
 void director_fail_task(struct director *d, const char *text);
 void director_reschedule(struct director *d);
 /* Computes `d->desired`, the table that the current task must produce, from the plan, the check results and
- * the time. A director that is active or starting gets the full table, and any other gets the standby table.
- * Also empties the farm's queue of changed services. Returns 0 or -ENOMEM. */
+ * the time. A director that is active or starting gets the full table; any other gets only what a standby
+ * node preloads (standby_table.h). Also empties the farm's queue of changed services. Returns 0 or
+ * -ENOMEM. */
 int director_build_desired_table(struct director *d);
-/* Returns whether the director maintains a table, either as the active director or on standby. */
+/* Returns whether the director maintains a load balancing table in the kernel, either as the active director
+ * or on standby. */
 bool director_maintains_table(const struct director *d);
 /* Checks that IP forwarding is enabled if the table that has just been set up needs it. If not, notifies the
  * operator, but does not repeat an unchanged message. */
@@ -161,27 +173,31 @@ void director_check_ip_forwarding(struct director *d);
 /* Returns true if the table has a NAT server that clients cannot reach because IP forwarding is disabled.
  * `text` then names the sysctl and the server. */
 bool director_forwarding_is_off(const struct lb_table *table, char text[static FORWARDING_ERROR_SIZE]);
-/* Logs changes that were made to the table, and passes them to the `on_change` callback. */
+/* Logs changes that were made to the kernel's load balancing table, and passes them to the `on_change`
+ * callback. */
 void director_report_changes(const struct director *d, const struct lb_change_list *c);
 
 /* Assigns a unique ID to each check of the plan. Returns an array sorted by ID that the caller frees, or NULL
  * if out of memory. */
 struct director_check_id *director_assign_check_ids(const struct director_plan *p);
-/* Returns the same IDs indexed like plan.check. The caller frees the array. Returns NULL if out of memory. */
+/* Returns the check IDs from `sorted`, the result of director_assign_check_ids(), indexed like plan.check.
+ * The caller frees the array. Returns NULL if out of memory. */
 uint32_t *director_check_ids_by_index(const struct director_check_id *sorted, size_t count);
-/* Starts the plan's health checks, and passes any results that are already known to the farm. */
+/* Starts the plan's health checks, and passes any results that are already known to d->farm, which tracks the
+ * real servers' health. */
 void director_start_checks(struct director *d);
 /* Stops the checks in `old`, the `count` checks of the previous plan, that are not in the current plan. */
 void director_stop_removed_checks(struct director *d, const struct director_check_id *old, size_t count);
 /* Saves the check results if that is due, so that a restarted daemon does not begin with unknown results. */
 void director_save_check_results(struct director *d);
 
-/* Prepares the maintenance directories and fallback commands of a new plan. Takes ownership of `told`, a
- * zeroed array with one byte per service, which becomes `d->fallback_state`. */
+/* Prepares the ldirectord features `maintenancedir` and `fallbackcommand` for a new plan. Takes ownership of
+ * `told`, a zeroed array with one byte per service, which becomes `d->fallback_state`. */
 void director_compat_init(struct director *d, unsigned char *told);
 void director_compat_free(struct director *d);
-/* Rereads the maintenance directories if that is due, and takes servers into or out of maintenance
- * accordingly. */
+/* Rereads ldirectord's `maintenancedir` directories if that is due. A real server is out of use while a file
+ * in such a directory names it. */
 void director_scan_maintenance_dirs(struct director *d);
-/* Runs the fallback command of a service that has gone up or down. Only one command runs at a time. */
+/* Runs ldirectord's `fallbackcommand` for a virtual service that has gone up or down. Only one command runs
+ * at a time. */
 void director_run_fallback_commands(struct director *d);

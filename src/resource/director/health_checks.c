@@ -1,5 +1,5 @@
 /* Runs the health checks of a director's plan in the director's own haven-checker process, and passes the
- * results to the farm. */
+ * results to server_farm.c, which tracks the state of the real servers. */
 #include "resource/director/director_internal.h"
 
 #include "base/log.h"

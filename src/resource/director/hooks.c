@@ -124,8 +124,8 @@ static bool is_subject_down(const struct hook *hook, const struct farm *farm)
         return state == SERVER_DOWN || hook->down;
 }
 
-/* Returns a free slot. Returns NULL if all slots are in use, or if the previous command of this hook is still
- * running. */
+/* Returns a free entry of h->run in which to run the hook's command. Returns NULL if all slots are in use, or
+ * if the previous command of this hook is still running. */
 static struct hook_run *find_free_slot(struct director_hooks *h, const struct hook *hook)
 {
         struct hook_run *slot = NULL;

@@ -22,8 +22,10 @@ struct hook {
 
 struct hook_run {
         struct director_hooks *hooks;
-        struct child *child;       /* NULL if this slot is free */
-        struct plan_hooks subject; /* copy of the hook's names, without the commands */
+        struct child *child; /* NULL if this slot is free */
+        /* Pool and name of the real server or virtual service for which the command runs; `commands` is
+         * empty. */
+        struct plan_hooks subject;
         bool down;
         instant deadline;
 };
@@ -34,7 +36,7 @@ struct director_hooks {
         void (*on_end)(void *user, const char *failure); /* `failure` is NULL on success */
         void *user;
         size_t count;
-        struct hook *hook; /* sorted by subject */
+        struct hook *hook; /* sorted by pool and then by the name of the real server or virtual service */
         struct hook_run run[HOOKS_RUNNING_MAX];
 };
 

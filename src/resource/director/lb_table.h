@@ -15,10 +15,11 @@
 /* Identifies a virtual service, either by protocol, address and port, or by firewall mark. */
 struct lb_service_key {
         sa_family_t family; /* AF_INET or AF_INET6 */
-        uint8_t protocol;   /* IPPROTO_TCP, IPPROTO_UDP or IPPROTO_SCTP; 0 with a mark */
-        uint16_t port;      /* 0 matches every port (persistent services only) */
-        uint32_t mark;      /* 0 if the service is identified by address */
-        struct ip ip;       /* family 0 with a mark */
+        /* IPPROTO_TCP, IPPROTO_UDP or IPPROTO_SCTP; 0 if the service is identified by a firewall mark */
+        uint8_t protocol;
+        uint16_t port; /* 0 matches every port (persistent services only) */
+        uint32_t mark; /* Firewall mark; 0 if the service is identified by address. */
+        struct ip ip;  /* Virtual IP; its family is 0 if the service is identified by a firewall mark. */
 };
 
 /* Traffic counters: totals since the entry was added, and current rates per second (the fields ending in
@@ -45,9 +46,11 @@ struct real_server {
         struct traffic_counters traffic;
 };
 
-#define SERVICE_ONE_PACKET   0x0004u /* schedule each UDP packet separately */
-#define SERVICE_SCHED_FLAG_1 0x0008u /* scheduler flag; sh and mh: fall back to another server */
-#define SERVICE_SCHED_FLAG_2 0x0010u /* scheduler flag; sh and mh: include the port in the hash */
+#define SERVICE_ONE_PACKET 0x0004u /* schedule each UDP packet separately */
+/* With the hashing schedulers sh and mh: use another server if the selected one is unavailable. */
+#define SERVICE_SCHED_FLAG_1 0x0008u
+/* With the hashing schedulers sh and mh: include the client's port in the hash. */
+#define SERVICE_SCHED_FLAG_2 0x0010u
 #define SERVICE_SCHED_FLAG_3 0x0020u
 #define SERVICE_FLAGS_MASK                                                                                   \
         (SERVICE_ONE_PACKET | SERVICE_SCHED_FLAG_1 | SERVICE_SCHED_FLAG_2 | SERVICE_SCHED_FLAG_3)
@@ -113,11 +116,13 @@ enum lb_change_type {
         CHANGE_SERVICE_REMOVE, /* also removes the service's servers */
 };
 
-/* One change. It points into the two compared tables, which must outlive it. */
+/* One change to the kernel's load balancing table. It points into the two tables that lb_table_diff()
+ * compared, which must outlive it. */
 struct lb_change {
         enum lb_change_type type;
         const struct virtual_service *service; /* from the desired table; for removals, from the actual one */
-        const struct real_server *server; /* from the same table; NULL if the change concerns a service */
+        /* From the same table as `service`; NULL if the change concerns the service itself. */
+        const struct real_server *server;
 };
 
 struct lb_change_list {

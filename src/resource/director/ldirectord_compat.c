@@ -85,7 +85,9 @@ struct maintenance_dir_list {
 struct maintenance_scanner {
         struct director *d;
         struct worker_thread *worker;
-        struct maintenance_dir_list current; /* result of the last read; also applied to a new plan */
+        /* Contents of the maintenance directories at the last read. Kept so that they can be applied again
+         * after a reload. */
+        struct maintenance_dir_list current;
         struct maintenance_dir_list pending; /* owned by the worker thread while it is busy */
 };
 
@@ -144,7 +146,8 @@ static void report_maintenance_change(const struct director *d, const struct pla
         d->setup.on_event(d->setup.user, DIRECTOR_EV_MESSAGE, text);
 }
 
-/* Applies the last known contents of the directories to the farm. Returns whether any server changed. */
+/* Takes real servers into or out of maintenance, according to the last known contents of the maintenance
+ * directories. With `tell`, reports each change to operators. Returns whether any server changed. */
 static bool apply_maintenance_state(struct director *d, bool tell)
 {
         bool any = false;
@@ -246,7 +249,8 @@ void director_compat_init(struct director *d, unsigned char *told)
                 apply_maintenance_state(d, false);
 }
 
-/* Frees the state of both features. A fallback command that is still running is allowed to finish. */
+/* Frees the state of the maintenance directories and the fallback commands. A fallback command that is still
+ * running is allowed to finish. */
 void director_compat_free(struct director *d)
 {
         free(d->fallback_state);

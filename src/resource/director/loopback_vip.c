@@ -1,5 +1,5 @@
-/* Adds a virtual IP to the loopback interface, and manages the ARP sysctls that hide it. See
- * loopback_vip.h. */
+/* Adds a virtual IP to the loopback interface, and manages the ARP sysctls that keep the machine from
+ * answering ARP requests for it. See loopback_vip.h. */
 #include "resource/director/loopback_vip.h"
 
 #include "base/file.h"
@@ -21,7 +21,8 @@
 #define SAVED_SYSCTLS_MAX 64
 #define USER_NAME_SIZE    192
 
-/* The minimum sysctl values that hide the address from ARP. */
+/* The minimum sysctl values with which the machine neither answers ARP requests for the virtual IP nor uses
+ * that address in its own ARP requests. */
 static const struct {
         const char *name;
         long least;
@@ -169,8 +170,9 @@ static bool is_sysctl_saved(const struct saved_state *k, const char *scope, cons
         return false;
 }
 
-/* Records the user and the original sysctl values. This must happen before the sysctls are changed, so that
- * the original values can be restored after a crash. */
+/* Records in the state file that the resource l->user needs the ARP sysctls, and what their original values
+ * are. This must happen before the sysctls are changed, so that the original values can be restored after a
+ * crash. */
 static int save_original_sysctls(struct saved_state *k, const struct loopback_vip *l, char *why)
 {
         const char *scope = get_sysctl_scope(l);
@@ -230,8 +232,8 @@ static int suppress_arp(const struct loopback_vip *l, char *why)
         return changed;
 }
 
-/* Restores the original values of the sysctls that no user needs anymore. If an interface has disappeared,
- * there is nothing to restore for it. */
+/* Restores the original values of the ARP sysctls that no resource needs anymore. If an interface has
+ * disappeared, there is nothing to restore for it. */
 static int restore_sysctls(struct saved_state *k, char *why)
 {
         int error = 0;
@@ -358,7 +360,9 @@ int loopback_vip_remove(const struct loopback_vip *l, char why[static LOOPBACK_M
 
         why[0] = '\0';
         if (!error && !u)
-                return 0; /* This user was never set up, so any such address on lo is not ours. */
+                /* This resource never added the address. If the address is on lo, something else put it
+                 * there, so leave it. */
+                return 0;
         if (!error)
                 error = remove_address(&l->ip);
         if (error) {

@@ -310,7 +310,8 @@ bool plan_is_supported_by_nft(const struct director_plan *p, char why[static PLA
         return true;
 }
 
-/* The servers' check indexes are adjusted to the checks' new positions. */
+/* The checks of `from` are placed after those of `to`, so the check indexes of the moved servers are
+ * increased accordingly. */
 int plan_append(struct director_plan *to, struct director_plan *from)
 {
         struct plan_service *service =

@@ -23,7 +23,8 @@ enum plan_use_policy {
 /* The `on-up` and `on-down` commands of a real server or a virtual service. */
 struct plan_hooks {
         char pool[NAME_SIZE]; /* empty for a virtual service */
-        /* "10.0.0.11:80", or the virtual service as in "tcp 10.0.0.111:80" */
+        /* Name of the real server, such as "10.0.0.11:80", or of the virtual service, such as "tcp
+         * 10.0.0.111:80". */
         char name[SERVICE_KEY_TEXT_SIZE];
         struct config_hooks commands;
 };
@@ -35,19 +36,21 @@ struct plan_server {
         size_t *check; /* indexes into plan.check; all of these checks must pass */
         /* The port as configured, which can differ from the port in the table; 0 means real.port. */
         uint16_t configured_port;
-        /* NULL if there are no hooks. If several services share a pool, only the first has its servers'
-         * hooks. */
+        /* The server's `on-up` and `on-down` commands, or NULL. If several virtual services share a server
+         * pool, only the first service gets the commands, so that they run once per server. */
         struct plan_hooks *hooks;
 };
 
 /* What happens to a server that fails. */
 enum plan_failure_action {
-        ON_FAILURE_REMOVE,  /* removed from the table, which ends its connections */
+        /* The server is removed from the load balancing table, which ends its connections. */
+        ON_FAILURE_REMOVE,
         ON_FAILURE_QUIESCE, /* weight 0, so it gets no new connections */
 };
 
 struct plan_service {
-        struct virtual_service service; /* without its servers */
+        /* Settings of the virtual service. Its own server list is empty; see `server` below. */
+        struct virtual_service service;
         size_t server_count;
         struct plan_server *server;
         bool has_fallback;
@@ -55,7 +58,8 @@ struct plan_service {
         enum plan_failure_action failed;
         span slow_start; /* time for a recovered server to reach its full weight; 0 disables slow start */
         unsigned quorum; /* the service is up with at least this many healthy servers */
-        unsigned quorum_down;     /* the service is down with fewer than this many; at most `quorum` */
+        /* The service goes down with fewer than this many healthy servers. At most `quorum`. */
+        unsigned quorum_down;
         struct plan_hooks *hooks; /* NULL if none */
         /* The remaining fields support ldirectord files. */
         /* Shell command, or NULL. Its arguments are "start" when the service goes down or "stop" when it
@@ -67,8 +71,8 @@ struct plan_service {
         char *maintenance_dir;
         bool keep_on_stop;    /* the service stays in the table when haven-ldirectord stops */
         size_t file;          /* index into plan.file; SIZE_MAX for haven's configuration */
-        size_t index_in_file; /* position among the services of that file */
-        int line;             /* line number in that file, or in haven's configuration */
+        size_t index_in_file; /* position among the services of the ldirectord file `file` */
+        int line;             /* line number in the ldirectord file `file`, or in haven's configuration */
 };
 
 /* A file's stat() data at the time when its contents were last read. */
@@ -84,7 +88,7 @@ struct plan_file_state {
 struct plan_file {
         char *path;
         bool parsed;     /* the file was parsed successfully; otherwise `autoreload` is unreliable */
-        bool autoreload; /* the file asks to be reloaded when it changes */
+        bool autoreload; /* The file sets `autoreload`, so it is reloaded when it changes. */
         uint32_t digest; /* digest of the contents; 0 if the file was unreadable */
         /* The file's contents, for callers that save a copy. NULL if they exceed PLAN_TEXT_MAX or a caller
          * has taken them. */
@@ -94,8 +98,8 @@ struct plan_file {
         struct plan_file_state state;
 };
 
-/* Size of a check's name, such as "farm 10.0.0.11:80 http". A check probes one server, and its name
- * identifies it across changes of the plan. */
+/* Size of a check's name, such as "farm 10.0.0.11:80 http". A check probes one server, and is recognized by
+ * its name after a reload. */
 #define PLAN_CHECK_NAME_SIZE 128
 struct plan_check {
         char name[PLAN_CHECK_NAME_SIZE];
@@ -142,8 +146,8 @@ int plan_init_with_pending_files(const struct config_director *d, struct directo
  * `from` unchanged. */
 int plan_append(struct director_plan *to, struct director_plan *from);
 
-/* A plan that a worker thread has built in advance from the same configuration. config_director.prepared_plan
- * points to it. */
+/* A director plan that a worker thread has built in advance, because reading ldirectord files can block.
+ * config_director.prepared_plan points to it. */
 struct prebuilt_plan {
         bool taken;
         int error;

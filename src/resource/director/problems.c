@@ -6,9 +6,11 @@
 
 #include <string.h>
 
-#define LISTED_MAX 16 /* maximum number of services, and of servers, reported individually */
-/* A service whose USE_ONCE_HEALTHY servers have no check result yet is not confirmed as down for this
- * long. */
+/* Maximum number of failed virtual services that are reported as separate problems. The same limit applies to
+ * real servers. */
+#define LISTED_MAX 16
+/* Real servers with USE_ONCE_HEALTHY count as down until their first check succeeds. If a virtual service is
+ * down only for that reason, its problem stays unconfirmed for this long. */
 #define FIRST_CHECK_GRACE_US span_s(30).us
 
 static const struct problem_type virtual_service_down = {

@@ -14,8 +14,8 @@
 #include <unistd.h>
 
 #define FILE_SIZE_MAX (1 << 23)
-/* The drain file is rewritten when its line count reaches twice the number of drained servers plus this
- * margin. */
+/* Each drain and undrain appends a line to the file of drained servers. The file is compacted when its line
+ * count reaches twice the number of drained servers plus this margin. */
 #define COMPACTION_MARGIN_LINES 256
 
 int director_drains_set(struct drain_list *d, const struct ip *ip, uint16_t port, bool drain)

@@ -21,20 +21,23 @@ struct drain_entry {
 struct drain_list {
         size_t count, capacity;
         struct drain_entry *server;
-        size_t lines; /* lines in the file, a log in which the last entry for a server wins */
-        FILE *file;   /* the file opened for appending, or NULL */
+        /* Number of lines in the drain file. Changes are appended to that file, and the last line for a
+         * server applies. */
+        size_t lines;
+        FILE *file; /* the file opened for appending, or NULL */
 };
 
 /* Frees the list and resets it to {0}, the empty list. */
 void director_drains_free(struct drain_list *d);
-/* Adds a server to the list or removes it. Undraining with port 0 removes all entries for the address.
- * Returns 0, -ENOMEM, or -ENOSPC if the list already has DRAINS_MAX entries. */
+/* Adds a server to the list of drained servers or removes it. Undraining with port 0 removes all entries for
+ * the address. Returns 0, -ENOMEM, or -ENOSPC if the list already has DRAINS_MAX entries. */
 int director_drains_set(struct drain_list *d, const struct ip *ip, uint16_t port, bool drain);
 
 /* Saves a change that director_drains_set() has just made, by appending a line or by rewriting the file.
  * Returns 0 or a negative errno. */
 int director_save_drain(const char *path, struct drain_list *d, const struct drain_entry *server, bool drain);
-int director_save_services(const char *path, const struct lb_table *t); /* saves only the services' keys */
+/* Saves the keys (protocol, address and port, or firewall mark) of the virtual services in `t`. */
+int director_save_services(const char *path, const struct lb_table *t);
 /* These two functions load the saved state. An unreadable file yields an empty result, and invalid lines are
  * skipped. */
 void director_load_drains(const char *path, struct drain_list *ret_drains);

@@ -17,7 +17,7 @@ struct farm_server {
         enum server_state state; /* never SERVER_DRAINED; see `drained` */
         bool drained;
         bool in_maintenance; /* in maintenance: down regardless of its checks */
-        instant up_since;    /* valid in SERVER_SLOW_START */
+        instant up_since; /* Time at which the server recovered; valid only in the state SERVER_SLOW_START. */
 };
 
 struct farm_service {
@@ -216,7 +216,8 @@ static bool update_server_from_checks(struct farm *f, const struct check_binding
         return true;
 }
 
-/* Returns the first use of the check, or NULL if no server depends on it. */
+/* Returns the first entry of f->binding that links this health check to a server, or NULL if no server
+ * depends on the check. */
 static const struct check_binding *first_check_binding(const struct farm *f, size_t check)
 {
         struct check_binding sought = {.check = check};
@@ -393,8 +394,8 @@ size_t farm_pop_changed_service(struct farm *f)
         return service;
 }
 
-/* Returns true if the server should have an entry in the table. A failed server normally keeps its entry,
- * with weight 0, if the service uses ON_FAILURE_QUIESCE.
+/* Returns true if the server should have an entry in the kernel's load balancing table. A failed server
+ * normally keeps its entry, with weight 0, if the service uses ON_FAILURE_QUIESCE.
  *
  * In a UDP service, a failed server is removed even then. A UDP client that keeps sending from one port never
  * opens a new connection, so it would stay with the failed server for as long as the entry exists. This does

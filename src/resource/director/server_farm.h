@@ -18,7 +18,7 @@ struct farm;
 
 /* The state of a real server, which determines its entry in the table. */
 enum server_state {
-        SERVER_UNKNOWN, /* not checked yet, and in use */
+        SERVER_UNKNOWN, /* The server has not been checked yet, but receives connections. */
         SERVER_UP,
         SERVER_SLOW_START, /* recovered; its weight is still rising */
         SERVER_DOWN,
@@ -36,7 +36,7 @@ const struct director_plan *farm_get_plan(const struct farm *f);
 bool farm_record_check_result(struct farm *f, size_t check, enum check_state health, instant now);
 /* Takes initial server states from `actual`, the kernel's current table, which must be sorted. A
  * USE_ONCE_HEALTHY server normally gets no connections until its checks succeed. If such a server already has
- * a nonzero weight in the kernel, it passed its checks under the program that added it. The server then stays
+ * a nonzero weight in the kernel, the program that added it must have found it healthy. The server then stays
  * in use until a check fails. */
 void farm_adopt_kernel_state(struct farm *f, const struct lb_table *actual);
 /* Limits the server that `check` probes to `percent` (0 to 100) of its weight. If several checks set a limit,
@@ -65,7 +65,8 @@ int farm_build_service(const struct farm *f, size_t i, instant now, struct virtu
 int farm_build_table(const struct farm *f, instant now, struct lb_table *ret_table);
 
 bool farm_is_service_up(const struct farm *f, size_t service);
-/* Returns the number of the service's servers that are in use. */
+/* Returns the number of the service's servers that can receive new connections: those that are not down,
+ * drained or disabled. */
 size_t farm_count_usable_servers(const struct farm *f, size_t service);
 enum server_state farm_server_state(const struct farm *f, size_t service, size_t server);
 /* Returns the index of a check that has taken the server out of use. Returns SIZE_MAX if there is none, or if

@@ -1,4 +1,5 @@
-/* Derives a standby node's table from the farm. standby_table.h explains the rules. */
+/* Derives the load balancing table that a standby node preloads from the state of the real servers.
+ * standby_table.h explains the rules. */
 #include "resource/director/standby_table.h"
 
 #include <errno.h>

@@ -18,9 +18,11 @@
 
 enum standby_scope {
         STANDBY_ALL_SERVERS,
-        STANDBY_SELF_ONLY, /* only this node, which is a real server of the service */
-        /* The service is omitted, because this node has its virtual IP without being one of its real
-         * servers. */
+        /* The standby node lists only itself as a real server, so that packets from the active director are
+         * not balanced a second time. */
+        STANDBY_SELF_ONLY,
+        /* The standby node does not preload the service, because this node has its virtual IP without being
+         * one of its real servers. */
         STANDBY_OMITTED,
 };
 

@@ -26,11 +26,14 @@ struct engine {
         struct resource_context context;
         size_t group_count;
         struct resource_group *group[GROUPS_MAX]; /* Indexed like the groups of the current configuration. */
-        bool creating_groups;                     /* Groups are being created, so reports are suppressed. */
+        /* True while groups are being created; their reports are then not passed to `on_report`. */
+        bool creating_groups;
         /* A timer that sends the ENGINE_INELIGIBLE reports that were suppressed while `creating_groups` was
          * true. */
         struct loop_timer *deferred_report_timer;
-        instant notes_due; /* When group_refresh_stray_note() is due next. */
+        /* When to update next the replicated notes that tell other nodes about resources started outside
+         * haven. */
+        instant notes_due;
         struct prerequisites *check_users;
         bool maintenance; /* Maintenance of the whole cluster. */
         struct engine_maintenance group_maintenance[GROUPS_MAX];
@@ -291,10 +294,10 @@ static struct resource_group *take_group_by_name(struct resource_group **old, si
         return NULL;
 }
 
-/* Lists the groups of `config` in `ret_list`, in the order of `config`. Existing groups are taken out of
- * `old`, and the others are created and marked in `ret_fresh`. Returns 0 or a negative errno. If this
- * function fails, the engine is unchanged. Once it has succeeded, the rest of the reload can fail only for
- * individual groups. */
+/* Builds the engine's new list of groups for a reload, in the order of `config`. A group that already exists
+ * is moved from `old` to `ret_list`. Any other group is created, and its flag in `ret_fresh` is set. Returns
+ * 0 or a negative errno. After an error, the engine is unchanged. After a success, the rest of the reload can
+ * fail only for individual groups. */
 static int build_group_list(struct engine *e, const struct config *config, struct resource_group **old,
                             struct resource_group **ret_list, bool *ret_fresh)
 {
@@ -502,7 +505,8 @@ bool engine_lacks_usable_data(const struct engine *e, int group)
 
         for (size_t i = 0; i < resource_group_size(g); i++) {
                 const struct resource *r = resource_group_get_resource(g, i);
-                /* An address that declines a switchover must leave the group on its node in the same way. */
+                /* A virtual IP that refuses a switchover because of its cloud provider is treated like
+                 * unusable data. In both cases, the group must stay on its current node. */
                 if (r->ineligible &&
                     (r->config.kind == RESOURCE_MIRROR || r->config.kind == RESOURCE_DIRECTOR ||
                      resource_get_replica_view(r) || resource_vip_declines_switchover(r)))

@@ -29,16 +29,17 @@ struct engine_epoch {
 };
 
 enum engine_report_type {
-        ENGINE_WARM_STARTED, /* The warm part is running. */
+        ENGINE_WARM_STARTED, /* The resources with `warm = yes` are running. */
         ENGINE_STARTED,      /* All resources are running. */
         ENGINE_START_FAILED, /* A resource did not start, even after retries; the group was stopped again. */
         ENGINE_ADDRESS_CONFLICT, /* Another host answers for a virtual IP; the group was stopped again. */
-        ENGINE_RELEASED,         /* All exclusive resources have stopped; the warm part is still stopping. */
-        ENGINE_STOPPED,          /* No resource of the group is running. */
+        /* All resources except those with `warm = yes` have stopped; the warm ones are still stopping. */
+        ENGINE_RELEASED,
+        ENGINE_STOPPED, /* No resource of the group is running. */
         /* A resource cannot be stopped and might still be running. ENGINE_STOPPED is not reported until a
-         * later stop has succeeded. The failed stop can also be part of a restart in place, or of the cleanup
-         * after a failed start; in the latter case this report replaces ENGINE_START_FAILED. In both cases,
-         * `text` gives the original failure as well as the reason why the stop failed. */
+         * later stop has succeeded. If the stop was the cleanup after a failed start, this report replaces
+         * ENGINE_START_FAILED. If the stop was such a cleanup or part of a restart on this node, `text` gives
+         * both the original failure and the reason why the stop failed. */
         ENGINE_STOP_FAILED,
         /* A started resource has failed and cannot be restarted in place, because the `restart` limit is
          * exhausted or a restart cannot help. The other resources keep running until the group is stopped. */
@@ -52,14 +53,14 @@ enum engine_report_type {
         ENGINE_RESTARTED,     /* For the event log only: a restart in place has succeeded. */
         ENGINE_FROZEN,        /* engine_freeze_group() has succeeded. */
         ENGINE_FREEZE_FAILED, /* The group cannot be frozen or cannot be resumed, and must be stopped. */
-        ENGINE_MIGRATED,      /* The step of engine_migrate_group() has succeeded. */
+        ENGINE_MIGRATED, /* The live migration step requested with engine_migrate_group() has succeeded. */
         /* The migration step has failed; on the source, the resource is still running. */
         ENGINE_MIGRATION_FAILED,
         /* A live migration has failed on the source node, and the resource might no longer be running there.
          * The engine does not restart the resource. */
         ENGINE_MIGRATION_LOST,
         ENGINE_INELIGIBLE, /* This node is ineligible for the group (carrier lost, interface missing). */
-        ENGINE_ELIGIBLE,   /* This node is eligible again. */
+        ENGINE_ELIGIBLE,   /* This node can run the group again, after ENGINE_INELIGIBLE. */
         /* This node is eligible but less preferred, for example because another node has newer data, or
          * because this node is cut off from the clients of a virtual IP. */
         ENGINE_PREFERENCE_LOWERED,
@@ -88,15 +89,17 @@ typedef void engine_report_fn(void *user, const struct engine_report *report);
  * tell other nodes about stray resources, which were started outside haven on a node that does not own their
  * group. */
 struct engine_note_store {
-        /* Sets a note, or deletes it if `text` is NULL. Returns 0 or a negative errno. */
+        /* Sets the replicated string `name` on all nodes, or deletes it if `text` is NULL. Returns 0 or a
+         * negative errno. */
         int (*put)(void *user, const char *name, const char *text);
-        /* Returns a note, or NULL if it does not exist. The string is valid until the next call. */
+        /* Returns the value of the replicated string `name`, or NULL if it does not exist. The string is
+         * valid until the next call. */
         const char *(*get)(void *user, const char *name);
-        /* Returns true if an online node does not have the current value yet, and stores one such node in
-         * `ret_node`. */
+        /* Returns true if an online node does not have the current value of the note `name` yet, and stores
+         * one such node in `ret_node`. */
         bool (*is_propagating)(void *user, const char *name, int *ret_node);
-        /* Returns true once all online nodes have sent their notes. Until then, a missing note might still be
-         * in transit. */
+        /* Returns true once this node has received the notes (replicated named strings) of all online nodes.
+         * Until then, a note that seems to be missing might still be in transit. */
         bool (*is_synced)(void *user);
         /* Returns a number that changes whenever haven-core starts on that node. */
         uint32_t (*incarnation)(void *user, int node);
@@ -131,8 +134,9 @@ struct engine_setup {
         int (*find_previous_owner)(void *user, const char *group, struct engine_epoch epoch);
         /* Returns the result of the group's health checks. NULL if no checks are run. */
         enum engine_check_result (*get_check_result)(void *user, const char *group);
-        const struct engine_note_store *notes; /* If NULL, there are no notes and no agent can be promoted. */
-        uint64_t boot;                         /* Increases with each start of havend. */
+        /* Access to replicated named strings. If NULL, no OCF agent can be promoted. */
+        const struct engine_note_store *notes;
+        uint64_t boot; /* Increases with each start of havend. */
         void *user;
 };
 
@@ -148,10 +152,10 @@ enum engine_start_scope { ENGINE_START_WARM, ENGINE_START_ALL };
  * added only after checking that no other host answers for it. */
 void engine_start_group(struct engine *e, int group, struct engine_epoch epoch, enum engine_start_scope part,
                         bool probe);
-/* Stops the group in reverse order: first the exclusive resources, after which ENGINE_RELEASED is reported,
- * and then the warm part. A start in progress is aborted. The final report is always ENGINE_STOPPED or
- * ENGINE_STOP_FAILED. Resources whose state is still unknown after engine_new() are stopped too, so this call
- * ensures that nothing is running. */
+/* Stops the group in reverse order: first the resources without `warm = yes`, after which ENGINE_RELEASED is
+ * reported, and then the warm ones. A start in progress is aborted. The final report is always ENGINE_STOPPED
+ * or ENGINE_STOP_FAILED. Resources whose state is still unknown after engine_new() are stopped too, so this
+ * call ensures that nothing is running. */
 void engine_stop_group(struct engine *e, int group);
 /* Probes the resources that an earlier haven-core has left running, and takes them over. If all are running,
  * ENGINE_STARTED follows immediately. Otherwise the missing ones are restarted in place. */
@@ -180,8 +184,9 @@ void engine_on_lease_expired(struct engine *e, int group);
 /* Removes the addresses of a started group and freezes its processes. Reports ENGINE_FROZEN or
  * ENGINE_FREEZE_FAILED. engine_start_group() resumes the group. */
 void engine_freeze_group(struct engine *e, int group);
-/* Makes the next engine_stop_group() treat the group's services and processes like its warm part. They are
- * then stopped after the addresses and after ENGINE_RELEASED. */
+/* Makes the next engine_stop_group() report ENGINE_RELEASED without waiting for the group's services and
+ * processes. They are stopped after the virtual IPs and after that report, like resources with
+ * `warm = yes`. */
 void engine_release_early(struct engine *e, int group);
 /* Reports that a health check (src/monitor/check) of the running group has failed. The engine restarts the
  * group in place, or reports ENGINE_FAILED if no restart is allowed. */
@@ -211,13 +216,13 @@ bool engine_in_maintenance(const struct engine *e, int group);
  * if it was an earlier haven-core that started the group. The call is idempotent. */
 void engine_set_ready(struct engine *e, int group, bool ready, bool held);
 /* Sets the desired state of this node's copy of the group's replicated data. Call it before each start and
- * whenever the state changes. `instructions` is NULL if this node is to have no copy. With `rests`, no
- * clients are to be served and the database is shut down. The call is idempotent. */
+ * whenever the state changes. `instructions` is NULL if this node is to have no copy. If `rests` is true, the
+ * database is not to serve clients and is shut down. The call is idempotent. */
 void engine_set_replication(struct engine *e, int group, const struct replication_instructions *instructions,
                             bool rests);
 /* Tells the group's mirrors which node owns the group (-1 for none), and under which epoch. `planned` means
- * that the node that holds the group is healthy, so a move is a switchover. Call it on the nodes of the
- * group. The call is idempotent. */
+ * that the node that holds the group is healthy, so a move is a switchover. Call this function on every node
+ * that the group lists. The call is idempotent. */
 void engine_set_group_owner(struct engine *e, int group, int owner, struct engine_epoch epoch, bool planned);
 /* Returns the last reported state of the group's database (resource/types/database/database.h), or NULL if
  * the group has none. */
@@ -229,7 +234,8 @@ bool engine_begin_shutdown(struct engine *e, void (*on_ended)(void *user), void 
 /* Returns true if any resource is being stopped or migrated. Both operations end within the timeouts of the
  * resource. */
 bool engine_is_stopping(const struct engine *e);
-/* Announces the group's virtual IPs again, and updates its anycast addresses from its health checks. */
+/* Announces the group's virtual IPs on the network again. Also adds or withdraws the group's anycast
+ * addresses, depending on the result of its health checks. */
 void engine_announce_addresses(struct engine *e, int group);
 /* Returns true if this node is ineligible for the group because its local data is not usable. That data can
  * be a mirrored directory, a director's ldirectord file, or a database replica. */
@@ -240,7 +246,7 @@ bool engine_is_restarting(const struct engine *e, int group);
  * The result, ENGINE_RESTARTED or a failure, is reported only after the function has returned. Returns NULL,
  * or the reason why the restart is refused. */
 const char *engine_restart_resource(struct engine *e, int group, size_t resource);
-/* Raises the problems of all resources that can run on this node. */
+/* Reports the current problems of all resources that can run on this node to the sink `to`. */
 void engine_report_problems(struct engine *e, const struct problem_sink *to);
 /* Applies a reloaded configuration. Groups that it no longer contains must have been stopped. Unchanged
  * groups continue undisturbed. Where a group is running, its changed resources are restarted, once any

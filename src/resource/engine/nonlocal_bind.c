@@ -12,11 +12,13 @@
 #include <string.h>
 #include <unistd.h>
 
-/* A set of address families has bit i for families[i]. */
+/* The address families as they appear in sysctl paths. In a bit mask of families, bit i stands for
+ * family_names[i]. */
 static const char *const family_names[] = {"ipv4", "ipv6"};
 
-/* Returns the families of the addresses that the group has yet to add after starting a program. A group that
- * is up can lack its addresses because only its warm part has been started. */
+/* Returns a bit mask of the address families for which the group needs ip_nonlocal_bind. The sysctl is needed
+ * for each virtual IP that is listed after a program and has not been added yet. This can also apply in the
+ * state GROUP_UP, if only the resources with `warm = yes` have been started. */
 static unsigned families_needed(const struct resource_group *g)
 {
         bool program = false;
@@ -50,7 +52,7 @@ static int open_sysctl(const char *family, int flags)
         return open(path, flags | O_CLOEXEC);
 }
 
-/* Returns 0 or a negative errno. */
+/* Writes `digit` to the ip_nonlocal_bind sysctl of an address family. Returns 0 or a negative errno. */
 static int write_sysctl(const char *family, const char *digit)
 {
         int fd = open_sysctl(family, O_WRONLY);

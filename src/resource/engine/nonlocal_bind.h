@@ -6,8 +6,8 @@
 
 #include "resource/engine/group/group.h"
 
-/* Sets the sysctls according to the present state of the group and of all other groups. `ending` means that
- * the group is about to be freed. */
+/* Enables the ip_nonlocal_bind sysctls if this group needs them now, and restores them once no group does.
+ * `ending` means that the group is about to be freed. */
 void nonlocal_bind_update(struct resource_group *g, bool ending);
-/* Disables the sysctls if an earlier haven-core had enabled them and then crashed. */
+/* Disables the ip_nonlocal_bind sysctls if an earlier haven-core had enabled them and then crashed. */
 void nonlocal_bind_recover(const struct resource_context *w);

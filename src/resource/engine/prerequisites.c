@@ -94,7 +94,7 @@ static void mount_unit_directory(const char *unit, char path[static PATH_MAX])
         *path = '\0';
 }
 
-/* Returns true if the resource mounts or fills a directory that is known from the configuration, and writes
+/* Returns true if the resource mounts or mirrors a directory that is known from the configuration, and writes
  * that directory to `path`. */
 static bool provides_directory(const struct config_resource *c, char path[static PATH_MAX])
 {
@@ -113,7 +113,8 @@ static bool provides_directory(const struct config_resource *c, char path[static
         return path[0] == '/';
 }
 
-/* Marks the groups that `group` starts after, directly or through other groups. */
+/* Sets earlier[g] for every group g that must start before `group` because of the `after` setting, directly
+ * or indirectly. */
 static void mark_earlier_groups(const struct config *config, int group, bool earlier[static GROUPS_MAX])
 {
         for (bool added = true; added;) {
@@ -140,8 +141,9 @@ static bool add_mount_point(struct prerequisites_probe *probe, size_t *count, co
         return list[(*count)++];
 }
 
-/* Records in `probe` which directories other resources provide. Considers the resources before `r` in its
- * group, and those of all other groups. Returns false if memory runs out. */
+/* Records in `probe` the directories that other resources mount or mirror, so that paths in them are not
+ * reported as missing. Considers the resources before `r` in its group, and those of all other groups.
+ * Returns false if memory runs out. */
 static bool collect_provided_directories(struct prerequisites_probe *probe, const struct resource *r)
 {
         const struct config *config = r->context->setup.config;

@@ -10,7 +10,8 @@
 enum prerequisite_type {
         PREREQUISITE_PROGRAM, /* An executable file; a script also needs its interpreter. */
         PREREQUISITE_USER,
-        /* A user who must also have access to the programs and directories later in the list. */
+        /* The user who runs the resource. This user must exist, and must have access to the programs and
+         * directories that follow in the list of prerequisites. */
         PREREQUISITE_RUN_AS,
         PREREQUISITE_DIRECTORY,
         PREREQUISITE_DEVICE, /* A device that must exist; it is not opened. */
@@ -25,7 +26,9 @@ enum prerequisite_type {
 
 struct prerequisite {
         enum prerequisite_type type;
-        const char *name; /* NULL and "" are ignored, as is a relative path unless its type allows one. */
+        /* A path or a user name. The entry is not checked if the name is NULL or "", or is a relative path
+         * where the type needs an absolute one. */
+        const char *name;
 };
 
 struct prerequisites;
@@ -40,8 +43,9 @@ struct problem *prerequisites_check(struct prerequisites **check, const struct r
  * keep the group from running, so the problem is a warning. */
 void prerequisites_check_group(struct prerequisites **check, struct resource_context *world,
                                const struct config_group *group, const struct problem_sink *to);
-/* Works like prerequisites_check_group(), for the users of all other command checks that this node might run:
- * those of the node, of pools and of watches. */
+/* Checks that the user accounts exist under which this node might run health check commands, and raises a
+ * warning if one does not. Covers the checks of the node, of load balancer pools and of monitored services.
+ * The checks of groups are covered by prerequisites_check_group(). */
 void prerequisites_check_users(struct prerequisites **check, struct resource_context *world,
                                const struct problem_sink *to);
 /* Returns true if the last probe found all prerequisites. Returns false if `check` is NULL. */

@@ -17,7 +17,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#define SYMLINKS_MAX    40  /* The kernel's limit. */
+#define SYMLINKS_MAX    40  /* The kernel's limit for symbolic links in one path lookup. */
 #define SHEBANG_SIZE    256 /* The number of bytes that the kernel reads for the "#!" line. */
 #define USER_GROUPS_MAX 256
 
@@ -26,12 +26,14 @@ struct account {
         const char *name; /* USER or USER:GROUP; NULL for the user of havend. */
         uid_t uid;
         gid_t gid;
-        bool has_unknown_path; /* The program will not get the PATH of the probe's environment. */
+        /* The program will run with a PATH that haven does not know, because systemd starts it. */
+        bool has_unknown_path;
 };
 
 struct path_lookup {
-        int error;           /* A positive errno, or 0. */
-        bool skipped;        /* The path leads to a file system of another resource. */
+        int error; /* A positive errno, or 0. */
+        /* The path was not checked, because another resource is expected to mount or create it. */
+        bool skipped;
         bool parent_exists;  /* Only the last component is missing. */
         char path[PATH_MAX]; /* The resolved path, up to the component at which the lookup ended. */
         struct stat status;
@@ -79,7 +81,8 @@ static bool is_group_member(const struct account *a, gid_t group)
 
         text_format(user, sizeof(user), "%.*s", (int)strcspn(a->name, ":"), a->name);
         if (getgrouplist(user, a->gid, groups, &count) == -1)
-                return true; /* The user has too many groups to rule out membership. */
+                /* The user's groups do not fit in the array, so assume that the user is a member. */
+                return true;
         for (int i = 0; i < count; i++)
                 if (groups[i] == group)
                         return true;
@@ -220,7 +223,7 @@ static bool is_in_search_path(const struct prerequisites_probe *p, const struct 
         for (; *at; at += strspn(at, ":")) {
                 size_t n = strcspn(at, ":");
                 if (at[0] != '/')
-                        /* A relative entry depends on the working directory, so assume success. */
+                        /* A relative PATH entry depends on the working directory, so assume success. */
                         return true;
                 text_format(path, sizeof(path), "%.*s/%s", (int)n, at, name);
                 find_executable(p, a, path, &l);

@@ -7,12 +7,14 @@
 struct prerequisites_probe {
         struct prerequisite *list;
         size_t count;
-        char **mount_points; /* The directories that other resources provide; NULL-terminated. */
+        char **mount_points; /* The directories that other resources mount or mirror; NULL-terminated. */
         char **environment;  /* The resource's environment, for its PATH; NULL-terminated. */
         /* True if a script, agent, systemd unit or process starts before this resource. Such a resource might
          * mount or create paths that haven does not know about. */
         bool has_unknown_provider;
-        bool is_active; /* The resource's group, or one that starts before it, is not idle on this node. */
+        /* The resource's group, or a group that must start before it, is running, starting or stopping on
+         * this node. */
+        bool is_active;
 
         const struct prerequisite *unmet; /* The result: the first unmet prerequisite, or NULL. */
         char cause[PROBLEM_TEXT_SIZE];

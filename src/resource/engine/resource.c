@@ -72,7 +72,8 @@ char **resource_strv_copy(char *const *strings)
 
 bool resource_configs_compatible(const struct config_resource *a, const struct config_resource *b)
 {
-        /* The position in the file and the timeouts can change without a restart. */
+        /* The resource's position in the configuration file and its timeouts are not compared, because they
+         * can change without a restart. */
         return a->kind == b->kind && !strcmp(a->name, b->name) && a->warm == b->warm &&
                resource_type_of(a)->same_instance(a, b);
 }
@@ -103,8 +104,8 @@ static void on_operation_timeout(void *user)
         }
 }
 
-/* Replaces each string list with a private copy. If memory runs out, sets that list to NULL and returns
- * false. */
+/* Replaces each string list in `config` with a private copy. If memory runs out, sets that list to NULL and
+ * returns false. */
 static bool copy_lists(struct config_resource *config)
 {
         bool complete = true;

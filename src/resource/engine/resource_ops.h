@@ -19,7 +19,8 @@
 
 enum resource_state {
         RESOURCE_UNKNOWN, /* Not probed since the engine was created, or the probe failed. */
-        RESOURCE_PROBING, /* Being probed, for example for adoption. */
+        /* A probe is checking whether the resource is running, for example after a restart of haven-core. */
+        RESOURCE_PROBING,
         RESOURCE_STOPPED, /* Known not to be running. */
         RESOURCE_STARTING,
         RESOURCE_STARTED,
@@ -51,12 +52,12 @@ enum resource_event {
         /* This node is eligible but less preferred, for example because another node has newer data. */
         RESOURCE_EV_PREFERENCE_LOWERED,
         RESOURCE_EV_PREFERENCE_RESTORED,
-        /* The resource is running because it was started outside haven, although haven has not started it on
-         * this node. */
+        /* The resource is running on this node, but was started outside haven. */
         RESOURCE_EV_STRAY,
         RESOURCE_EV_STRAY_GONE,
         RESOURCE_EV_INFO,
-        RESOURCE_EV_REPLICA_STATUS, /* haven-data has reported the state of its copy; the event has no text. */
+        /* The helper haven-data has reported the state of this node's replica. The event has no text. */
+        RESOURCE_EV_REPLICA_STATUS,
 };
 
 /* Whether the processes of a started resource are frozen. Every change of the resource's state resets
@@ -69,12 +70,14 @@ struct problem_sink;
 
 /* The state that all resources of an engine share. */
 struct resource_context {
-        struct engine_setup setup; /* Its `config` is the current configuration. */
+        /* `setup.config` is updated on each reload, so it is always the current configuration. */
+        struct engine_setup setup;
         instant lease_end;
         bool loop_running; /* The event loop is running, so nothing may block anymore. */
         /* The connection to systemd; NULL until a service needs it (resource/types/service/systemd_bus.h). */
         struct systemd_bus *bus;
-        /* Databases that are shutting down after their resource was withdrawn. */
+        /* Databases that are still shutting down, because their resource was removed or havend is
+         * stopping. */
         struct data_helper *stopping_databases;
         /* Called when `stopping_databases` and `final_stops` have become empty; may be NULL. */
         void (*on_shutdown_done)(void *user);
@@ -88,7 +91,7 @@ struct resource_context {
         struct final_stop *final_stops;
         /* The routing daemons that are being watched (resource/types/address/bgp_daemon.h). */
         struct bgp_daemon *bgp_daemons;
-        /* NULL unless an address has a provider (net/cloud/account.h). */
+        /* The cloud API accounts (net/cloud/account.h); NULL unless a virtual IP uses a cloud provider. */
         struct cloud_account *cloud_accounts;
 };
 
@@ -97,7 +100,7 @@ typedef void resource_event_fn(void *user, struct resource *r, enum resource_eve
 /* The operations of a resource type. Results are reported with resource_report(). */
 struct resource_ops {
         const char *name;
-        size_t size; /* The size of the type's own struct. */
+        size_t size; /* The size of the resource type's struct, which begins with a struct resource. */
         /* Initializes the type's own state. Returns 0 or a negative errno. destroy() is called even after an
          * error. */
         int (*init)(struct resource *r);
@@ -136,10 +139,10 @@ struct resource_ops {
         /* Returns true if reconfigure() can apply `config` without a restart, although
          * resource_matches_config() finds it different. May be NULL. */
         bool (*can_reload)(const struct resource *r, const struct config_resource *config);
-        /* Tells the resource whether it might have to start at any time (`set_ready`), so that it can
-         * prepare. `held` means that this node holds the group. After a restart of haven-core, the resource
-         * might then still be running, and probe() or stop() will be called before any start. Called
-         * repeatedly. May be NULL. */
+        /* Tells the resource whether it might have to start at any time (`ready`), so that it can prepare.
+         * `held` means that this node holds the group. After a restart of haven-core, the resource might then
+         * still be running, and probe() or stop() will be called before any start. Called repeatedly. May be
+         * NULL. */
         void (*set_ready)(struct resource *r, bool ready, bool held);
         /* Undoes whatever the resource has set up on this node in advance of a start, because the resource is
          * being removed or havend is shutting down. destroy() is called afterward. May be NULL. */
@@ -150,13 +153,14 @@ struct resource_ops {
          * May be NULL. */
         void (*set_replication)(struct resource *r, const struct replication_instructions *wish, bool rests,
                                 bool closes);
-        /* For mirrors: passes the owner of the group, which can be this node, or -1 for none. See
-         * engine_set_group_owner(). Called repeatedly on the nodes of the group. May be NULL. */
+        /* Tells a mirror which node owns its group. `owner` can be this node, and is -1 if there is no owner.
+         * See engine_set_group_owner(). Called repeatedly on the nodes of the group. May be NULL. */
         void (*set_owner)(struct resource *r, int owner, struct engine_epoch epoch, bool planned);
         /* Returns true if this node, the target of a switchover, still has to catch up, so that the old owner
          * must keep serving. Called again after each event of the resource. May be NULL. */
         bool (*delays_switchover)(struct resource *r, struct engine_epoch epoch);
-        void (*renew_lease)(struct resource *r); /* Called when world->lease_end changes; may be NULL. */
+        /* Called when this node's lease expiry (context->lease_end) changes; may be NULL. */
+        void (*renew_lease)(struct resource *r);
         /* Called when the lease has expired before the group stopped (engine_on_lease_expired()). May be
          * NULL. */
         void (*on_lease_expired)(struct resource *r);
@@ -183,9 +187,10 @@ struct resource {
         bool ineligible; /* RESOURCE_EV_INELIGIBLE was reported, and no RESOURCE_EV_ELIGIBLE since. */
         /* RESOURCE_EV_PREFERENCE_LOWERED was reported, and no RESOURCE_EV_PREFERENCE_RESTORED since. */
         bool less_preferred;
-        bool stray;             /* RESOURCE_EV_STRAY was reported, and still applies. */
-        bool stray_is_harmless; /* The stray instance cannot write, because it is a read-only mount. */
-        bool on_standby;        /* The current probe is on a node that does not run the group. */
+        bool stray; /* The resource is running here but was started outside haven (RESOURCE_EV_STRAY). */
+        /* The instance that was started outside haven cannot damage data, because it is a read-only mount. */
+        bool stray_is_harmless;
+        bool on_standby; /* The current probe is on a node that does not run the group. */
         /* True during a stop if the resource in which this one runs (setting `runs-in`) is confirmed
          * stopped. */
         bool host_is_stopped;
@@ -195,7 +200,7 @@ struct resource {
         bool maintenance;
         /* True if the resource has been seen running on this node, and since then the group has neither left
          * the node nor been in maintenance. The resource can then be restarted without waiting for other
-         * nodes. */
+         * nodes to confirm that they are not running it. */
         bool ran_here;
         bool seen_running; /* The cached value of resource_was_seen_running(). */
         struct loop_timer *timer;
@@ -213,7 +218,8 @@ extern const struct resource_ops *const resource_drivers[];
 
 /* Returns the address object of an `address` resource, or NULL for other types. */
 struct address *resource_get_address(const struct resource *r);
-/* Returns true for an `address` resource that declines a switchover because of its provider. */
+/* Returns true if `r` is a virtual IP that refuses a switchover to this node because of a problem with its
+ * cloud provider. */
 bool resource_vip_declines_switchover(const struct resource *r);
 /* Returns the director object of a `director` resource, or NULL for other types. */
 struct director *resource_get_director(const struct resource *r);
@@ -231,8 +237,8 @@ void resource_free(struct resource *r);
 void resource_teardown_and_free(struct resource *r);
 /* Returns true if a running resource can change from one definition to the other without being replaced. */
 bool resource_configs_compatible(const struct config_resource *a, const struct config_resource *b);
-/* Returns true if `config` matches the resource's definition, in the sense of
- * resource_configs_compatible(). */
+/* Returns true if the running resource can continue under the definition `config` without being replaced (see
+ * resource_configs_compatible()). */
 bool resource_matches_config(const struct resource *r, const struct config_resource *config);
 
 void resource_start(struct resource *r, struct engine_epoch epoch, bool probe);

@@ -2,7 +2,7 @@
  * fatal. It reports a failure as an OCF agent does, with an OCF exit status and a reason
  * (resource/agent/agent.h).
  *
- * A "copy" in these names is a brick, which is the directory in which one node stores its replica of the
+ * A brick is the directory in which one node stores its replica of the
  * volume. */
 #pragma once
 
@@ -64,9 +64,10 @@ void gluster_prepare_volume(struct gluster_params *w);
 /* Asks gluster which nodes have the volume's bricks, and moves those nodes to the front of the lists in `w`.
  * Leaves `w` unchanged if gluster does not respond. */
 void gluster_query_brick_nodes(struct gluster_params *w);
-/* Adds the new nodes of the group to the pool. Only the first node does this. */
+/* Adds the group's nodes that are not yet in gluster's trusted storage pool to the pool. Does nothing unless
+ * this node is the first in `w`. */
 void gluster_add_missing_peers(const struct gluster_params *w);
-/* Returns the number of connected nodes in the pool, including this one. */
+/* Returns the number of connected nodes in gluster's trusted storage pool, including this one. */
 size_t gluster_count_connected_nodes(void);
 
 /* --- rejoin.c: restoring the pool membership of a reinstalled node --- */

@@ -68,9 +68,9 @@ static void update_maximum(unsigned long long *count, const char *number)
                 *count = n;
 }
 
-/* The output has one paragraph per brick, with a count of the files that need healing. If one brick lacks a
- * file, each of the other bricks counts that file. The function therefore takes the largest count, not the
- * sum. */
+/* The output of `gluster volume heal VOLUME info summary` has one paragraph per brick, with a count of the
+ * files that need healing. If one brick lacks a file, each of the other bricks counts that file. The function
+ * therefore takes the largest count, not the sum. */
 bool gluster_parse_heal_status(const struct gluster_params *w, const char *text, struct heal_status *ret)
 {
         int node = -1;

@@ -18,13 +18,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define REJOINED_MARKER_PATH                                                                                 \
-        GLUSTERD_STATE_DIR "/haven-anew" /* Marker file: the pool membership has been restored. */
-#define UUID_TEXT_SIZE   37
-#define POLL_INTERVAL_US 500000 /* Microseconds between queries. */
-#define STOP_ATTEMPTS    6      /* Attempts to stop glusterd. */
-#define FOREIGN_POOL_THRESHOLD                                                                               \
-        6 /* Number of queries that must suggest a different pool before the start fails. */
+/* Marker file: this reinstalled node has rejoined the gluster pool. */
+#define REJOINED_MARKER_PATH GLUSTERD_STATE_DIR "/haven-anew"
+#define UUID_TEXT_SIZE       37
+#define POLL_INTERVAL_US     500000 /* Microseconds between queries. */
+#define STOP_ATTEMPTS        6      /* Attempts to stop glusterd. */
+/* The start fails after this many queries have suggested that this node is in a different gluster pool than
+ * the others. */
+#define FOREIGN_POOL_THRESHOLD 6
 
 /* What the other nodes report about the volume and this node. */
 struct peer_survey {
@@ -187,8 +188,8 @@ static void restore_membership(const struct gluster_params *w, const struct peer
         gluster_daemon_start_locked();
 }
 
-/* Restores the pool membership unless that has already been done. Several volumes may be starting at once,
- * and the lock ensures that only the first of them does the work. */
+/* Restores this reinstalled node's membership in the gluster pool, unless that has already been done. Several
+ * volumes may be starting at once, and the lock ensures that only the first of them does the work. */
 static void restore_membership_once(const struct gluster_params *w, const struct peer_survey *p)
 {
         int lock = gluster_daemon_lock();

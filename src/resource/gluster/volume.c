@@ -23,7 +23,8 @@
 #define GLUSTERD_PATH    "/usr/sbin/glusterd"
 #define POLL_INTERVAL_US 500000 /* Microseconds between queries. */
 #define COMMAND_RETRIES  60     /* Retries of a failed gluster command. */
-/* If glusterd fails to start, wait this many pauses for an instance that systemd may be starting. */
+/* If haven's start of glusterd fails, systemd may be starting another instance. Poll this many times for that
+ * instance to respond. */
 #define START_POLLS_MAX 40
 #define EXIT_POLLS_MAX  100 /* Tenths of a second to wait for processes to exit. */
 

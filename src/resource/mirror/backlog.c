@@ -18,7 +18,8 @@ struct backlog_node {
         struct backlog_node *next;
         enum backlog_source source;
         enum backlog_state state;
-        uint32_t pass; /* the pass in which the entry was last set */
+        /* number of the pass over the directory (backlog_pass_begin()) in which the entry was last set */
+        uint32_t pass;
         int64_t since;
         size_t size; /* size of `text` in bytes */
         char text[]; /* the path and the reason, each null-terminated */
@@ -36,7 +37,8 @@ static struct {
         } source[BACKLOG_SOURCE_COUNT];
 } backlog = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
-/* Larger than the manifest's path limit, because paths that exceed the limit are listed too. */
+/* Buffer size for an unreplicated path. It exceeds ITEM_PATH_SIZE, because paths that are too long to be
+ * replicated must be listed too. */
 #define PATH_SIZE (ITEM_PATH_SIZE + ITEM_NAME_SIZE)
 
 static void join_path(const char *dir, const char *name, char path[static PATH_SIZE])

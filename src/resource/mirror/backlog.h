@@ -1,15 +1,17 @@
 /* Lists the paths that this node has not replicated, each with a reason, for `haven mirror list`.
  *
  * The list is purely informational: no decision about a file may depend on it. There is one list per process,
- * and any thread may use it. The list is emptied when the node changes its role. Paths are given as in the
- * manifest; `name` may also be a whole path if `dir` is "". */
+ * and any thread may use it. The list is emptied when the node changes its role. Paths are relative to the
+ * mirrored directory; `name` may also be a whole path if `dir` is "". */
 #pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
-#define BACKLOG_MAX 100000 /* entries per source; the list is marked as incomplete if there are more */
+/* maximum number of unreplicated paths listed per enum backlog_source; beyond it, the list is marked as
+ * incomplete */
+#define BACKLOG_MAX 100000
 
 enum backlog_state {
         BACKLOG_PENDING, /* will be replicated without intervention */
@@ -18,12 +20,15 @@ enum backlog_state {
         BACKLOG_STATE_COUNT
 };
 
-/* The part of haven-mirror that has listed a path. A path has at most one entry per source, and a source
- * changes only its own entries. */
+/* The part of haven-mirror that has added a path to the list of unreplicated paths. A path has at most one
+ * entry per source, and a source changes only its own entries. */
 enum backlog_source {
-        BACKLOG_SCAN,       /* removed when a scan reads the path or finds it deleted */
-        BACKLOG_APPLY,      /* removed when the replica has applied the change, or the change is obsolete */
-        BACKLOG_ATTRIBUTES, /* the content is replicated, but an owner or attribute is not */
+        /* listed by a scan; the entry is removed when a later scan reads the path or finds it deleted */
+        BACKLOG_SCAN,
+        /* a change that the replica has not applied; the entry is removed once the change is applied or
+         * obsolete */
+        BACKLOG_APPLY,
+        BACKLOG_ATTRIBUTES, /* the file's content is replicated, but its ownership or an attribute is not */
         BACKLOG_VERIFY,
         BACKLOG_SIDECARS, /* SQLite's -wal, -shm and -journal files; not mentioned in the status */
         BACKLOG_SOURCE_COUNT
@@ -32,17 +37,19 @@ enum backlog_source {
 struct backlog_entry {
         enum backlog_source source;
         enum backlog_state state;
-        int64_t since; /* seconds since 1970 */
+        int64_t since; /* when the path entered this state, in seconds since 1970 */
         const char *path, *reason;
 };
 
-/* Adds or replaces an entry. The reason does not repeat the path. */
+/* Adds a path to the list of unreplicated paths, or replaces its entry. `format` gives the reason, which
+ * should not repeat the path. */
 void backlog_set(enum backlog_source source, const char *dir, const char *name, enum backlog_state state,
                  const char *format, ...) __attribute__((format(printf, 5, 6)));
-/* Removes the entry for a path, if there is one. Cheap enough to be called for every file. */
+/* Removes a path from the list of unreplicated paths, if `source` has listed it. Cheap enough to be called
+ * for every file. */
 void backlog_clear(enum backlog_source source, const char *dir, const char *name);
-/* These two functions enclose a complete pass over the tree. backlog_pass_end() removes the source's entries
- * that were not set during the pass. */
+/* Call these two functions before and after a pass over the whole mirrored directory. backlog_pass_end()
+ * removes the source's entries that were not set during the pass. */
 void backlog_pass_begin(enum backlog_source source);
 void backlog_pass_end(enum backlog_source source);
 void backlog_reset(void);

@@ -24,22 +24,27 @@
 #define MIRROR_NAME_SIZE          256
 #define MIRROR_PROBLEMS_MAX       12
 #define MIRROR_ANY_SUCCESSOR      "*"
-/* stands for changes that could not be published; no replica ever reaches this version */
+/* A special version number, used when the primary has changes that it could not offer to the replicas. No
+ * replica ever reaches this version, so none counts as up to date. */
 #define MIRROR_VERSION_UNPUBLISHED INT64_MAX
 
 struct mirror_settings {
-        char cluster[64], node[64];  /* the names of the cluster and of this node */
-        char path[256];              /* the mirrored directory */
-        char name[MIRROR_NAME_SIZE]; /* the result of mirror_format_name() */
-        char manifest[512];          /* path of this tree's manifest, which is outside the tree */
-        char run_dir[512];           /* directory for the socket of `haven mirror`; "" for no socket */
-        char address[IP_TEXT_SIZE];  /* the address to listen on; "" to accept no connections */
+        char cluster[64], node[64]; /* the names of the cluster and of this node */
+        char path[256];             /* the mirrored directory */
+        /* the mirror's unique name, "CLUSTER GROUP PATH" (mirror_format_name()) */
+        char name[MIRROR_NAME_SIZE];
+        /* path of the manifest (the database that indexes the files), which is outside the mirrored
+         * directory */
+        char manifest[512];
+        char run_dir[512];          /* directory for the socket of `haven mirror`; "" for no socket */
+        char address[IP_TEXT_SIZE]; /* the address to listen on; "" to accept no connections */
         uint16_t port;
-        char secret[65]; /* the key in hexadecimal; the same on all nodes */
-        /* names of the permitted receivers (net/keys.h), each followed by a space */
+        char secret[65]; /* the key for replication connections in hexadecimal; the same on all nodes */
+        /* names of the receivers (replicas outside the cluster, see net/keys.h) that may connect, each
+         * followed by a space */
         char receivers[MIRROR_RECEIVER_LIST_SIZE];
-        /* On a receiver, the addresses of the nodes, each followed by a space; one of them is the primary. On
-         * a node, "". */
+        /* On a receiver (a replica outside the cluster), the addresses of the cluster nodes, each followed by
+         * a space. One of them is the primary. On a cluster node, "". */
         char owners[MIRROR_NODES_MAX * IP_TEXT_SIZE];
         struct mirror_options options;
 };
@@ -57,14 +62,15 @@ struct mirror_desired_state {
         /* when leaving MIRROR_GOAL_PRIMARY: the next primary or MIRROR_ANY_SUCCESSOR; "" if there is no
          * switchover */
         char heir[64];
-        int64_t loss_ms; /* the setting `loss` */
+        int64_t loss_ms; /* the setting `loss`: how far a replica may lag and still take over */
         uint64_t rate;   /* maximum bytes per second to each replica; 0 means no limit */
         char others
                 /* names of the other nodes that replicate the tree, each followed by a space; "" if
                  * unknown */
                 [MIRROR_NODE_LIST_SIZE];
-        char peers[MIRROR_NODES_MAX * IP_TEXT_SIZE]; /* their addresses, in the same format */
-        uint64_t order;                              /* sequence number of this message; always increases */
+        /* addresses of the nodes in `others`, each followed by a space */
+        char peers[MIRROR_NODES_MAX * IP_TEXT_SIZE];
+        uint64_t order; /* sequence number of this message; always increases */
 };
 
 enum mirror_role {
@@ -75,14 +81,14 @@ enum mirror_role {
         MIRROR_ROLE_COUNT
 };
 
-/* The state of the tree. */
+/* The state of the mirrored directory on this node. */
 enum mirror_tree_state {
         MIRROR_TREE_UNKNOWN,           /* not examined yet, or the directory is unavailable */
         MIRROR_TREE_EMPTY,             /* never synchronized, and empty */
         MIRROR_TREE_PREEXISTING_FILES, /* never synchronized, but has files */
-        /* has a valid replication position */
+        /* has been synchronized, and has a valid replication position (timeline and version) */
         MIRROR_TREE_REPLICATED,
-        MIRROR_TREE_LOST, /* a different directory has taken the place of the mirrored one (M1) */
+        MIRROR_TREE_LOST, /* a different directory has taken the place of the mirrored one (mirror rule M1) */
         MIRROR_TREE_STATE_COUNT
 };
 
@@ -92,18 +98,22 @@ struct mirror_replica_status {
         int64_t behind_ms; /* time since the replica was last up to date; -1 if it never was */
 };
 
-/* The result of the last run as primary, if it ended in an orderly way (M21). */
+/* Describes how far the replicas had caught up when this node last gave up the primary role in an orderly way
+ * (mirror rule M21). */
 struct mirror_handover {
-        /* the position that contains all changes of that run; `line` is 0 if unknown */
+        /* the replication position (timeline and version) that includes all changes this node made as
+         * primary; `line` is 0 if unknown */
         uint64_t line, version;
-        bool heir, all; /* whether the next primary has that position, and whether all other nodes have it */
+        /* `heir`: the next primary has reached `line` and `version`; `all`: all other nodes have */
+        bool heir, all;
 };
 
-/* Facts about the last run as primary, determined when the tree is opened, for example after a reboot
- * (M22). */
+/* The result of comparing the files on disk with what this node last offered to replicas as the primary. The
+ * comparison is made when the mirrored directory is opened, for example after a reboot (mirror rule M22). */
 struct mirror_reboot_check {
         bool damaged; /* the disk has lost files that a replica may have */
-        /* the disk has changes that were never published, so that no replication position includes them */
+        /* the disk has changes that were never offered to the replicas, so that no replication position
+         * includes them */
         bool unpublished;
 };
 
@@ -117,7 +127,8 @@ struct mirror_status {
         enum mirror_role role;
         uint64_t order; /* sequence number of the struct mirror_desired_state that is in effect */
         enum mirror_tree_state mark;
-        uint64_t line, version; /* the replication position (M19) */
+        /* the replication position: the timeline, and the version within it (mirror rule M19) */
+        uint64_t line, version;
         uint64_t
                 /* the timeline that this node last began as primary; 0 if there is none, or if the node has
                  * since replicated from another primary */
@@ -125,16 +136,20 @@ struct mirror_status {
         struct mirror_reboot_check reboot;
         struct mirror_handover handover;
         bool connected;  /* on a replica: the primary has accepted the connection */
-        int64_t sent_ms; /* CLOCK_BOOTTIME of this message */
+        int64_t sent_ms; /* when this message was sent, in CLOCK_BOOTTIME */
         int64_t idle_ms; /* on the primary: time since the scans last made progress */
         bool chosen;     /* an operator has declared this node's files authoritative */
         uint64_t unfinished;
         /* on a replica: the replication lag; -1 if not up to date since the process started */
         int64_t behind_ms;
-        int64_t received_ms; /* on a replica: CLOCK_BOOTTIME when it had all published changes, or 0 */
-        uint64_t aside;      /* number of files quarantined since the process started */
-        char text[512];      /* a status message for operators */
-        char lacks[512];     /* one of the files that this replica cannot get, with the reason, or "" */
+        /* on a replica: the last time (CLOCK_BOOTTIME) at which it had all changes that the primary had
+         * announced, or 0 */
+        int64_t received_ms;
+        /* number of local files moved to quarantine, instead of being overwritten or deleted, since the
+         * process started */
+        uint64_t aside;
+        char text[512];  /* a status message for operators */
+        char lacks[512]; /* one of the files that this replica cannot get, with the reason, or "" */
         size_t replica_count;
         struct mirror_replica_status replicas[MIRROR_NODES_MAX + MIRROR_RECEIVERS_MAX];
         size_t problem_count;

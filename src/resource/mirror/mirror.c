@@ -40,8 +40,9 @@ void mirror_register_socket(struct mirror *m, int fd)
         pthread_mutex_unlock(&m->lock);
 }
 
-/* Waits briefly for a burst of file events to end. With coarse timestamps, a file cannot be read right after
- * a change (M4), so an immediate scan would be useless. */
+/* Waits briefly for a burst of file events to end. An immediate scan would be useless: with coarse
+ * timestamps, it skips a file that has just changed, because a second change in the same clock tick could go
+ * unnoticed (mirror rule M4). */
 static void wait_for_burst_end(const struct mirror *m)
 {
         useconds_t each = (useconds_t)(content_settle_time_ns() / 1000);

@@ -26,11 +26,12 @@
 struct mirror_role_status {
         /* the replication position; {0} before the initial synchronization is complete */
         struct version_stamp position;
-        uint64_t unfinished; /* published entries that this replica has not applied */
+        /* number of changes announced by the primary that this replica has not applied yet */
+        uint64_t unfinished;
         /* the replica has every change made up to this time; 0 if it has not caught up since the process
          * started */
         int64_t caught_up_ms;
-        int64_t received_ms; /* the replica has every change published up to this time */
+        int64_t received_ms; /* the replica has every change that the primary had announced up to this time */
         /* when the last message from the primary arrived; set by mirror_set_role_status() */
         int64_t last_message_ms;
         uint64_t files;
@@ -52,14 +53,17 @@ struct mirror {
         uint16_t port;
         uint32_t id;
         uint8_t secret[CHANNEL_SECRET_SIZE];
-        struct mirror_options options;   /* constant after startup */
-        struct exclude_patterns exclude; /* used only by the role's thread */
+        struct mirror_options options; /* constant after startup */
+        /* paths that are not replicated; used only by the primary or replica thread */
+        struct exclude_patterns exclude;
 
         struct mirror_tree tree;
         const char *manifest_path;
         struct manifest *manifest;
         uint8_t seed[HASH_SEED_SIZE];
-        struct hasher *hash; /* NULL until this node has become the primary or received a seed from one */
+        /* hashes file contents; NULL until this node has become the primary or has received the hash seed
+         * from a primary */
+        struct hasher *hash;
         struct busy_files *busy_files;
         struct file_events *file_events; /* NULL if file events are unavailable */
         struct mirror_server *server;
@@ -73,14 +77,16 @@ struct mirror {
                  * since replicated from another primary */
                 last_primary_timeline;
 
-        atomic_bool stop;                /* the role must end as soon as possible */
-        atomic_bool shutdown_requested;  /* the primary must end once the replicas have caught up */
-        _Atomic uint32_t settle_ms;      /* how long the primary waits for that */
-        _Atomic int64_t loss_ms;         /* the setting `loss` */
-        _Atomic int64_t scanned_ms;      /* when the primary's scans last made progress */
-        atomic_bool wake;                /* a request waits for the primary's thread (primary/requests.h) */
-        atomic_bool connected;           /* the primary has accepted this replica */
-        struct mirror_handover handover; /* written by the primary's thread; valid once that has ended */
+        atomic_bool stop;               /* the primary or replica thread must end as soon as possible */
+        atomic_bool shutdown_requested; /* the primary must end once the replicas have caught up */
+        _Atomic uint32_t settle_ms;     /* how long a stopping primary waits for the replicas to catch up */
+        _Atomic int64_t loss_ms;    /* the setting `loss`: how far a replica may lag and still take over */
+        _Atomic int64_t scanned_ms; /* when the primary's scans last made progress */
+        atomic_bool wake;           /* a request waits for the primary's thread (primary/requests.h) */
+        atomic_bool connected;      /* the primary has accepted this replica */
+        /* how far the replicas had caught up when the primary stopped; valid once the primary's thread has
+         * ended */
+        struct mirror_handover handover;
 
         pthread_mutex_t lock; /* protects the following fields */
         /* duplicate of the replica's socket, for mirror_stop_role(); -1 if there is none */
@@ -91,15 +97,17 @@ struct mirror {
 
 /* Returns CLOCK_BOOTTIME in ms. */
 int64_t mirror_now_ms(void);
-/* Makes the role end as soon as possible, even if it is waiting for a primary that has failed. */
+/* Makes the primary or replica thread end as soon as possible, even if it is waiting for a primary that has
+ * failed. */
 void mirror_stop_role(struct mirror *m);
 /* Registers the replica's socket, so that mirror_stop_role() can interrupt it. -1 unregisters the socket. */
 void mirror_register_socket(struct mirror *m, int fd);
-/* Waits up to `ms` for a file event, a request or the end of the role. */
+/* Waits up to `ms` milliseconds. Returns earlier if a file changes, a request for the primary arrives, or the
+ * calling thread is told to stop. */
 void mirror_wait_for_event(struct mirror *m, int ms);
 /* Wakes the main thread, which then sends the status to haven-core. */
 void mirror_wake_main_thread(struct mirror *m);
-/* Sets `is.error_text`, and wakes the main thread if the text has changed. */
+/* Sets `m->status.error_text`, and wakes the main thread if the text has changed. */
 void mirror_set_status_text(struct mirror *m, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void mirror_set_role_status(struct mirror *m, const struct mirror_role_status *is);
 
@@ -108,32 +116,35 @@ void mirror_set_role_status(struct mirror *m, const struct mirror_role_status *i
  * used. A seed that differs from the stored one resets the manifest. Returns false if no hash is
  * available. */
 bool mirror_init_hash_seed(struct mirror *m, const uint8_t *seed);
-/* After a reboot, verifies on disk the files that this node published as primary after its last sync (M22).
- * Requires `m->hash`. */
+/* After a reboot, checks that the disk still has the files that this node announced to replicas as the
+ * primary. Only files announced after the last flush to disk are checked, because only those can have been
+ * lost (mirror rule M22). Requires `m->hash`. */
 struct mirror_reboot_check history_verify_after_reboot(struct mirror *m);
-/* Returns the tree's replication position. If this node was last the primary, the position includes the
- * changes of that run. */
+/* Returns the replication position (timeline and version) of the mirrored directory. If this node was last
+ * the primary, the position includes the changes that it made in that role. */
 struct version_stamp history_get_position(struct mirror *m);
-/* Adds an earlier run as primary to the tree's history, and returns the history (M7, M9). Waits for a sync of
- * the file system. */
+/* If this node was the primary earlier, adds that timeline to the history, the list of timelines whose
+ * changes the directory contains. Stores the history in `ret_mine` (mirror rules M7 and M9). Waits until the
+ * file system has been flushed to disk. */
 void history_close_timeline(struct mirror *m, struct timelines *ret_mine);
-/* Records that the tree is unavailable, for example because its disk is not mounted. The disk may come back
- * without its unsynced data. The next scan must then treat absent files as lost, not as deleted by an
- * application (M9). */
+/* Records that the mirrored directory is unavailable, for example because its disk is not mounted. The disk
+ * may come back without the data that had not been flushed. The next scan must then treat absent files as
+ * lost, not as deleted by an application (mirror rule M9). */
 void history_mark_tree_unavailable(struct mirror *m);
-/* Empties a damaged manifest, so that the next scan fills it again. The position is kept if it is readable.
- * Returns 0 or a negative errno. */
+/* Empties a damaged manifest, so that the next scan fills it again. The replication position is kept if it is
+ * readable. Returns 0 or a negative errno. */
 int history_rebuild_manifest(struct mirror *m);
-/* Returns true if the manifest's entries have been rebuilt or a path has stopped being excluded (M29), and
- * the node has since then neither published its entries as the primary nor compared them with a primary's
- * entries. */
+/* Returns true if the manifest might not show which files are missing on this node. That is the case after
+ * the manifest was rebuilt, or after a path stopped being excluded (mirror rule M29). The state ends when the
+ * node announces its entries as the primary, or compares them with those of a primary. */
 bool history_is_rebuilt(struct mirror *m);
-/* If the manifest was rebuilt, clears the tree's history and `*history` (M28). Rebuilt entries do not show
- * which files the disk has lost, so the primary cannot claim to have the changes of earlier timelines. The
- * replicas then quarantine every file that differs. Must be called in the transaction that ends a primary's
- * first scan. */
+/* If the manifest was rebuilt, clears the stored list of earlier timelines and its copy in `*history` (mirror
+ * rule M28). Rebuilt entries do not show which files the disk has lost, so the primary cannot claim to have
+ * the changes of earlier timelines. The replicas then quarantine every file that differs. Must be called in
+ * the transaction that ends a primary's first scan. */
 void history_reset_if_rebuilt(struct mirror *m, struct timelines *history);
-/* Records that this replica has compared all entries with the primary's. */
+/* Records that this replica has compared all manifest entries with the primary's, so that
+ * history_is_rebuilt() returns false again. */
 void history_clear_rebuilt_flag(struct mirror *m);
 /* Begins a new timeline when this node starts as the primary. Its number, `*ret_line`, is higher than
  * `heard`, the newest timeline that another node has reported. `*ret_history` receives the tree's history. If

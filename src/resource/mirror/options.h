@@ -8,10 +8,11 @@
 struct json_t;
 
 struct mirror_options {
-        char exclude[MIRROR_EXCLUDE_BYTES]; /* a newline after each pattern */
-        int64_t scrub_ms;                   /* 0 means off */
-        int64_t scrub_rate;                 /* bytes per second; 0 means no limit */
-        int64_t keep_deleted_ms;            /* 0 means off */
+        /* patterns of paths that are not replicated, each followed by a newline */
+        char exclude[MIRROR_EXCLUDE_BYTES];
+        int64_t scrub_ms;   /* interval between background verifications of all file contents; 0 means off */
+        int64_t scrub_rate; /* bytes per second; 0 means no limit */
+        int64_t keep_deleted_ms; /* how long deleted files stay in the trash; 0 means off */
         int64_t keep_deleted_size;
         char on_change
                 /* absolute program path and arguments, each followed by a newline; "" for none */

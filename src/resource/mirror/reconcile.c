@@ -17,11 +17,13 @@
 #include <sodium.h>
 #include <string.h>
 
-#define RETRY_INTERVAL_MS         1000
-#define REBUILD_INTERVAL_MS       30000 /* minimum ms between two rebuilds of the manifest */
-#define PROTECT_CHECK_INTERVAL_MS 10000 /* ms between checks that the tree is still read-only */
-#define WRITER_CHECK_INTERVAL_MS                                                                             \
-        2000 /* replaces PROTECT_CHECK_INTERVAL_MS after an error, or while a local program is writing */
+#define RETRY_INTERVAL_MS   1000
+#define REBUILD_INTERVAL_MS 30000 /* minimum ms between two rebuilds of the manifest */
+/* ms between checks that a replica's mirrored directory is still read-only */
+#define PROTECT_CHECK_INTERVAL_MS 10000
+/* the shorter interval between checks of the write protection, used after an error or while a local program
+ * writes to the replica */
+#define WRITER_CHECK_INTERVAL_MS 2000
 
 /* --- The tree --- */
 
@@ -31,8 +33,9 @@ static void generate_tree_marker(char mark[static TREE_MARKER_SIZE])
                     mirror_main.settings.node, randombytes_random(), randombytes_random());
 }
 
-/* Checks the tree's mark, because only the marked tree may be published or written to (M1). A tree is marked
- * when it is first seen. If the mark is missing later, the disk has been replaced or is not mounted. */
+/* Checks the marker, an extended attribute that identifies the mirrored directory. Without the right marker,
+ * the directory must be neither replicated nor written to (mirror rule M1). The marker is set when the
+ * directory is first mirrored. If it is missing later, the disk has been replaced or is not mounted. */
 static bool validate_tree_marker(void)
 {
         struct mirror *m = &mirror_main.mirror;
@@ -160,7 +163,8 @@ static bool is_rebuild_due(void)
         return manifest_is_damaged() && mirror_now_ms() >= mirror_main.rebuild_at;
 }
 
-/* Rebuilds a damaged manifest. No role may be running. */
+/* Rebuilds a damaged manifest (the index of the mirrored files). Neither the primary nor the replica thread
+ * may be running. */
 static void rebuild_manifest(void)
 {
         struct mirror *m = &mirror_main.mirror;
@@ -204,7 +208,8 @@ static void start_role(enum mirror_goal goal)
         if (goal == MIRROR_GOAL_PRIMARY && !m->status.position.timeline && !mirror_main.desired.begin) {
                 text_copy(
                         mirror_main.error_text, sizeof(mirror_main.error_text),
-                        /* Rule M19 requires a valid position. */
+                        /* Mirror rule M19: only a node with a valid replication position may become the
+                         * primary. */
                         "this node cannot become the primary, because its initial synchronization is incomplete; start the group on a node that has all files");
                 return;
         }
@@ -227,8 +232,8 @@ static void start_role(enum mirror_goal goal)
         if (goal != mirror_main.last_role)
                 backlog_reset();
         mirror_main.running_role = mirror_main.last_role = goal;
-        /* Tree walks recurse with up to two path buffers per level, and a path can have ITEM_PATH_SIZE / 2
-         * levels. */
+        /* The thread needs a large stack. Directory walks are recursive and use up to two path buffers per
+         * level, and a path can have ITEM_PATH_SIZE / 2 levels. */
         pthread_attr_t attributes;
         pthread_attr_init(&attributes);
         pthread_attr_setstacksize(&attributes, (size_t)(ITEM_PATH_SIZE / 2) * 4 * ITEM_PATH_SIZE);
@@ -278,9 +283,10 @@ bool mirror_is_in_desired_role(void)
                  ip_equal(&owner, &mirror_main.mirror.primary_ip)));
 }
 
-/* Restores the tree's mark and, on the primary, its work area. Returns false if the tree must be reopened. A
- * replica that has lost its work area does so, because the resulting scan finds the changes that it failed to
- * apply in the meantime. */
+/* Repairs the extended attribute that identifies the mirrored directory. On the primary, also repairs the
+ * work area (haven's directory for temporary files). Returns false if the mirrored directory must be
+ * reopened. A replica that has lost its work area must reopen the directory, because the resulting scan finds
+ * the changes that could not be applied in the meantime. */
 static bool maintain_tree(void)
 {
         const struct mirror_tree *t = &mirror_main.mirror.tree;
@@ -322,8 +328,8 @@ void mirror_reconcile_role(void)
         if (m->tree.root != -1 && !there) {
                 bool replaced = tree_is_replaced(&m->tree);
                 close_tree();
-                /* A disk that went away may return with files lost. A directory that was replaced lacks files
-                 * on purpose. */
+                /* If the disk went away, files that are absent when it returns must count as lost. If an
+                 * operator has replaced the directory instead, absent files count as deliberately deleted. */
                 if (!replaced)
                         history_mark_tree_unavailable(m);
                 mirror_main.retry_open_at = 0;

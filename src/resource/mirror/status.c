@@ -45,7 +45,8 @@ static void add_replica_status(struct mirror_status *s)
         }
 }
 
-/* Appends the number of skipped paths, because the notice names only one. */
+/* Appends the total number of paths that are not replicated to `notice`, which itself names only one such
+ * path. */
 static void append_skipped_count(char *notice, size_t size)
 {
         size_t count = backlog_count(BACKLOG_SCAN, BACKLOG_SKIPPED), n = strlen(notice);
@@ -72,7 +73,7 @@ void mirror_send_status(void)
                                                                    : MIRROR_ROLE_IDLE;
         if ((!mirror_is_in_desired_role() || atomic_load(&mirror_main.recovering)) &&
             mirror_main.running_role != MIRROR_GOAL_IDLE)
-                s.order = 0; /* The last command has not been carried out yet. */
+                s.order = 0; /* Tell haven-core that its latest desired state is not in effect yet. */
         s.line = is.position.timeline;
         s.version = is.position.version;
         s.opened = s.line ? atomic_load(&mirror_main.mirror.last_primary_timeline) : 0;

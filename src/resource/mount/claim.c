@@ -10,8 +10,9 @@
 #define CLUSTER_SHIFT 48
 #define EPOCH_MASK    ((1ULL << NODE_SHIFT) - 1)
 #define NUMBER_BITS   24
-/* The low bits of an epoch's number hold the index of the leader that issued it (leader_next_epoch()). The
- * key omits them, because all epochs of a term normally come from one leader. */
+/* An epoch consists of a term and a number. This many low bits of the number hold the index of the leader
+ * that issued the epoch (leader_next_epoch()). The reservation key omits these bits, because all epochs of a
+ * term normally come from one leader. */
 #define LEADER_INDEX_BITS 6
 
 uint64_t claim_parse_key(const char *text)

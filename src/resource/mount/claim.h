@@ -14,17 +14,19 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Converts the numbers "CLUSTER.NODE.TERM.N", which haven-core passes, to a key. Returns 0 if `text` has
- * another format. */
+/* Converts the string "CLUSTER.NODE.TERM.N" from haven-core to the 8-byte key that is used to reserve the
+ * disk. Returns 0 if `text` has another format. */
 uint64_t claim_parse_key(const char *text);
 
 enum claim_type {
         CLAIM_OURS,
-        CLAIM_OLDER,   /* An outdated claim of this cluster, which may be preempted. */
-        CLAIM_NEWER,   /* A newer claim of this cluster, so this node's claim is outdated. */
+        CLAIM_OLDER, /* A key of this cluster from an earlier assignment of the group. It may be preempted. */
+        /* A key of this cluster from a later assignment of the group, so this node's key is outdated. */
+        CLAIM_NEWER,
         CLAIM_FOREIGN, /* Not written by a node of this cluster. */
 };
-/* Classifies the key `other` relative to this node's key. */
+/* Determines whether the reservation key `other`, which was found on the disk, is this node's key, older,
+ * newer, or from another cluster. */
 enum claim_type claim_classify(uint64_t ours, uint64_t other);
 
 /* Stores the name of the node that wrote `key` in `name`. `nodes` is the space-separated list of node names,

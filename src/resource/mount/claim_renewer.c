@@ -1,5 +1,5 @@
-/* The keeper is a background process of haven-mount that maintains the SCSI reservation or the disk heartbeat
- * while the file system is mounted. This file also selects between those two mechanisms. */
+/* The claim renewer is a background process of haven-mount that maintains the SCSI reservation or the disk
+ * heartbeat while the file system is mounted. This file also selects between those two mechanisms. */
 #include "resource/mount/reservation.h"
 
 #include "base/text.h"
@@ -19,7 +19,8 @@
 #define RESERVATION_CHECK_US  500000 /* Microseconds between checks of a reservation. */
 #define HEARTBEAT_INTERVAL_US 250000 /* Microseconds between two writes of the disk heartbeat. */
 #define LOCK_TRIES            5
-/* Tenths of a second to wait for the keeper to exit. A keeper that takes longer is blocked on a hung disk. */
+/* Tenths of a second to wait for the process that renews the disk claim to exit. If it takes longer, it is
+ * blocked on a hung disk. */
 #define EXIT_POLLS_MAX 20
 
 void claim_acquire(const struct mount_params *w)
@@ -45,7 +46,8 @@ void claim_release(const struct mount_params *w)
                 reservation_release(w);
 }
 
-/* Opens the file that contains the keeper's PID. The keeper holds a lock on it while it runs. */
+/* Opens the PID file of the background process that renews the SCSI reservation or disk heartbeat. That
+ * process holds a lock on the file while it runs. */
 static int open_pid_file(const struct mount_params *w)
 {
         char path[PATH_MAX];
@@ -62,7 +64,7 @@ static void __attribute__((noreturn)) run_renewal_loop(const struct mount_params
         setsid();
         (void)!chdir("/");
         /* Close all inherited descriptors. One of them holds the parent's lock on the resource's state file,
-         * which the keeper must not keep. */
+         * which this long-running process must not keep. */
         close_range(3, ~0U, 0);
         int null = open("/dev/null", O_RDWR);
         for (int fd = 0; fd < 3; fd++)
@@ -70,8 +72,8 @@ static void __attribute__((noreturn)) run_renewal_loop(const struct mount_params
         int lock = open_pid_file(w), n = snprintf(pid, sizeof(pid), "%d\n", getpid());
         for (int i = 0; lock != -1 && flock(lock, LOCK_EX | LOCK_NB) == -1; i++) {
                 if (i == LOCK_TRIES)
-                        /* Another keeper holds the lock. The retries above rule out is_unlocked(), which
-                         * holds the lock only for a moment. */
+                        /* Another renewal process is running. A single failure would not prove that, because
+                         * is_unlocked() also takes the lock for a moment. */
                         _exit(1);
                 usleep(RESERVATION_CHECK_US / LOCK_TRIES);
         }

@@ -19,15 +19,15 @@
 /* A machine whose heartbeat has not changed for this many microseconds is assumed not to use the disk any
  * more. */
 #define HEARTBEAT_TIMEOUT_US 1250000
-/* After writing its claim, a node waits this many microseconds and rereads it, to detect a machine that
- * claims the disk at the same time. */
+/* After writing its key to the heartbeat partition, a node waits this many microseconds and reads the key
+ * back. This detects another machine that claims the disk at the same time. */
 #define COLLISION_WAIT_US 300000
 
 static const uint8_t magic[8] = {'H', 'A', 'V', 'E', 'N', 'L', 'S', 'E'};
 
 /* The heartbeat record. It fits into one sector, which is written atomically. */
 struct heartbeat_record {
-        uint64_t claim; /* 0 if the partition is free. */
+        uint64_t claim; /* The key of the node that uses the disk (claim.h), or 0 if no node does. */
         uint64_t count;
 };
 

@@ -29,11 +29,12 @@ enum {
 #define FEATURE_HAS_JOURNAL 0x4
 #define FEATURE_MMP         0x100
 
-/* Offsets in the MMP block. */
+/* Offsets in the multiple mount protection (MMP) block. */
 enum { MMP_SEQUENCE = 4, MMP_TIME = 8, MMP_NODE = 16 };
-#define MMP_MAGIC              0x004d4d50
-#define MMP_SEQUENCE_CLEAN     0xff4d4d50u
-#define MMP_DEFAULT_INTERVAL_S 5 /* The kernel's default interval, in seconds. */
+#define MMP_MAGIC          0x004d4d50
+#define MMP_SEQUENCE_CLEAN 0xff4d4d50u
+/* The kernel's default interval between updates of the MMP block, in seconds. */
+#define MMP_DEFAULT_INTERVAL_S 5
 
 static uint16_t load_le16(const uint8_t *at)
 {

@@ -12,11 +12,13 @@
 
 struct extfs_state {
         bool mmp; /* Multiple mount protection is enabled. */
-        /* `sequence` or `time` changes while the file system is mounted or being checked. */
+        /* Fields of the multiple mount protection block. One of `sequence` and `time` keeps changing while
+         * any host has the file system mounted or runs fsck on it. */
         uint32_t sequence;
         uint64_t time;
         unsigned interval; /* Seconds between updates of the MMP block. */
-        /* The host that has it mounted or had it mounted when it crashed, or empty. */
+        /* The host that has the file system mounted, or that crashed without unmounting it. Empty if there is
+         * none. */
         char owner[EXTFS_HOST_NAME_SIZE];
         bool needs_fsck; /* The file system has errors, or its periodic check is due. */
 };

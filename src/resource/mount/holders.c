@@ -25,7 +25,7 @@
 
 #define PROC_PATH_SIZE 64
 
-static ino_t cached_namespace; /* Namespace of the subtree that get_process_subtree() has cached, or 0. */
+static ino_t cached_namespace; /* The mount namespace whose mounts get_process_subtree() has cached, or 0. */
 
 static ino_t get_mount_namespace(pid_t pid)
 {
@@ -108,8 +108,8 @@ static bool holds_mapping(pid_t pid, dev_t device, const struct mount_subtree *v
         return found;
 }
 
-/* Returns true if the process's "cwd" or "root" is in the subtree. The path is compared first, so that
- * directories elsewhere are not accessed. */
+/* Returns true if the process's "cwd" or "root" is on one of the mounts in `v`. The path is compared first,
+ * so that directories elsewhere are not accessed, which might hang. */
 static bool holds_directory(pid_t pid, const char *which, const struct mount_subtree *v)
 {
         char path[PROC_PATH_SIZE], target[PATH_MAX];

@@ -17,8 +17,8 @@ struct holder {
         char name[HOLDER_NAME_SIZE];
 };
 
-/* Finds the holders of the file system on `device`, except process 1 and the caller. Returns their number, at
- * most HOLDERS_MAX. */
+/* Finds the processes that use the file system on `device`, except process 1 and the caller. Returns their
+ * number, at most HOLDERS_MAX. */
 size_t holders_find(dev_t device, struct holder ret_list[static HOLDERS_MAX]);
 /* Like holders_find(), for a file system that was lazily unmounted but still has open files. */
 size_t holders_find_after_lazy_unmount(dev_t device, struct holder ret_list[static HOLDERS_MAX]);

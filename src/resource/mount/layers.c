@@ -78,7 +78,8 @@ dev_t layers_adjacent_device(dev_t of, const char *which, size_t i)
         return found;
 }
 
-/* Returns the disk below a volume. Some types of volume are built on hidden volumes, which are skipped. */
+/* Returns the physical disk below an LVM volume. Some types of volume are built on hidden internal volumes,
+ * so the search descends until it reaches a device that is not a volume. */
 static dev_t find_underlying_disk(dev_t number)
 {
         dev_t disk = layers_adjacent_device(number, "slaves", 0);

@@ -11,7 +11,7 @@
 
 #define VOLUME_NAME_SIZE 260
 
-/* A logical volume as LVM reports it. All zero if the device is not one. */
+/* A logical volume as LVM reports it. All zero if the device is not a logical volume. */
 struct logical_volume {
         char name[VOLUME_NAME_SIZE]; /* For example "shop/data". */
         /* The system ID of the volume group, which names the only machine that may use it. Empty if any
@@ -23,8 +23,8 @@ struct logical_volume {
  * /dev/GROUP/NAME and /dev/mapper/GROUP-NAME are recognized; under any other name, a volume is treated as a
  * plain disk. */
 bool logical_volume_find(const char *device, struct logical_volume *ret_volume);
-/* Returns the disk that contains the volume. Fails if the volume spans several disks, because a reservation
- * protects only one. */
+/* Returns the disk that contains the volume. Fails if the volume spans several disks, because a SCSI
+ * reservation protects only one. */
 dev_t logical_volume_get_disk(const struct logical_volume *v);
 /* Takes over the volume group and activates the volume with the current metadata from the disk. LVM may write
  * to the disk, so the reservation or disk heartbeat must be in place first. */
@@ -59,15 +59,15 @@ bool layers_is_logical_volume(dev_t number);
  * sets `w->source` and `w->device_number` to that mapping. Otherwise sets `w->source` to the configured
  * device. */
 void layers_resolve_source(struct mount_params *w);
-/* Activates the volume and opens the LUKS device, as far as they are configured. */
+/* Activates the logical volume, if the device is one. Then opens the LUKS device, if a key is configured. */
 void layers_open(struct mount_params *w, const struct logical_volume *v);
 /* Closes the LUKS mapping and deactivates the logical volume, and sets `w->device_number` to the underlying
  * disk. Fails if the LUKS mapping is still in use. A volume that is still in use stays active, which is
  * reported but is not a failure. */
 void layers_close(struct mount_params *w);
 
-/* Describes in `text` the mapped device on top of `number`, and what the operator should do about it. Returns
- * false if there is none. */
+/* Describes in `text` the device-mapper device that is stacked on the device `number`, and what the operator
+ * should do about it. Returns false if there is none. */
 bool layers_describe_upper_device(dev_t number, char *text, size_t size);
 /* Closes a LUKS mapping that /etc/crypttab has opened at boot, because its cached data is outdated once
  * another node has written. A mapping that is in use or was opened by hand stays open. */

@@ -10,8 +10,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define LVM_PATH         "/sbin/lvm"
-#define TARGET_ARG_INDEX 6 /* Index of the argument that names the volume or group in a report command. */
+#define LVM_PATH "/sbin/lvm"
+/* Index of the volume or volume group name in the argv of an lvs or vgs command. */
+#define TARGET_ARG_INDEX 6
 
 /* Parses the output "GROUP|NAME|OWNER" of lvs. */
 static bool parse_lvs_output(const char *message, struct logical_volume *v)

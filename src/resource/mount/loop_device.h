@@ -7,13 +7,15 @@
 
 struct loop_device {
         char node[32]; /* For example "/dev/loop0". */
-        int fd;        /* While this is open, the device cannot be reassigned to another file. */
+        /* Descriptor of the loop device. While it is open, the device cannot be attached to another file. */
+        int fd;
         char backing_file[PATH_MAX];
         size_t count;
         dev_t device[LOOP_DEVICES_MAX]; /* The partitions, followed by the whole device. */
 };
 
-/* Calls `found` for each loop device that is backed by a file on the subtree's own device. */
+/* Calls `found` for each loop device whose backing file is on the file system `s->device`. Files on other
+ * file systems that are mounted below it do not count. */
 void loop_device_for_each(const struct mount_subtree *s,
                           void (*found)(const struct loop_device *loop, void *user), void *user);
 /* Detaches a loop device. If it is still open, the kernel detaches it when its last user closes it. Returns 0

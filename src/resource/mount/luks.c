@@ -139,8 +139,9 @@ static int begin_key_test(const struct mount_params *w)
         return fd;
 }
 
-/* Tests whether the key file unlocks the device, without opening the device. --disable-locks keeps cryptsetup
- * from repairing a damaged header, so the test never writes to a device that another node may be using. */
+/* Tests whether the key file unlocks the device, without creating a decrypted mapping. --disable-locks keeps
+ * cryptsetup from repairing a damaged header, so the test never writes to a device that another node may be
+ * using. */
 static void run_key_test(const struct mount_params *w, struct key_test *test)
 {
         char *argv[] = {CRYPTSETUP_PATH,

@@ -120,8 +120,8 @@ static dev_t parse_state(char *text, ssize_t n, uint64_t *ret_claim)
         *ret_claim = 0;
         if (sscanf(text, "%u:%u %" SCNx64 " %254[^\n]", &major, &minor, ret_claim, was) < 2)
                 return 0;
-        /* The record names a device-mapper device whose UUID has changed. The recorded device has therefore
-         * been closed, and its number may belong to an unrelated device. */
+        /* The state file names a device number, but the device-mapper device with that number now has another
+         * UUID. The recorded device has therefore been closed, and its number may have been reused. */
         if (was[0] && strcmp(was, layers_dm_uuid(makedev(major, minor), is)) != 0)
                 return 0;
         return makedev(major, minor);
@@ -134,9 +134,9 @@ dev_t mount_state_get_device(uint64_t *ret_claim)
         return parse_state(text, pread(state_fd, text, sizeof(text) - 1, 0), ret_claim);
 }
 
-/* Returns true if the file name `other` is the record of another file system in the same group as the record
- * `own`. A record is named filesystem.GROUP.MOUNT-POINT, with underscores for slashes. Records of other
- * groups are excluded, because reservation keys can be compared only within one group. */
+/* Returns true if `other` and `own` name the state files of two different file systems in the same group. A
+ * state file is named filesystem.GROUP.MOUNT-POINT, with underscores for slashes. Other groups are excluded,
+ * because reservation keys can be compared only within one group. */
 static bool is_sibling_state_file(const char *own, const char *other)
 {
         const char *point = strstr(own, "._");
@@ -191,7 +191,8 @@ static void check_disk_readable(const struct mount_params *w)
 
 /* Checks that this node still holds the SCSI reservation or disk heartbeat, and exits with a failure if
  * another node has taken it. Uses the key that was recorded at mount time, because the settings may have
- * changed since. Also restarts the keeper process if it is not running. */
+ * changed since. Also restarts the background process that renews the reservation or heartbeat, if it is not
+ * running. */
 static enum reservation_state check_reservation(struct mount_params *w)
 {
         char text[STATE_TEXT_SIZE], who[RESERVATION_OWNER_SIZE];

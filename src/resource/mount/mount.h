@@ -10,15 +10,15 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-/* The parameters of the action. */
+/* The parameters of one run of haven-mount. Most come from environment variables that haven-core sets. */
 struct mount_params {
         const char *device;    /* The disk or LVM volume, as configured. */
         const char *source;    /* The device to mount: `device` or its LUKS mapping (layers.h). */
         const char *directory; /* The mount point, without a trailing slash. */
-        const char *type;      /* Empty to detect the type. */
+        const char *type;      /* The file system type, or empty to detect it. */
         const char *options;
-        /* The resource's state file for this boot. It is locked during a start or stop, and names the mounted
-         * device. */
+        /* Path of the resource's state file, which does not survive a reboot. The file is locked during a
+         * start or stop, and names the mounted device. */
         const char *state_path;
         /* The nodes that cannot be writing to the file system, space-separated: this node and the offline
          * nodes. Empty unless the cluster has proof that the previous owner has stopped. */
@@ -27,12 +27,15 @@ struct mount_params {
         /* The node that ran the group before and may still have the file system mounted, or empty. */
         const char *unconfirmed_node;
         const char *lease; /* The partition for the disk heartbeat (disk_heartbeat.h), or empty. */
-        uint64_t claim;    /* The key for the reservation or disk heartbeat (claim.h), or 0 for neither. */
-        const char *key;   /* The LUKS key file, or empty. */
-        const char *key_command;        /* A command that prints the key, one argument per line, or empty. */
+        /* The key that identifies this node in the SCSI reservation or disk heartbeat (claim.h), or 0 if
+         * neither is used. */
+        uint64_t claim;
+        const char *key; /* The LUKS key file, or empty. */
+        /* A command that prints the LUKS key, given as one argument per line, or empty. */
+        const char *key_command;
         const char *other_group_mounts; /* The mount points of other groups, one per line. */
-        /* Device number of `source`. While the LUKS mapping or the volume is closed, the number of the device
-         * below it. 0 if unknown. */
+        /* Device number of `source`, or 0 if unknown. While the LUKS mapping or logical volume is closed and
+         * so has no number, this is the number of the underlying device. */
         dev_t device_number;
 };
 
@@ -66,14 +69,17 @@ bool mount_list_has_host(const char *list, const char *host);
  * the file system. Describes in `text` how the file system is protected from a second mount. */
 void mount_check_protection(const struct mount_params *w, int device,
                             char text[static MOUNT_PROTECTION_TEXT_SIZE]);
-/* Prints which kinds of protection the disk supports. */
+/* Prints whether the disk supports SCSI reservations, and whether ext4's multiple mount protection is
+ * enabled. */
 void mount_print_protections(const struct mount_params *w);
 
-/* Replaces the content of the record. The caller must hold its lock. */
+/* Replaces the content of the resource's state file. The caller must hold the lock on that file. */
 void mount_state_write(const char *text);
-/* Records that the device is, or may be, mounted. */
+/* Writes the device number and reservation key to the state file. This marks the device as possibly mounted,
+ * so that a later stop unmounts it. */
 void mount_state_set_mounted(const struct mount_params *w);
-/* Returns the device in the record, or 0 if there is none. Stores the recorded claim in `ret_claim`. */
+/* Returns the device that the state file lists as mounted, or 0 if there is none. Stores the recorded
+ * reservation key in `ret_claim`. */
 dev_t mount_state_get_device(uint64_t *ret_claim);
 /* Returns the reservation key with which this node has already mounted another file system of the group from
  * the same disk, or 0 if there is none. This happens with several logical volumes on one disk, which must

@@ -57,18 +57,18 @@ static enum mmp_activity observe_mmp_block(int device, const struct extfs_state 
         return now.sequence == before->sequence && now.time == before->time ? MMP_UNCHANGED : MMP_ACTIVE;
 }
 
-/* Handles a file system whose MMP block says that a host still has it mounted. Exits with an error if that
- * host is still writing the block. Otherwise clears the marker if the host is known to be unable to write, so
- * that the mount does not have to wait for the kernel's own MMP check. The host is known to be unable to
- * write if a SCSI reservation excludes it, or if the cluster has proof that it is off and the block has
- * stopped changing. */
+/* Handles a file system whose multiple mount protection (MMP) block says that a host still has it mounted.
+ * Exits with an error if that host is still writing the block. Otherwise clears the block if the host is
+ * known to be unable to write, so that the mount does not have to wait for the kernel's own MMP check. The
+ * host is known to be unable to write if a SCSI reservation excludes it, or if the cluster has proof that it
+ * is off and the block has stopped changing. */
 static void clear_stale_mmp(const struct mount_params *w, int device, const struct extfs_state *e)
 {
         char message[MOUNT_OUTPUT_SIZE];
         char *argv[] = {"/sbin/tune2fs", "-f", "-E", "clear_mmp", (char *)w->source, NULL};
 
         /* If a SCSI reservation excludes the other host, that host cannot write, so skip the wait for a
-         * change of the MMP block. */
+         * change of the multiple mount protection block. */
         enum mmp_activity activity = uses_scsi_reservation(w) ? MMP_UNCHANGED : observe_mmp_block(device, e);
         if (activity == MMP_UNMOUNTED)
                 return;
@@ -78,8 +78,8 @@ static void clear_stale_mmp(const struct mount_params *w, int device, const stru
                         "%s is mounted on host %s, which is still writing to it; unmount it on that host first",
                         w->device, e->owner);
         if (!uses_scsi_reservation(w) && !mount_list_has_host(w->stopped_nodes, e->owner)) {
-                /* There is no proof that the host is off, so leave the marker in place. The kernel then
-                 * performs its own, slower MMP check when mounting. */
+                /* There is no proof that the other host is off, so do not clear its entry in the multiple
+                 * mount protection block. The kernel then makes its own, slower check when mounting. */
                 fprintf(stderr,
                         "%s was not unmounted cleanly by %s; the kernel is checking whether the file system is still in use\n",
                         w->device, e->owner);
@@ -120,7 +120,7 @@ void mount_check_protection(const struct mount_params *w, int device,
                                : "");
 }
 
-/* Prints, for `haven check`, which protection the disk supports. Changes nothing. */
+/* Prints, for `haven check`, which protections against a second mount the disk supports. Changes nothing. */
 void mount_print_protections(const struct mount_params *w)
 {
         struct scsi_paths p = {0};

@@ -90,7 +90,8 @@ static bool is_inactive_volume(const char *device)
         return true;
 }
 
-/* Returns the type of the file system on the device, or "" if it is unknown. */
+/* Checks that the device is usable, and exits with a problem report if not. Returns the type of the file
+ * system on the device, or "" if the type is unknown. */
 static const char *check_device(const struct mount_params *w, uint8_t *head, bool test_key)
 {
         char user[2 * NAME_MAX + 100], message[MOUNT_OUTPUT_SIZE];

@@ -13,12 +13,14 @@
 #include <string.h>
 #include <unistd.h>
 
-#define WRITE_DRAIN_US   200000 /* Microseconds for a preempted node's writes in progress to finish. */
-#define ACQUIRE_ATTEMPTS 10     /* Attempts to acquire, since other nodes may register concurrently. */
+#define WRITE_DRAIN_US 200000 /* Microseconds for a preempted node's writes in progress to finish. */
+/* Attempts to acquire the reservation. An attempt can fail if another node registers its key at the same
+ * time. */
+#define ACQUIRE_ATTEMPTS 10
 
 /* --- Operations on all paths --- */
 
-/* Reads the registered keys through the first path that responds. */
+/* Reads the disk's registered reservation keys through the first SCSI path that responds. */
 static int read_keys(const struct scsi_paths *p, struct scsi_keys *ret_keys)
 {
         int error = -ENODEV;
@@ -39,7 +41,7 @@ static int read_holder(const struct scsi_paths *p, struct scsi_holder *ret_holde
         return error;
 }
 
-/* Sends the change through the first path that responds. */
+/* Sends the reservation command `what` through the first SCSI path that responds. */
 static int change_reservation(const struct scsi_paths *p, enum scsi_service_action what, uint64_t key,
                               uint64_t other)
 {
@@ -82,7 +84,8 @@ static void __attribute__((noreturn)) fail_to_reserve(const struct mount_params 
         agent_fail(AGENT_FAILED, "cannot reserve %s: %s", w->device, strerror(-error));
 }
 
-/* Unregisters this node and fails if a newer or foreign key is registered. */
+/* If the disk has a key from a later assignment of the group, or from outside the cluster, removes this
+ * node's key and exits with an error. */
 static void fail_on_conflicting_key(const struct mount_params *w, const struct scsi_paths *p,
                                     const struct scsi_keys *keys)
 {
@@ -187,8 +190,9 @@ void reservation_acquire(const struct mount_params *w)
                         fail_to_reserve(w, error);
                 fail_on_conflicting_key(w, &p, &keys);
                 error = run_acquire_step(w, &p, &keys);
-                /* A newer or foreign key holds the reservation. Go through the loop once more, so that
-                 * fail_on_conflicting_key() fails with a message that names the holder. */
+                /* -EACCES means that a later owner of the group, or a machine outside the cluster, holds the
+                 * reservation. Go through the loop once more, so that fail_on_conflicting_key() fails with a
+                 * message that names the holder. */
                 error = error == -EACCES ? -EAGAIN : error;
         }
         if (error)
@@ -296,7 +300,8 @@ void reservation_release(const struct mount_params *w)
         if (scsi_paths_open(w->device_number, &p, why) != 0)
                 return;
         /* CLEAR, below, removes the keys of all nodes. That is safe even if the next owner has just
-         * registered its key, because reservation_acquire() notices the loss and registers again. */
+         * registered its key, because reservation_acquire() on that node notices that its key is gone, and
+         * registers again. */
         if (w->unconfirmed_node[0] && read_keys(&p, &keys) == 0 && has_key(&keys, w->claim))
                 agent_log_event(
                         "%s stays reserved by this node, because it is not confirmed that %s has unmounted the file system; the next node that starts the group takes over the reservation",

@@ -7,13 +7,14 @@
 
 #include "resource/mount/mount.h"
 
-/* Registers this node's key, reserves the disk and preempts earlier owners. Fails if the disk has a newer or
- * foreign key, or cannot be reserved. */
+/* Registers this node's key, reserves the disk and preempts earlier owners. Fails if the disk cannot be
+ * reserved, or has a key from a later assignment of the group or from outside the cluster. */
 void reservation_acquire(const struct mount_params *w);
 
 enum reservation_state {
         RESERVATION_OURS,
-        RESERVATION_LOST,    /* The machine named in `who` has taken over. */
+        /* Another machine has taken over the disk. Its name is returned in the parameter `who`. */
+        RESERVATION_LOST,
         RESERVATION_UNKNOWN, /* The disk does not respond. */
 };
 #define RESERVATION_OWNER_SIZE 80
@@ -27,7 +28,8 @@ enum reservation_state reservation_maintain(const struct mount_params *w, size_t
  * outdated and must not reach the disk. The next owner then takes over the reservation. */
 void reservation_release(const struct mount_params *w);
 
-/* Returns true if both devices are on the same disk, and `key` is registered there. */
+/* Returns true if both devices are on the same disk, and the SCSI reservation key `key` is registered
+ * there. */
 bool reservation_covers(dev_t device, dev_t other, uint64_t key);
 
 /* The state that claim_renew() keeps between calls. Initialize it to zero. */
@@ -37,13 +39,14 @@ struct claim_state {
         int heartbeat_fd; /* For a disk heartbeat: the open descriptor of the partition, or 0. */
 };
 /* These functions acquire, maintain and release this node's claim on the disk. They use the disk heartbeat
- * (disk_heartbeat.h) if `w->heartbeat_fd` is set, and otherwise the SCSI reservation functions above. */
+ * (disk_heartbeat.h) if `w->lease` is set, and otherwise the SCSI reservation functions above. */
 void claim_acquire(const struct mount_params *w);
 enum reservation_state claim_renew(const struct mount_params *w, struct claim_state *held,
                                    char who[static RESERVATION_OWNER_SIZE]);
 void claim_release(const struct mount_params *w);
-/* The keeper is a process that calls claim_renew() periodically while the file system is mounted. It exits
- * when the claim is lost, which haven-core notices at once. */
+/* These functions control a background process that calls claim_renew() periodically while the file system is
+ * mounted. The process exits when another machine takes over the disk, and haven-core notices the exit at
+ * once. */
 void claim_renewer_start(const struct mount_params *w);
 bool claim_renewer_is_running(const struct mount_params *w);
 void claim_renewer_stop(const struct mount_params *w);

@@ -10,14 +10,14 @@
 
 #define SCSI_KEYS_MAX 128
 
-/* The registered keys, whose owners may write. A key appears once for each path on which it was
- * registered. */
+/* The reservation keys that are registered on a disk. Only hosts with a registered key may write. A key
+ * appears once for each path on which it was registered. */
 struct scsi_keys {
         size_t count;
         uint64_t key[SCSI_KEYS_MAX];
 };
 
-/* The current reservation. */
+/* The key and type of a disk's current SCSI reservation. */
 struct scsi_holder {
         uint64_t key; /* 0 if there is no reservation. */
         uint8_t type;

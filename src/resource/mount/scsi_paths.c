@@ -111,9 +111,9 @@ static int add_disk_path(struct path_search *s, const char *directory, const cha
         return 0;
 }
 
-/* Returns true if the sysfs `directory` belongs to a multipath device. multipathd marks its devices in the
- * UUID. A multipath map that was made with dmsetup has no mark, but is the only type of map with request
- * queues. */
+/* Returns true if the sysfs `directory` belongs to a multipath device. multipathd gives its devices the UUID
+ * prefix "mpath-". A multipath device that was made with dmsetup lacks the prefix, but is the only type of
+ * device-mapper device with request queues (the directory mq). */
 static bool is_multipath(const char *directory)
 {
         char path[PATH_MAX], uuid[NAME_MAX];

@@ -134,7 +134,8 @@ static int fsck_progress_percent(unsigned pass, unsigned long at, unsigned long 
         return (int)(begins[pass - 1] + (begins[pass] - begins[pass - 1]) * at / all);
 }
 
-/* Forks a process that copies the progress of e2fsck into the record until the pipe `progress` is closed. */
+/* Forks a process that copies the progress of e2fsck into the resource's state file until the pipe `progress`
+ * is closed. */
 static pid_t fork_progress_reader(const int progress[static 2])
 {
         char line[256], text[32];
@@ -288,12 +289,12 @@ void mount_action_start(struct mount_params *w)
                 layers_close_crypttab_mapping(w);
         int fd = prepare_disk(w, &volume);
         uint64_t shared = mount_state_find_shared_claim(w);
-        /* Another file system of the group is mounted from the same disk. Use its key, because a new key
-         * would replace the one that it relies on. */
+        /* Another file system of the group is already mounted from the same disk. Reuse its reservation key,
+         * because registering a new key would replace the existing one. */
         if (shared)
                 w->claim = shared;
-        /* Write the record before reserving or mounting, so that a stop can undo both even if this process is
-         * killed. */
+        /* Write the state file before reserving or mounting, so that a stop can undo both even if this
+         * process is killed. */
         mount_state_set_mounted(w);
         if (w->claim)
                 claim_acquire(w);

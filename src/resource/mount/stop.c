@@ -1,5 +1,5 @@
 /* The stop action of haven-mount. It terminates the users of the file system, unmounts it, verifies that the
- * device is unused, closes the layers and releases the reservation. */
+ * device is unused, closes the LUKS and LVM devices, and releases the reservation. */
 #include "base/system/mount_visibility.h"
 #include "base/text.h"
 #include "resource/agent/agent.h"
@@ -19,8 +19,9 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
-#define SIGTERM_WAIT_S       5 /* Seconds to wait for processes after SIGTERM. */
-#define SIGKILL_WAIT_S       5 /* Seconds to wait after SIGKILL. Longer means that they hang in the kernel. */
+#define SIGTERM_WAIT_S 5 /* Seconds to wait for processes after SIGTERM. */
+/* Seconds to wait for processes after SIGKILL. A process that takes longer is hung in the kernel. */
+#define SIGKILL_WAIT_S       5
 #define LISTED_PROCESSES_MAX 12 /* Maximum number of processes named in a message. */
 #define POLL_INTERVAL_US     100000
 #define NESTING_MAX          8 /* Maximum depth of nested loop devices. */
@@ -33,8 +34,8 @@ static void read_subtree(const struct mount_params *w, struct mount_subtree *ret
                 agent_fail(AGENT_FAILED, "cannot read the mount table: %s", strerror(-error));
 }
 
-/* Unmounts every visible mount of the subtree. Returns false if one remains, and stores its path in
- * `busy`. */
+/* Unmounts the device and the file systems that are mounted below it. Returns false if one remains, and
+ * stores its path in `busy`. */
 static bool unmount_subtree(const struct mount_params *w, char busy[static PATH_MAX])
 {
         struct mount_subtree s;
@@ -90,10 +91,9 @@ static void resolve_path(char path[static PATH_MAX])
         close(fd);
 }
 
-/* Returns true if a file system that belongs to another group is mounted in the subtree, and stores its mount
- * point in `point`. Mounts of the device `w->number` itself are skipped, because they belong to this
- * resource. If `inner` is set, that device is a loop device on top of the resource, and its mounts are
- * examined too. */
+/* Returns true if another group's file system is mounted below this one, and stores its mount point in
+ * `point`. Mounts of `w->device_number` itself belong to this resource and are skipped, unless `inner` is
+ * set. `inner` means that the device is a loop device whose backing file is on the resource's file system. */
 static bool find_other_group_mount(const struct mount_params *w, bool inner, char point[static PATH_MAX])
 {
         struct mount_subtree s;
@@ -215,8 +215,8 @@ static void __attribute__((noreturn)) fail_busy(const struct mount_params *w, co
         agent_fail(AGENT_FAILED, "%s is busy: %s", busy, text);
 }
 
-/* Returns a device node for `w->number`. The configured name may be a link that udev has removed, or has
- * given to another disk, while this disk is still in use. */
+/* Returns a device node for `w->device_number`. The configured name may be a link that udev has removed, or
+ * has given to another disk, while this disk is still in use. */
 static const char *find_device_node(const struct mount_params *w, char path[static PATH_MAX])
 {
         char real[PATH_MAX];
@@ -277,7 +277,8 @@ static void ensure_disk_unused(const struct mount_params *w)
         }
 }
 
-/* Terminates the processes that `find` still returns after `delay` seconds, and waits for them to exit. */
+/* Gives the processes that `find` returns `delay` seconds to go away. Then sends them SIGTERM, later SIGKILL,
+ * and waits for them to exit. */
 static void terminate_and_wait(const struct mount_params *w,
                                size_t (*find)(dev_t, struct holder[static HOLDERS_MAX]), int delay)
 {

@@ -13,7 +13,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* The resource's mount point. If empty, subtrees include no other file systems. */
+/* The resource's mount point. If empty, subtree_read() returns only the device's own mounts, and nothing that
+ * is mounted below them. */
 static char mount_point[PATH_MAX];
 
 void subtree_set_mount_point(const char *directory)

@@ -14,16 +14,17 @@ struct mount_subtree {
         struct mount_entry **entry; /* Pointers into `table`. */
 };
 
-/* Sets the resource's mount point, which must contain no symbolic links. Until this is called, a subtree has
- * only the device's mounts. */
+/* Sets the resource's mount point, which must contain no symbolic links. Until this is called, subtree_read()
+ * returns only the device's own mounts, and no file systems that are mounted below them. */
 void subtree_set_mount_point(const char *directory);
 
-/* Reads the subtree as process `pid` sees it. Returns 0, or a negative errno and an empty subtree. */
+/* Reads the mounts of `device`, and the mounts below them, from the mount table of process `pid`. Returns 0,
+ * or a negative errno and an empty subtree. */
 int subtree_read(pid_t pid, dev_t device, struct mount_subtree *ret);
 void subtree_free(struct mount_subtree *s);
 
 bool subtree_has_id(const struct mount_subtree *s, int id);
-/* Returns true if the path is at or below one of the mount points. No file is accessed. */
+/* Returns true if the path is at or below one of the mount points in `s`. No file is accessed. */
 bool subtree_has_path(const struct mount_subtree *s, const char *path);
 
 /* Unmounts one mount of the subtree that has no mounts below it, in the caller's namespace. Changes the

@@ -12,8 +12,8 @@
 #include <sys/statvfs.h>
 
 #define LOOKUP_TIMEOUT_MS 10000
-#define STATE_FREE_BYTES_MIN                                                                                 \
-        (1024ULL * 1024) /* Free space required for the client records, which are directories. */
+/* Free space required for the NFS server's recovery records, which are directories. */
+#define STATE_FREE_BYTES_MIN  (1024ULL * 1024)
 #define STATE_FREE_INODES_MIN 16
 
 enum { NFS4_OK = 0, NFS4ERR_NOENT = 2, NFS4ERR_ACCESS = 13, NFS4ERR_DELAY = 10008, NFS4ERR_GRACE = 10013 };
@@ -56,8 +56,8 @@ static bool is_exported(const struct nfs_server *s, const char *path, char *why,
                         AGENT_FAILED,
                         "the NFS server (ganesha) does not answer a lookup of the export %s on port %d; check whether the exported file system is hung, and look for I/O errors in dmesg",
                         path, s->port);
-        /* NFS4ERR_ACCESS counts as success, because the probe is an anonymous user and may not be allowed to
-         * reach an export inside another export. NFS4ERR_DELAY and NFS4ERR_GRACE are temporary. */
+        /* NFS4ERR_ACCESS counts as success, because the health check runs as an anonymous user and may not be
+         * allowed to reach an export inside another export. NFS4ERR_DELAY and NFS4ERR_GRACE are temporary. */
         if (status == NFS4_OK || status == NFS4ERR_ACCESS || status == NFS4ERR_DELAY ||
             status == NFS4ERR_GRACE)
                 return true;

@@ -11,17 +11,18 @@
 #define EXPORTS_MAX 512
 /* Seconds by which the grace period for reclaiming locks exceeds the NFS lease time. The extra time is needed
  * because the grace period begins when the server starts, but clients can connect only after the virtual IP
- * and all resources before it have started. A client that misses the grace period gets errors permanently. A
- * generous value costs little, because the period ends as soon as all clients have reclaimed their locks. */
+ * and all resources before it have started. A client that misses the grace period loses its locks and keeps
+ * getting errors. A generous value costs little, because the period ends as soon as all clients have
+ * reclaimed their locks. */
 #define GRACE_EXTRA_S 30
 /* The minimum NFS lease time, in seconds. Linux clients renew their lease after two thirds of its time, but
  * never sooner than after five seconds. With a shorter lease time, a client that is idle for a while would
  * lose its locks and get errors. */
 #define LEASE_MIN_S 10
-#define LEASE_MAX_S 120 /* ganesha's limit. */
+#define LEASE_MAX_S 120 /* The longest NFS lease time that ganesha accepts. */
 
-/* Returns the export ID. The ID is part of the clients' file handles, so it is derived from the path and not
- * from the order of the exports. */
+/* Returns the export ID. The ID is part of the clients' file handles, so it must not change when exports are
+ * added or reordered. It is therefore a hash of the path. */
 static unsigned export_id(const char *path)
 {
         return text_hash(path) % 65535 + 1;

@@ -139,8 +139,9 @@ static void chown_to_statd(const struct nfs_server *s, int directory)
                            s->state, strerror(errno));
 }
 
-/* Moves the client records to the notifier's directory. This must happen before ganesha starts, because
- * ganesha then tells rpc.statd to forget all clients. */
+/* Moves rpc.statd's records of the clients that hold locks to NOTIFY_CLIENTS_DIR, so that these clients can
+ * be asked to reclaim their locks. This must happen before ganesha starts, because ganesha then tells
+ * rpc.statd to forget all clients. */
 static void move_records_to_notify_dir(const struct nfs_server *s)
 {
         int from = open_directory(s, MONITORED_CLIENTS_DIR), to = open_directory(s, NOTIFY_CLIENTS_DIR);
@@ -211,10 +212,10 @@ void nfs_locking_start(const struct nfs_server *s)
         }
 }
 
-/* Returns the "state number" that the notifications of this start carry, and saves it. A client ignores a
- * notification whose number it has already seen, so the number must grow with each start. The protocol
- * requires an odd number for a running server. The number is also derived from the clock, so that it grows
- * even if a full disk prevents saving it. */
+/* Returns the "state number" for the SM_NOTIFY messages that tell NFSv3 clients about this server start, and
+ * saves it. A client ignores a notification whose number it has already seen, so the number must grow with
+ * each start. The protocol requires an odd number for a running server. The number is also derived from the
+ * clock, so that it grows even if a full disk prevents saving it. */
 static uint32_t next_state_number(const struct nfs_server *s)
 {
         char path[PATH_MAX], text[16];
@@ -228,8 +229,9 @@ static uint32_t next_state_number(const struct nfs_server *s)
         return state;
 }
 
-/* Notifies the clients, and stops rpc.statd when ganesha exits. haven-core notices a failure at once only if
- * all processes of the resource have exited, so rpc.statd must not outlive ganesha. */
+/* Asks the NFSv3 clients to reclaim their locks, and stops rpc.statd when ganesha exits. haven-core notices a
+ * failure at once only if all processes of the resource have exited, so rpc.statd must not outlive
+ * ganesha. */
 static void __attribute__((noreturn)) run_notifier(const struct nfs_server *s, pid_t ganesha, uint32_t state)
 {
         char path[PATH_MAX];
@@ -247,8 +249,8 @@ void nfs_locking_recover(const struct nfs_server *s, pid_t ganesha)
 {
         uint32_t state = next_state_number(s);
 
-        /* Wait until all services are registered, because a client does not repeat a reclaim that rpcbind has
-         * refused. */
+        /* Wait until all NFSv3 services are registered with rpcbind before notifying the clients. A client
+         * that cannot find a service does not try again to reclaim its locks. */
         for (const struct rpc_service *v = services; v < services + ARRAY_SIZE(services); v++)
                 for (int i = 0; !is_available(v, PROBE_TIMEOUT_MS); i++) {
                         if (i == CHECK_TIMEOUT_MS * 1000 / NFS_POLL_INTERVAL_US)

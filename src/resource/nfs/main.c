@@ -27,7 +27,8 @@
 #define GANESHA_PATH        "/usr/bin/ganesha.nfsd"
 #define GANESHA_CONFIG_PATH "/run/ganesha/haven.conf" /* Inside the server's private /run. */
 #define LOG_MAX             65536
-/* Written after the process ID in the PID file, to show that the server's exports admit the health check. */
+/* Written after the process ID in the PID file. Shows that this server's configuration allows haven's health
+ * check to access the exports. */
 #define PROBE_ALLOWED_MARKER "probe\n"
 
 /* --- The server process --- */

@@ -20,7 +20,7 @@ struct rpc_call {
         bool as_root; /* Use AUTH_SYS credentials of root. */
 };
 
-/* The parameters of the server. */
+/* The settings of a group's NFS server. */
 struct nfs_server {
         /* The server's host name. It is the same on every node, so that clients reclaim their locks after a
          * failover. */
@@ -31,9 +31,11 @@ struct nfs_server {
         const char *squash;      /* The value of ganesha's Squash option. */
         const char *address;     /* The listening address, or empty for all addresses. */
         const char *virtual_ips; /* The group's virtual IPs, one per line. */
-        const char *state;       /* The state directory, which moves with the exports. */
-        const char *pid_file;    /* The resource's PID file for this boot. */
-        const char *log_path;    /* Path of ganesha's log. */
+        /* The directory for the clients' lock recovery records. It is on the group's file system, so it fails
+         * over with the exports. */
+        const char *state;
+        const char *pid_file; /* Path of ganesha's PID file, which does not survive a reboot. */
+        const char *log_path; /* Path of ganesha's log. */
         int port;
         int lease; /* NFS lease time in seconds. */
         bool read_only;
@@ -54,21 +56,21 @@ bool nfs_rpc_ping_server(const struct nfs_server *s, int ms);
 /* Looks up a path as a client does when it mounts. Returns the NFS status, or -1 if there is no valid
  * reply. */
 int nfs_rpc_lookup(const struct nfs_server *s, const char *path, int ms);
-/* Returns the TCP port of a program according to this node's rpcbind, 0 if it is not registered, or -1 if
- * rpcbind does not answer. */
+/* Returns the TCP port of an RPC program according to this node's rpcbind, 0 if it is not registered, or -1
+ * if rpcbind does not answer. */
 int nfs_rpc_get_port(uint32_t program, uint32_t version, int ms);
-/* Returns true if the program answers on that port of the loopback interface. */
+/* Returns true if the RPC program answers on `port` of the loopback interface. */
 bool nfs_rpc_ping_program(uint32_t program, uint32_t version, int port, int ms);
 void nfs_rpc_put_call(struct writer *w, const struct rpc_call *call);
 void nfs_rpc_put_string(struct writer *w, const char *text, size_t length);
 #define RPCBIND_GETPORT 3
 /* Writes the arguments of the GETPORT procedure of rpcbind version 2. */
 void nfs_rpc_put_mapping(struct writer *w, uint32_t program, uint32_t version, uint32_t protocol);
-/* Reads the header of a reply, from after its ID up to its results. Returns false if the call was not
- * executed. */
+/* Parses the header of an RPC reply. `r` must be positioned after the call ID, and is left at the results.
+ * Returns false if the call was not executed. */
 bool nfs_rpc_get_reply(struct reader *r);
 
-/* Returns the PID in the file `record` if that daemon is running, and 0 otherwise. */
+/* Returns the PID in the PID file `record` if that daemon is running, and 0 otherwise. */
 pid_t nfs_find_daemon(const char *record);
 void nfs_stop_daemon(const char *record);
 /* The following four functions are for a newly forked child. On failure, they write to the child's log and
@@ -92,7 +94,8 @@ void nfs_locking_start(const struct nfs_server *s);
 void nfs_locking_recover(const struct nfs_server *s, pid_t ganesha);
 void nfs_locking_check(const struct nfs_server *s);
 bool nfs_locking_is_running(const struct nfs_server *s);
-/* Stops rpc.statd and the notifier. Call this before ganesha stops. */
+/* Stops rpc.statd and the process that asks clients to reclaim their locks. Call this before ganesha
+ * stops. */
 void nfs_locking_stop(const struct nfs_server *s);
 
 /* Asks the clients that are recorded in the directory to reclaim their locks, and then removes their records.
@@ -102,10 +105,12 @@ void nfs_notify_clients(const struct nfs_server *s, const char *directory, uint3
 
 /* Copies the next line of a list and advances `at`. Returns false at the end of the list. */
 bool nfs_next_line(const char **at, char line[static PATH_MAX]);
-/* Returns the directory to export as `path`. ganesha does not follow symbolic links, so they are resolved
- * here, unless they lead out of the group's file systems. */
+/* Returns the real directory for the export that clients mount as `path`. ganesha does not follow symbolic
+ * links, so they are resolved here. If they lead out of the group's file systems, `path` is returned
+ * unchanged. */
 const char *nfs_resolve_export_path(const struct nfs_server *s, const char *path, char real[static PATH_MAX]);
 /* Returns false, with the reason in `why`, if an export is unavailable. Exits if all of them are. */
 bool nfs_check_exports(const struct nfs_server *s, char *why, size_t size);
-/* Returns false, with the reason in `why`, if the server cannot store its client records. */
+/* Returns false, with the reason in `why`, if the server cannot store the records that let clients reclaim
+ * their locks after a failover. */
 bool nfs_check_state_directory(const struct nfs_server *s, char *why, size_t size);

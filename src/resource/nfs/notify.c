@@ -16,10 +16,11 @@
 #include <sys/random.h>
 #include <unistd.h>
 
-#define TICK_MS  250
-#define RETRY_MS 1000 /* Retry interval during the grace period. */
-/* Retry interval after the grace period. It is longer, because a client that is notified this late cannot
- * reclaim its locks, and only learns that they are lost. */
+#define TICK_MS 250
+/* Interval for repeating SM_NOTIFY while clients can still reclaim their locks (the grace period). */
+#define RETRY_MS 1000
+/* Interval for repeating SM_NOTIFY after the NFS grace period. It is longer, because a client that is
+ * notified this late cannot reclaim its locks, and only learns that they are lost. */
 #define LATE_RETRY_MS     30000
 #define NOTIFY_TIMEOUT_MS (15 * 60 * 1000)
 #define PACKET_MAX        512
@@ -28,7 +29,8 @@
 
 struct notification {
         struct ip client;
-        size_t source; /* Index into the notifier's `source` and `socket`. */
+        /* The virtual IP to send from, as an index into notifier.source and notifier.socket. */
+        size_t source;
         uint16_t port; /* Port of the client's status monitor, or 0 while its rpcbind is being asked. */
         bool acknowledged;
         int64_t due_ms;
@@ -38,7 +40,9 @@ struct notifier {
         uint32_t state, first_id;
         size_t source_count, count;
         struct ip *source;
-        struct pollfd *socket; /* One per source, -1 until it is bound. The last entry is `cancel`. */
+        /* One UDP socket per virtual IP in `source`, -1 until it is bound. An extra last entry becomes
+         * readable when the work is canceled. */
+        struct pollfd *socket;
         struct notification *list;
 };
 
@@ -85,8 +89,9 @@ static void add_client(struct notifier *n, const char *address)
                 }
 }
 
-/* Adds the clients in one record file. The sixth field of each line is the client's address. The file name is
- * not used, because a power failure can leave a record under its temporary name. */
+/* Reads one of rpc.statd's record files, and adds its clients to the list of those to notify. The sixth field
+ * of each line is the client's address. The file name is not used, because a power failure can leave a record
+ * under its temporary name. */
 static void read_client_record(struct notifier *n, int directory, const char *name)
 {
         char text[4096], address[64], *rest = text;
@@ -121,7 +126,8 @@ static void bind_source_sockets(struct notifier *n)
 
 /* Sends the next RPC call of a notification. A notification takes two steps: asking the client's rpcbind for
  * the port of its status monitor, and then sending SM_NOTIFY to that port. The call's ID is `first_id` plus
- * twice the notification's index, plus 1 for the second step, so that a reply can be matched to both. */
+ * twice the notification's index, plus 1 for the second step, so that a reply identifies both the
+ * notification and the step. */
 static void send_call(const struct notifier *n, size_t index)
 {
         const struct notification *t = &n->list[index];
@@ -186,8 +192,8 @@ static void receive_reply(struct notifier *n, int fd)
                 send_call(n, id / 2);
 }
 
-/* Sends the notifications that are due. Returns true if any is unacknowledged. A retry begins with rpcbind,
- * because the port may have changed. */
+/* Sends the notifications that are due. Returns true if any is unacknowledged. A retry first queries the
+ * client's rpcbind again, because the port of the client's status monitor may have changed. */
 static bool send_due_notifications(struct notifier *n, int64_t now, int retry_ms)
 {
         bool waiting = false;

@@ -15,8 +15,8 @@
 #include <unistd.h>
 
 #define RPCBIND_SOCKET "/run/rpcbind.sock"
-#define SIGTERM_POLLS_MAX                                                                                    \
-        40 /* Number of NFS_POLL_INTERVAL_US intervals to wait after SIGTERM before sending SIGKILL. */
+/* Number of NFS_POLL_INTERVAL_US intervals to wait after SIGTERM before sending SIGKILL. */
+#define SIGTERM_POLLS_MAX 40
 
 /* Returns true if `pid` is a running ganesha, rpc.statd or haven-nfs process. The test reads the process's
  * executable, which a process that has exited does not have, even before it is reaped. */

@@ -110,7 +110,8 @@ static void begin_call(struct writer *w, uint8_t call[static CALL_MAX], uint32_t
                        uint32_t procedure)
 {
         writer_init(w, call, CALL_MAX);
-        writer_put_u32(w, 0); /* The record mark, which send_and_receive() fills in. */
+        /* Placeholder for the RPC record mark (the message length), which send_and_receive() fills in. */
+        writer_put_u32(w, 0);
         nfs_rpc_put_call(w, &(struct rpc_call){CALL_ID, program, version, procedure,
                                                program == RPC_NFS && procedure != PROCEDURE_NULL});
 }

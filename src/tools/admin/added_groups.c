@@ -6,10 +6,12 @@
 
 #include <unistd.h>
 
-#define SETTLE_TIME span_s(3) /* a group can be stopped or failed briefly between two attempts to start it */
+/* How long to keep waiting for a group that is stopped or failed. It can be in that state briefly between two
+ * attempts to start it. */
+#define SETTLE_TIME span_s(3)
 
-/* An explicit start request is needed, because the cluster remembers that a group was stopped before it was
- * removed, for example by a rollback. */
+/* A new group needs an explicit start request. A group of the same name may have been stopped and removed
+ * earlier, for example by a rollback, and the cluster still remembers that it was stopped. */
 void admin_start_added_groups(const struct admin_session *s, const struct config *fresh, json_t *added)
 {
         char why[ADMIN_ERROR_SIZE];

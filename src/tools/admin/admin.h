@@ -32,8 +32,8 @@ char *admin_decode_base64(const json_t *value);
  * lines are kept. */
 json_t *admin_sanitize_text(const char *text);
 
-/* Sends `request` to the local havend, and consumes the reference. Returns the response. Fails if havend
- * refuses the request. */
+/* Sends `request` to the local havend, and releases the caller's reference to it. Returns the response. Fails
+ * if havend refuses the request. */
 json_t *admin_daemon_request(const char *run_dir, json_t *request, char why[static ADMIN_ERROR_SIZE]);
 /* Sends the request "admin" with the given operation to the local havend. */
 bool admin_daemon_operation(const char *run_dir, const char *operation, char why[static ADMIN_ERROR_SIZE]);

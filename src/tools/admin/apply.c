@@ -19,10 +19,13 @@
 struct apply_transaction {
         struct admin_session *session;
         const json_t *args;
-        json_t *node_state[NODES_MAX]; /* the responses to "lock"; NULL for an offline node */
-        json_t *current_version; /* borrowed from `node_state`: the newest version on any node, or NULL */
-        json_t *version;         /* the new version */
-        json_t *result;          /* the output for --json */
+        /* each node's configuration state, from its response to the request "lock"; NULL for an offline
+         * node */
+        json_t *node_state[NODES_MAX];
+        /* the newest configuration version that any node has, or NULL; points into `node_state` */
+        json_t *current_version;
+        json_t *version; /* the configuration version that is being applied */
+        json_t *result;  /* the output for --json */
         size_t notes_shown;
         bool quiet; /* --json is set, so no text is printed */
 };
@@ -65,8 +68,9 @@ static void end_transaction(struct apply_transaction *c)
 
 /* --- The new version --- */
 
-/* Returns a snapshot of this node's files without `node`, or NULL with the reason in `why`. The files must
- * match the running configuration, so that unrelated edits do not take effect along with the removal. */
+/* Returns a snapshot of this node's configuration files from which `node` has been deleted, or NULL with the
+ * reason in `why`. The files must match the running configuration, so that unrelated edits do not take effect
+ * along with the removal. */
 static json_t *build_removal_snapshot(const struct apply_transaction *c, const char *node,
                                       char why[static ADMIN_ERROR_SIZE])
 {
@@ -98,7 +102,8 @@ static json_t *build_new_snapshot(struct apply_transaction *c, char why[static A
         json_t *request =
                 json_pack("{s:s, s:I}", "op", "snapshot", "number", json_get_integer(c->args, "restore"));
         json_t *snapshot = NULL;
-        /* A node that was offline lacks the versions that were applied in the meantime. */
+        /* Ask the online nodes in turn for the version to restore. A single node may lack it, if that node
+         * was offline when the version was applied. */
         for (int i = 0; i < c->session->count && !snapshot; i++)
                 if (c->node_state[i])
                         snapshot = json_object_get(
@@ -132,7 +137,8 @@ static json_t *build_ancestor_list(const struct apply_transaction *c)
         return ancestors;
 }
 
-/* Builds the new version, whose content is the snapshot `next`. Consumes `next`. */
+/* Builds the record of the new configuration version, whose files are the snapshot `next`. Takes over the
+ * caller's reference to `next`. */
 static json_t *build_new_version(const struct apply_transaction *c, json_t *next)
 {
         json_int_t term = json_get_integer(c->session->status, "term"), number = 0;
@@ -250,8 +256,8 @@ static void show_group_effects(struct apply_transaction *c)
         config_free(fresh);
 }
 
-/* Lists the nodes that will receive the version later: offline nodes that stay in the cluster, and nodes
- * whose connection broke. */
+/* Lists the nodes that will receive the new configuration version later: offline nodes that stay in the
+ * cluster, and nodes whose connection broke. */
 static void show_pending_nodes(struct apply_transaction *c)
 {
         struct config *fresh = snapshot_parse_config(version_target_snapshot(c->version));
@@ -386,8 +392,9 @@ static bool show_and_commit_change(struct apply_transaction *c, char why[static 
         return true;
 }
 
-/* Waits for the added groups to start. The locks are released first. With `--confirm`, the wait takes at most
- * a quarter of the time that the administrator has for the confirmation. */
+/* Waits for the added groups to start. The configuration locks on all nodes are released first. With
+ * `--confirm`, the wait takes at most a quarter of the time that the administrator has for the
+ * confirmation. */
 static bool await_added_groups(struct apply_transaction *c, const char *run_dir,
                                char why[static ADMIN_ERROR_SIZE])
 {

@@ -13,13 +13,14 @@
 #include <sys/time.h>
 #include <unistd.h>
 
-#define MESSAGE_MAX     (192U << 20) /* enough for three base64-encoded snapshots of the maximum size */
+/* maximum message size; enough for three base64-encoded copies of the largest possible configuration */
+#define MESSAGE_MAX     (192U << 20)
 #define IDLE_TIMEOUT_MS 300000
 
 enum { TAG_FRAGMENT = 1, TAG_LAST_FRAGMENT };
 
-/* Derives one stream secret from each cluster key. Returns the number of secrets, or 0 on failure. Outgoing
- * connections use the first secret. */
+/* Derives from each cluster key a secret for haven-admin's encrypted connections. Returns the number of
+ * secrets, or 0 on failure. Outgoing connections use the first secret. */
 static size_t load_secrets(const struct config *c, struct channel_secret ret_secrets[static KEYS_MAX],
                            char why[static ADMIN_ERROR_SIZE])
 {

@@ -12,7 +12,7 @@
  * open (daemon/core/config/admin.h). */
 struct channel *admin_channel_connect(const struct config *c, int self, int node,
                                       char why[static ADMIN_ERROR_SIZE]);
-/* Authenticates an accepted connection, and consumes the descriptor. */
+/* Authenticates an accepted connection with the cluster key. Takes ownership of `fd`, even on failure. */
 struct channel *admin_channel_accept(const struct config *c, int fd, char why[static ADMIN_ERROR_SIZE]);
 
 /* Sends a message. A failure is reported by the next admin_channel_receive(). */

@@ -18,7 +18,8 @@
 
 struct staging_paths {
         char path[PATH_MAX]; /* the destination, with symbolic links resolved so that they are not replaced */
-        /* The staged copy. Its name begins with a dot, so that include("*") does not match it. */
+        /* The temporary file that is later renamed to `path`. Its name begins with a dot, so that
+         * include("*") does not match it. */
         char staged_path[PATH_MAX];
 };
 
@@ -33,8 +34,8 @@ static void build_staging_paths(const char *main, const json_t *file, const char
         text_format(p->staged_path, PATH_MAX, "%.*s.%s.%s", (int)(name - p->path), p->path, name, suffix);
 }
 
-/* Returns true if the main file might include other files. In that case the flat form is installed first,
- * because several files cannot be replaced in one atomic step. */
+/* Returns true if the main configuration file might include other files. Several files cannot be replaced in
+ * one atomic step, so a single file with all includes expanded is then installed first. */
 static bool may_have_includes(const json_t *snapshot)
 {
         char *text = admin_decode_base64(json_object_get(snapshot_find_file(snapshot, ""), "text"));
@@ -65,8 +66,8 @@ static void create_parent_directories(char *path)
         }
 }
 
-/* Writes the staged copy of one file. An existing file keeps its owner, and its permissions can only become
- * narrower, because the new text might contain a password. */
+/* Writes the new text of one configuration file to its temporary path. An existing file keeps its owner, and
+ * its permissions can only become narrower, because the new text might contain a password. */
 static bool stage_file(struct staging_paths *p, const json_t *text, mode_t mode,
                        char why[static ADMIN_ERROR_SIZE])
 {
@@ -167,8 +168,8 @@ bool admin_files_publish(const char *main, const json_t *snapshot, const json_t 
         bool includes = may_have_includes(snapshot);
 
         /* Replacing the main file switches to the new configuration in one atomic step. If there are
-         * includes, install the flat form first. The flat form includes nothing, so the other files can then
-         * be replaced safely one by one. */
+         * includes, first install a main file in which they are all expanded. That file depends on no other,
+         * so the other files can then be replaced safely one by one. */
         bool good = publish_staged_file(main, first, includes ? FLAT_SUFFIX : STAGED_SUFFIX, why);
         for (size_t i = 1; i < json_array_size(files) && good; i++)
                 good = publish_staged_file(main, json_array_get(files, i), STAGED_SUFFIX, why);

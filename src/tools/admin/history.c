@@ -6,8 +6,9 @@
 
 #include <time.h>
 
-/* Inserts a version summary into the sorted array `all`. Of two entries for the same version, the one with
- * the later state is kept. */
+/* Inserts the summary of a configuration version into the sorted array `all`. If the version is already
+ * listed, the entry whose state is further advanced (for example confirmed instead of unconfirmed) is
+ * kept. */
 static void merge_version_summary(json_t *all, json_t *summary)
 {
         size_t at = 0;

@@ -11,24 +11,27 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-/* The marker file that records the version installed last: {"id": ID, "reverted": BOOL, "snapshot":
- * SNAPSHOT}. */
+/* The marker file that records the configuration version that was last installed on this node: {"id": ID,
+ * "reverted": BOOL, "snapshot": SNAPSHOT}. */
 #define INSTALLED_MARKER_FILE "installed.json"
 
 /* Where the configuration files on this node's disk came from. */
 enum files_origin {
-        ORIGIN_KNOWN_VERSION, /* the text matches a known version */
-        /* the flat form (includes expanded), left by an installation that was interrupted or could not use
-         * the includes */
+        /* the files are identical to those of a version that `haven apply` has recorded */
+        ORIGIN_KNOWN_VERSION,
+        /* a single file with all includes expanded, left by an installation that was interrupted or could not
+         * use the includes */
         ORIGIN_FLATTENED,
-        ORIGIN_ANCESTOR, /* an earlier configuration of the cluster, but with its own comments or layout */
+        /* the settings equal those of an earlier configuration of the cluster, but the comments or layout
+         * differ */
+        ORIGIN_ANCESTOR,
         ORIGIN_EDITED,
 };
 
 /* The configuration files that are currently on this node. */
 struct local_files {
         json_t *disk;
-        json_t *installed; /* the snapshot that was installed last, or NULL */
+        json_t *installed; /* the configuration files that haven-admin last installed on this node, or NULL */
         enum files_origin origin;
         char edited_path[PATH_MAX]; /* for ORIGIN_EDITED: an affected file, for messages */
 };
@@ -69,7 +72,8 @@ static enum files_origin determine_origin(const json_t *disk, const json_t *inst
                        : ORIGIN_ANCESTOR;
 }
 
-/* Returns true if the version would overwrite a file that the present configuration does not include. */
+/* Returns true if installing `file` would overwrite a different existing file that is not part of the present
+ * configuration. */
 static bool overwrites_unrelated_file(const struct daemon_options *o, const struct local_files *p,
                                       const json_t *file, char path[static PATH_MAX])
 {
@@ -244,8 +248,8 @@ static bool replace_files(const struct daemon_options *o, const json_t *version,
 
         inspect_local_files(o, version, &p);
         json_array_extend(old, json_object_get(p.disk, "files"));
-        /* The flat form has no includes, so it does not show which old files to remove. Take their names from
-         * the earlier snapshots. */
+        /* The main file on disk has its includes expanded, so it no longer names the old included files that
+         * must be removed. Take their names from the previous configuration versions. */
         if (p.origin == ORIGIN_FLATTENED) {
                 json_array_extend(old, json_object_get(p.installed, "files"));
                 json_array_extend(old, json_object_get(json_object_get(version, "previous"), "files"));
@@ -276,7 +280,8 @@ bool install_publish_version(const struct daemon_options *o, const json_t *versi
         json_t *marker = json_pack("{s:s, s:b, s:O}", "id", json_get_string(version, "id"), "reverted",
                                    version_get_state(version) == VERSION_REVERTED, "snapshot",
                                    version_target_snapshot(version));
-        /* A failure is harmless: without the marker, the installation is repeated and finds nothing to do. */
+        /* A failure to record the installed version is harmless. The installation is then repeated, and finds
+         * nothing to change. */
         (void)version_store_write(o, INSTALLED_MARKER_FILE, marker, ignored);
         json_decref(marker);
         return true;

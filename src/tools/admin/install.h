@@ -4,9 +4,9 @@
 
 #include "tools/admin/version_store.h"
 
-/* Checks that havend would accept the version and, unless `force` is set, that no local edit would be
- * overwritten. If `confirm` is set, the version will be reverted unless an operator confirms it, so havend
- * also checks that the change can be undone. Changes nothing. Returns the member "check" of havend's
+/* Checks that havend would accept the configuration version and, unless `force` is set, that no local edit
+ * would be overwritten. If `confirm` is set, the version will be reverted unless an operator confirms it, so
+ * havend also checks that the change can be undone. Changes nothing. Returns the member "check" of havend's
  * response. */
 json_t *install_check_version(const struct daemon_options *o, const json_t *version, bool force, bool confirm,
                               json_t *notes, char why[static ADMIN_ERROR_SIZE]);
@@ -15,13 +15,14 @@ json_t *install_check_version(const struct daemon_options *o, const json_t *vers
  * first. */
 bool install_stage_version(const struct daemon_options *o, const json_t *version, json_t *notes,
                            char why[static ADMIN_ERROR_SIZE]);
-/* Replaces the files, and reloads havend. Call install_stage_version() first. */
+/* Replaces this node's configuration files with those of `version`, and reloads havend. Call
+ * install_stage_version() first. */
 bool install_publish_version(const struct daemon_options *o, const json_t *version, json_t *notes,
                              char why[static ADMIN_ERROR_SIZE]);
 
 /* Returns true if install_publish_version() has succeeded for this version. */
 bool install_is_done(const struct daemon_options *o, const json_t *version);
-/* Checks, stages and publishes the version, unless it is already installed. Logs the result, but does not log
- * the same failure twice in a row. */
+/* Validates the configuration version, writes its files and reloads havend, unless it is already installed.
+ * Logs the result, but does not log the same failure twice in a row. */
 bool install_version_if_needed(const struct daemon_options *o, const json_t *version,
                                char why[static ADMIN_ERROR_SIZE]);

@@ -7,7 +7,8 @@
 
 #include "tools/admin/admin.h"
 
-/* Returns a JSON object whose keys are the words that occur in the secrets. */
+/* Returns a JSON object whose keys are the words that occur in the configuration's secrets, such as
+ * passwords. */
 json_t *mask_collect_secret_words(const struct config *c);
 /* Returns a copy of `text` in which each word from mask_collect_secret_words() is replaced by ***. The caller
  * frees the copy. */

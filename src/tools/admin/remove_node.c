@@ -90,7 +90,8 @@ static const char *find_value(const char *body, const char *word, int index)
         return NULL;
 }
 
-/* Returns the index of the value of the setting `word` that names the node, or -1. */
+/* Returns the position of the node that is being removed in the list setting `word`, or -1 if it is not
+ * listed. */
 static int find_node_in_list(const struct editor *e, const char *body, const char *word)
 {
         const char *value;
@@ -128,8 +129,8 @@ static void delete_value(struct editor *e, const char *value)
         }
 }
 
-/* Deletes the node from the list `word`. Also deletes the value with the given index from the list `other`,
- * if that value exists. */
+/* Deletes the node's name from the list setting `word`. Also deletes the node's value, at position `index`,
+ * from the related list setting `other` (`plug` or `preference`), if that value exists. */
 static void delete_from_lists(struct editor *e, const char *body, const char *word, const char *other,
                               int index)
 {

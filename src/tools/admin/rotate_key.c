@@ -104,9 +104,10 @@ static bool distribute_keys(struct admin_session *s, const struct keyring *keys,
                        why);
 }
 
-/* A node keeps sending with the old key until a heartbeat in each direction has shown that its peer has the
- * new one (net/heartbeat/key_choice.h). Removing the old key earlier would make the peer drop those
- * heartbeats. Each node must also have rewritten its record on a shared disk. */
+/* Waits until the old cluster key can be removed. A node keeps sending with the old key until a heartbeat in
+ * each direction has shown that its peer has the new one (net/heartbeat/key_choice.h). If the old key were
+ * removed earlier, the peer would drop those heartbeats. With an arbiter disk or a poison pill device, each
+ * node also needs time to rewrite its record there with the new key. */
 static void wait_until_old_key_is_unused(const struct config *c)
 {
         bool disk = c->arbiter.type == ARBITER_DISK || config_pill_device(c);
@@ -115,8 +116,8 @@ static void wait_until_old_key_is_unused(const struct config *c)
         nanosleep(&(struct timespec){wait.us / 1000000, wait.us % 1000000 * 1000}, NULL);
 }
 
-/* Performs the remaining steps of the rotation. With a witness, stops after one step: a witness is not a
- * node, so the operator must copy the key file to it between the steps. */
+/* Performs the remaining steps of the key rotation. If the cluster uses a witness, stops after one step: a
+ * witness is not a node, so the operator must copy the key file to it between the steps. */
 static bool run_rotation_steps(struct admin_session *s, struct keyring *keys, bool quiet,
                                char why[static ADMIN_ERROR_SIZE])
 {

@@ -18,7 +18,9 @@ struct server {
         /* The descriptor from version_store_lock(), or -1 until a request needs the lock. The lock is held
          * until the session ends. */
         int lock_fd;
-        json_t *prepared; /* the version that is staged, or NULL */
+        /* the configuration version that the request "prepare" has written to disk, but that is not committed
+         * yet; or NULL */
+        json_t *prepared;
 };
 
 /* --- queries --- */
@@ -122,8 +124,8 @@ static json_t *handle_prepare_request(struct server *s, const json_t *request,
         return response;
 }
 
-/* Makes the staged version the current one. Before that, asks havend to run the `sync` mode (sync.c), which
- * finishes the installation if this process dies after recording the version. */
+/* Makes the prepared configuration version this node's current one. Before that, asks havend to run the
+ * `sync` mode (sync.c), which finishes the installation if this process dies after recording the version. */
 static bool commit_staged_version(struct server *s, const json_t *version, const json_t *request,
                                   char why[static ADMIN_ERROR_SIZE])
 {
@@ -147,9 +149,9 @@ static json_t *handle_commit_request(struct server *s, const json_t *request,
         return response;
 }
 
-/* Handles the request "offer", which passes on a version that some node has already committed. Records and
- * installs the version if it is newer than this node's. A failure to install the version is reported in the
- * member "failure" of the response, but does not fail the request. */
+/* Handles the request "offer", which passes on a configuration version that some node has already committed.
+ * Records and installs the version if it is newer than this node's. A failure to install the version is
+ * reported in the member "failure" of the response, but does not fail the request. */
 static json_t *handle_offer_request(struct server *s, const json_t *request,
                                     char why[static ADMIN_ERROR_SIZE])
 {

@@ -82,8 +82,8 @@ static bool connect_remaining_nodes(struct admin_session *s, bool to_self, char 
 bool admin_session_connect(struct admin_session *s, bool to_self, char why[static ADMIN_ERROR_SIZE])
 {
         /* Retry for several heartbeat intervals. The other nodes open their administration port only on
-         * request. That request travels with the heartbeats, and may have to wait behind other messages that
-         * do so too. */
+         * request. That request is attached to a heartbeat, and may be queued behind other such
+         * attachments. */
         instant until =
                 instant_add(instant_now(), span_max(span_s(5), span_multiply(s->config->heartbeat, 8)));
 

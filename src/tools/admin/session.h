@@ -6,7 +6,7 @@
 
 struct session_node {
         const char *name;
-        bool online;                  /* according to the status when the session began */
+        bool online;                  /* the node was online when the session began */
         struct channel *connection;   /* NULL: not connected, or the connection has failed */
         json_t *response;             /* the latest response; NULL if that request failed */
         char error[ADMIN_ERROR_SIZE]; /* why there is no connection or no response */
@@ -18,7 +18,7 @@ struct admin_session {
         json_t *status;
         int self;
         int count;
-        /* numbered as in `config`, which is the same order on all nodes */
+        /* indexed like config->node, whose order is the same on all nodes */
         struct session_node node[NODES_MAX];
 };
 
@@ -30,8 +30,8 @@ void admin_session_free(struct admin_session *s);
  * reached, but keeps the other connections. */
 bool admin_session_connect(struct admin_session *s, bool to_self, char why[static ADMIN_ERROR_SIZE]);
 
-/* Sends `request` to one node, consumes the reference, and waits for the response. Returns a borrowed
- * reference, which is valid until the next request to that node. */
+/* Sends `request` to one node, releases the caller's reference to it, and waits for the response. Returns a
+ * borrowed reference, which is valid until the next request to that node. */
 json_t *admin_session_request(struct admin_session *s, int node, json_t *request,
                               char why[static ADMIN_ERROR_SIZE]);
 /* Like admin_session_request(), but for all connected nodes in parallel. Fails if the request fails on any

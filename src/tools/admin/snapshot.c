@@ -11,7 +11,8 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#define TOTAL_SIZE_MAX (16 << 20) /* maximum total size of all files, in bytes */
+/* maximum total size of a configuration file and its included files, in bytes */
+#define TOTAL_SIZE_MAX (16 << 20)
 
 static void print_error(void *user, const char *file, int line, const char *text)
 {
@@ -60,7 +61,8 @@ json_t *snapshot_digest(const struct config *c)
         return json_sprintf("%016" PRIx64, c->digest);
 }
 
-/* Builds a snapshot, and consumes `files`. `c` is NULL if the files have errors. */
+/* Builds the JSON snapshot of a configuration, and takes over the reference to the array `files`. `c` is the
+ * parsed configuration, or NULL if the files have errors. */
 static json_t *build_snapshot(const struct config *c, json_t *files)
 {
         if (!c)
@@ -120,7 +122,8 @@ json_t *snapshot_without_node(const json_t *disk, const char *path, const char *
                 json_object_set_new(json_array_get(files, 0), "text", admin_encode_base64(text));
                 snapshot = build_snapshot(c, files);
         } else {
-                /* Keep the line numbers, so that the errors refer to the original file. */
+                /* The removal has failed. Repeat it without deleting emptied lines, so that the printed
+                 * errors have the line numbers of the original file. */
                 char *numbered = remove_node_from_text(old, node, true);
                 config_free(config_parse(numbered, path, print_error, NULL));
                 free(numbered);

@@ -17,7 +17,7 @@
 
 static const struct report_source {
         const char *file;
-        /* true: `words` are arguments of haven(8); false: they are a whole command line */
+        /* true: `args` are arguments of haven(8); false: `args` is a whole command line */
         bool is_haven_command;
         const char *args[10];
 } report_sources[] = {

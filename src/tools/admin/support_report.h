@@ -3,5 +3,6 @@
 
 #include "tools/admin/admin.h"
 
-/* Returns {"files": {NAME: TEXT, ...}}, where TEXT is admin_encode_base64() with the secrets masked. */
+/* Collects this node's configuration, status and logs for `haven report`. Returns {"files": {NAME: TEXT,
+ * ...}}, where TEXT is encoded in base64 and has its secrets masked. */
 json_t *admin_collect_report_files(const char *run_dir, char why[static ADMIN_ERROR_SIZE]);

@@ -23,9 +23,9 @@ static bool revert_version(const struct daemon_options *o, json_t *version, char
         return true;
 }
 
-/* Installs the current version on this node. If the version is unconfirmed and its deadline has passed, marks
- * it as reverted first, so that the previous configuration is installed. Sets *ret_version to the current
- * version, or to NULL if there is none. Returns true if nothing remains to be installed. */
+/* Installs the current configuration version on this node. If the version is unconfirmed and its deadline has
+ * passed, marks it as reverted first, so that the previous configuration is installed. Sets *ret_version to
+ * the current version, or to NULL if there is none. Returns true if nothing remains to be installed. */
 static bool install_on_local_node(const struct daemon_options *o, json_t **ret_version)
 {
         char why[ADMIN_ERROR_SIZE];
@@ -66,8 +66,9 @@ static bool offer_version_to_peers(const struct daemon_options *o, json_t *versi
         char why[ADMIN_ERROR_SIZE];
         struct admin_session *s = admin_session_new(o->run_dir, why);
         bool done = s != NULL;
-        /* Do not offer the version if it was installed here but this node runs a different configuration. An
-         * operator has then reloaded this node by hand, so the version may be obsolete. */
+        /* Do not pass the configuration version on to other nodes if it was installed here, but this node now
+         * runs a different configuration. An operator has then reloaded this node by hand, so the version may
+         * be obsolete. */
         bool wanted = s && (snapshot_matches_config(version_target_snapshot(version), s->config) ||
                             !install_is_done(o, version));
 

@@ -21,48 +21,53 @@
 #define VERSION_FORMAT 1
 #define VERSIONS_KEPT  20
 
-/* The state of a version. If two copies of a version differ only in their state, the higher value wins. A
- * confirmation therefore overrides a rollback that happens at the same time. */
+/* The state of a configuration version. If two nodes have the same version in different states, the state
+ * with the higher value wins. A confirmation therefore overrides a rollback that happens at the same time. */
 enum version_state { VERSION_APPLIED, VERSION_UNCONFIRMED, VERSION_REVERTED, VERSION_CONFIRMED };
 
 enum version_state version_get_state(const json_t *version);
 void version_set_state(json_t *version, enum version_state state);
-/* Compares two versions, with a result like that of strcmp(). NULL is less than any version. Either argument
- * may be a version_summary(). */
+/* Compares two configuration versions, with a result like that of strcmp(). NULL is less than any version.
+ * Either argument may be a version_summary(). */
 int admin_compare_versions(const json_t *a, const json_t *b);
-/* Returns a borrowed reference to the snapshot that the nodes must have: "previous" if the version is
- * reverted, otherwise "next". Returns NULL if `version` is NULL. */
+/* Returns a borrowed reference to the configuration files that the nodes must install for this version:
+ * "previous" if the version is reverted, otherwise "next". Returns NULL if `version` is NULL. */
 json_t *version_target_snapshot(const json_t *version);
-/* Returns a copy of the version without its snapshots and ancestors, or NULL if `version` is NULL. */
+/* Returns a copy of a configuration version without its file contents and its list of earlier digests.
+ * Returns NULL if `version` is NULL. */
 json_t *version_summary(const json_t *version);
 /* Returns true if the version is well-formed and has a format that this release understands. */
 bool version_is_valid(const json_t *version);
 
-/* Takes the lock that protects the storage and the node's configuration files, waiting up to 30 seconds.
- * Returns a descriptor that releases the lock when it is closed, or -1. */
+/* Takes the lock that protects the stored configuration versions and the node's configuration files, waiting
+ * up to 30 seconds. Returns a descriptor that releases the lock when it is closed, or -1. */
 int version_store_lock(const struct daemon_options *o, char why[static ADMIN_ERROR_SIZE]);
-/* Writes to `path` the location of a file in the storage. Returns `path`. */
+/* Writes to `path` the location of the file `name` in STATE_DIR/config, where configuration versions are
+ * stored. Returns `path`. */
 const char *version_store_path(const struct daemon_options *o, const char *name,
                                char path[static 2 * PATH_SIZE]);
-/* Reads a JSON file from the storage. Returns NULL if the file is missing or damaged. */
+/* Reads a JSON file from STATE_DIR/config, where configuration versions are stored. Returns NULL if the file
+ * is missing or damaged. */
 json_t *version_store_read(const struct daemon_options *o, const char *name);
 bool version_store_write(const struct daemon_options *o, const char *name, const json_t *value,
                          char why[static ADMIN_ERROR_SIZE]);
 
-/* Returns the greatest version that this node has recorded, or NULL. */
+/* Returns the newest configuration version that this node has recorded, or NULL. */
 json_t *version_store_current(const struct daemon_options *o);
-/* Writes a version to disk without making it current, so that version_store_commit() needs no disk space. */
+/* Writes a configuration version to disk without making it current, so that version_store_commit() needs no
+ * disk space. */
 bool version_store_stage(const struct daemon_options *o, const json_t *version,
                          char why[static ADMIN_ERROR_SIZE]);
 void version_store_discard(const struct daemon_options *o);
-/* Makes the staged version the current one, durably. If it is unconfirmed, it expires after `remaining`. */
+/* Durably makes the configuration version that version_store_stage() wrote the current one. An unconfirmed
+ * version is reverted unless an operator confirms it within `remaining`. */
 bool version_store_commit(const struct daemon_options *o, const json_t *version, span remaining,
                           char why[static ADMIN_ERROR_SIZE]);
-/* Returns the time that is left to confirm the version. Returns zero if the deadline has passed, or if havend
- * was stopped in the meantime. */
+/* Returns the time that is left to run `haven confirm` before the configuration version is reverted. Returns
+ * zero if the deadline has passed, or if havend was stopped in the meantime. */
 span version_confirm_time_left(const struct daemon_options *o, const json_t *version);
 
 /* Returns the summaries of the stored versions, in ascending order. */
 json_t *version_store_history(const struct daemon_options *o);
-/* Returns the snapshot with the given version number, or NULL. */
+/* Returns the configuration files of the stored version with this number, as a snapshot, or NULL. */
 json_t *version_store_find_snapshot(const struct daemon_options *o, json_int_t number);

@@ -113,9 +113,8 @@ static enum cli_status parse_option(const struct command *c, int argc, char **ar
         do {
                 size_t n = is_long ? strcspn(p, "=") : 1;
                 int i = is_long ? find_long_option(c, p, n) : find_short_option(c, *p);
-                /* For commands such as `haven run` that take a COMMAND to execute: an unknown option or
-                 * --json after the name of that COMMAND was probably meant for it, so tell the user about
-                 * '--'. */
+                /* Commands such as `haven run` take a program to execute. An unknown option, or --json, after
+                 * the program's name was probably meant for that program, so tell the user to insert '--'. */
                 if ((i == -1 || i == OPTION_JSON) && a->count > 1 && strstr(c->arguments, "COMMAND..."))
                         return command_usage_error(
                                 c,
@@ -179,7 +178,8 @@ enum cli_status arguments_parse(const struct command *c, int argc, char **argv, 
                         if (status != CLI_OK)
                                 return status;
                 } else {
-                        /* Compact the positional arguments, overwriting the options. */
+                        /* Move the positional arguments to the front of argv, overwriting options that are
+                         * already parsed. */
                         argv[a->count++] = argv[i];
                 }
         }

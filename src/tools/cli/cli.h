@@ -135,7 +135,8 @@ void cli_print_completions(const char *socket, int count, char **word, FILE *to)
 
 /* Returns true if stdout is a terminal that supports escape codes for the cursor and colors. */
 bool cli_is_ansi_terminal(void);
-/* Returns true if stdout is such a terminal (see cli_is_ansi_terminal()) and NO_COLOR is not set. */
+/* Returns true if stdout is a terminal that supports colors, and the environment variable NO_COLOR is not
+ * set. */
 bool cli_use_color(void);
 
 /* Returns true if `word` is in the space-separated list `words`, such as the list of nodes on which a group
@@ -146,7 +147,8 @@ bool cli_has_word(const char *words, const char *word);
 const char *cli_user_name(void);
 
 enum cli_status command_status(const struct command *command, const struct arguments *a);
-/* Returns an enum view_health as the exit status. */
+/* Implements `haven health`. The exit status is a value of enum view_health, which follows the Nagios
+ * convention. */
 enum cli_status command_health(const struct command *command, const struct arguments *a);
 /* Runs a health check once. `check` is its configuration section, written as KIND { ... }. */
 enum cli_status command_try_check(const char *check, bool as_json);

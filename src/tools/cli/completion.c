@@ -16,7 +16,8 @@ static void offer_completion(const char *candidate, const char *start, FILE *to)
                 fprintf(to, "%s\n", candidate);
 }
 
-/* Offers the names in the status array `key`, which is "groups" or "nodes". */
+/* Prints the names of the cluster's groups or nodes as shell completions. `key` is "groups" or "nodes", and
+ * selects the array in havend's status. */
 static void complete_status_names(const char *socket, const char *key, const char *start, FILE *to)
 {
         json_t *answer = cli_request_quietly(socket, "status"), *item;
@@ -29,9 +30,9 @@ static void complete_status_names(const char *socket, const char *key, const cha
         json_decref(answer);
 }
 
-/* Offers the names of monitored services, which have the form WATCH, WATCH:SERVICE or WATCH:SERVICE@HOST.
- * There may be thousands, so only the WATCH names are offered until the user types a colon. Hosts are offered
- * as @HOST after the user types "@". */
+/* Prints as shell completions the names of monitored services, which have the form WATCH, WATCH:SERVICE or
+ * WATCH:SERVICE@HOST. There may be thousands, so only the WATCH names are offered until the user types a
+ * colon. Hosts are offered as @HOST after the user types "@". */
 static void complete_watched_services(const char *socket, const char *start, FILE *to)
 {
         json_t *answer = cli_request_quietly(socket, "checks"), *item, *seen = json_object();
@@ -61,7 +62,8 @@ static void complete_watched_services(const char *socket, const char *start, FIL
         json_decref(answer);
 }
 
-/* Offers the names that have been acknowledged, silenced or disabled, for `haven enable`. */
+/* Prints the shell completions for `haven enable`: the monitored services and hosts whose alerts are
+ * suppressed by `haven ack`, `haven silence` or `haven disable`. */
 static void complete_suppressed_names(const char *socket, const char *start, FILE *to)
 {
         json_t *answer = cli_request_quietly(socket, "checks"), *item;

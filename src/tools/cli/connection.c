@@ -167,8 +167,8 @@ bool cli_daemon_version_differs(const json_t *answer, char text[static VERSION_M
         return true;
 }
 
-/* Returns true if havend has refused a request because it does not know the command or one of its members.
- * This happens if havend is older than this program. */
+/* Returns true if havend has refused a request because it does not know the command or one of the request's
+ * JSON members. This happens if havend is older than this program. */
 static bool is_unknown_request_error(const json_t *answer, const char *why)
 {
         const char *code = json_string_value(json_object_get(answer, "code"));

@@ -8,8 +8,8 @@
  * prints the reason on stderr. */
 enum cli_status cli_connection_open(struct control_connection *c, const char *socket, bool quiet);
 
-/* Reconnects after havend has closed the connection, waiting a few seconds for a new haven-core. Intended for
- * commands that follow a stream of updates. On failure, prints a message on stderr and returns
+/* Reconnects after havend has closed the connection, waiting a few seconds for haven-core to restart.
+ * Intended for commands that follow a stream of updates. On failure, prints a message on stderr and returns
  * CLI_NO_DAEMON. */
 enum cli_status cli_connection_reconnect(struct control_connection *c, const char *socket);
 
@@ -18,9 +18,9 @@ enum cli_status cli_report_refusal(const json_t *answer);
 /* Explains an error of connection_fill() on stderr, and returns the exit status. */
 enum cli_status cli_report_connection_error(int error, int patience_s);
 
-/* Connects, sends one request, and stores the response in *ret_answer as a new reference. Consumes `request`.
- * `patience_s` is the timeout in seconds. On failure, prints the reason on stderr and returns the exit
- * status, which is CLI_FAILED if havend refuses the request.
+/* Connects, sends one request, and stores the response in *ret_answer as a new reference. Releases the
+ * caller's reference to `request`. `patience_s` is the timeout in seconds. On failure, prints the reason on
+ * stderr and returns the exit status, which is CLI_FAILED if havend refuses the request.
  *
  * Callers may pass the result of json_pack() unchecked. It is NULL only if an argument is not valid UTF-8, so
  * a NULL request is reported as that error. */

@@ -6,8 +6,8 @@
 
 #include <string.h>
 
-/* Maximum number of placement rounds. Placement is repeated until nothing moves, because each move can free
- * capacity for another. */
+/* Maximum number of times that the placement of the groups is recomputed. It is repeated until no group
+ * moves, because each move can free capacity for another group. */
 #define PLACEMENT_ROUNDS_MAX 64
 
 struct cluster_model {

@@ -12,7 +12,8 @@ struct prove_case {
         uint8_t failed_count;
         /* Whether the remaining nodes have quorum. Without quorum, only `everywhere` groups keep running. */
         bool quorum;
-        bool order_independent; /* for two failures: both orders lead to the same result */
+        /* if two nodes have failed: the result is the same whichever of them fails first */
+        bool order_independent;
         struct placement group[CLUSTER_GROUPS_MAX];
         uint64_t running_on[CLUSTER_GROUPS_MAX]; /* bit i: the group runs on node i */
         uint32_t load[CLUSTER_NODES_MAX];        /* the part of each node's capacity that is in use */

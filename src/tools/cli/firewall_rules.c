@@ -26,14 +26,15 @@ static size_t add_unique_address(struct ip *list, size_t count, const struct ip 
                 return count;
         for (size_t i = 0; i < count; i++)
                 if (ip_equal(&list[i], ip))
-                        return count; /* A set must not contain an address twice. */
+                        /* The address is already listed, and an nftables set must not contain duplicates. */
+                        return count;
         list[count] = *ip;
         return count + 1;
 }
 
-/* Collects a node's link addresses in one family, and returns their number. With `all`, collects the
- * addresses at which the node itself receives: its local addresses, and the multicast and broadcast addresses
- * of its links. */
+/* Stores in `list` the addresses of one family at which peers reach `node` on the heartbeat links, and
+ * returns their number. If `all` is set, stores instead every destination address that the node sees in
+ * incoming packets: its local addresses, and the multicast and broadcast addresses of its links. */
 static size_t collect_node_addresses(const struct config *c, int node, sa_family_t family, bool all,
                                      struct ip list[static ADDRESSES_MAX])
 {
@@ -100,8 +101,8 @@ static void print_peers_only_rules(const struct family_syntax *f, const char *wa
 
 struct mirror_tcp_port {
         int number;
-        /* The port is not filtered, because the mirror has receivers that are not nodes, and their addresses
-         * are unknown. */
+        /* If true, the firewall leaves the port open. Servers outside the cluster also fetch the mirrored
+         * files from it, and their addresses are unknown. */
         bool unfiltered;
 };
 

@@ -1,4 +1,5 @@
-/* Decides from a cluster status whether a goal (goal.h) has been reached. Performs no I/O. */
+/* Decides from a cluster status whether the state that `haven wait` or --wait is waiting for (struct goal)
+ * has been reached. Performs no I/O. */
 #include "tools/cli/goal.h"
 
 #include "base/text.h"

@@ -18,8 +18,9 @@ struct goal {
         enum goal_type type;
         const char *group;
         const char *node; /* the node concerned; with GOAL_GROUP_STARTED, NULL means that any node will do */
-        /* Set if the goal is the effect of a command given with --wait, rather than of `haven wait`. The wait
-         * then also covers the group moves that the command causes, and ends early if the goal is stuck. */
+        /* True for a command given with --wait; false for `haven wait`. If true, haven also waits for the
+         * group moves that the command causes, and gives up early if the goal cannot be reached without an
+         * operator (GOAL_STUCK). */
         bool after_command;
         size_t moved_count;
         /* for GOAL_NODE_STANDBY: the groups that have been seen on the node, and so must move away */
@@ -29,7 +30,8 @@ struct goal {
 enum goal_state {
         GOAL_REACHED,
         GOAL_PENDING,
-        /* unless this state is only momentary, the goal cannot be reached without an operator's help */
+        /* The goal appears unreachable without an operator's help. This result can also occur briefly while
+         * haven recovers from a failure. */
         GOAL_STUCK,
         GOAL_INVALID, /* the group or node does not exist */
 };
@@ -38,8 +40,8 @@ enum goal_state {
 
 /* --- goal.c --- */
 
-/* Evaluates the goal against the status `v`. Writes to `text` a description of the reached state, or of what
- * is still missing. */
+/* Checks whether the cluster status `v` shows the awaited state `goal`. Writes to `text` a description of the
+ * reached state, or of what is still missing. */
 enum goal_state goal_evaluate(struct goal *goal, const struct view *v, char text[static GOAL_TEXT_SIZE]);
 
 /* --- goal_wait.c --- */
@@ -47,7 +49,9 @@ enum goal_state goal_evaluate(struct goal *goal, const struct view *v, char text
 /* Parses --timeout, or applies its default. Returns CLI_OK, or the status of a usage error. */
 enum cli_status goal_parse_timeout(const struct command *command, const struct arguments *a,
                                    span *ret_timeout);
-/* Evaluates the goal against the current status once. Returns GOAL_PENDING if havend does not answer. */
+/* Fetches the cluster status once, and checks whether it shows the awaited state `goal`. Returns GOAL_PENDING
+ * if havend does not answer. */
 enum goal_state goal_check_once(struct goal *goal, const char *socket, char text[static GOAL_TEXT_SIZE]);
-/* Waits for the goal, and prints the reached state or an error. Keeps waiting across restarts of havend. */
+/* Waits until the cluster is in the state that `goal` describes, and prints the reached state or an error.
+ * Keeps waiting across restarts of havend. */
 enum cli_status goal_wait(struct goal *goal, const char *socket, span timeout);

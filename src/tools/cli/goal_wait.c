@@ -1,4 +1,5 @@
-/* Follows the status updates of havend until a goal (goal.h) is reached or the timeout expires. */
+/* Follows the status updates of havend until the cluster reaches the awaited state (struct goal) or the
+ * timeout expires. */
 #include "tools/cli/goal.h"
 
 #include "api/view_json.h"
@@ -14,11 +15,12 @@
 #include <string.h>
 
 #define DEFAULT_TIMEOUT span_s(600)
-/* How long a goal must remain in GOAL_STUCK before the wait fails. A group can look stuck for a moment after
- * a failure, before haven recovers it. */
+/* How long the awaited state must appear unreachable (GOAL_STUCK) before the wait fails. A group can look
+ * stuck for a moment after a failure, before haven recovers it. */
 #define STUCK_TIMEOUT span_s(2)
-/* After `haven online --wait`, the goal must hold for this long, because groups start to fail back shortly
- * after the node comes online. */
+/* `haven online --wait` returns only after the node has been online for this long with no group starting or
+ * stopping on it. The delay is needed because groups begin to fail back shortly after the node comes
+ * online. */
 #define FAILBACK_SETTLE_TIME span_ms(500)
 #define RETRY_MS             100
 
@@ -88,8 +90,8 @@ static void handle_status_line(struct goal_waiter *w, const json_t *line)
         set_state(w, strcmp(json_get_string(line, "code"), "busy") == 0 ? GOAL_PENDING : GOAL_INVALID);
 }
 
-/* Waits for at most `ms` milliseconds, and evaluates the lines that have arrived. Returns true if there was
- * at least one. */
+/* Waits at most `ms` milliseconds for status updates from havend, and checks each one against `w->goal`.
+ * Returns true if at least one update arrived. */
 static bool receive_status_updates(struct goal_waiter *w, int ms)
 {
         struct pollfd input = {.fd = w->connection.fd, .events = POLLIN};

@@ -18,7 +18,8 @@ struct stream_capture {
         int original_fd, memfd;
 };
 
-static json_t *current_result; /* NULL while no result is open */
+/* the --json result being built; NULL except between cli_result_begin() and cli_result_end() */
+static json_t *current_result;
 static struct stream_capture stdout_capture, stderr_capture;
 
 static bool capture_open(struct stream_capture *c, int fd)
@@ -28,7 +29,7 @@ static bool capture_open(struct stream_capture *c, int fd)
         return c->original_fd != -1 && c->memfd != -1;
 }
 
-/* Restores the descriptor. Returns the collected text, which the caller frees. */
+/* Points `fd` back to its original file. Returns the output that was captured, which the caller frees. */
 static char *capture_close(const struct stream_capture *c, int fd)
 {
         struct stat st;
@@ -118,8 +119,8 @@ static json_t *split_lines(char *text)
         return lines;
 }
 
-/* Sets the members "error" and "code". If the command has not called cli_fail(), the first line of its
- * standard error serves as the error. */
+/* Sets the members "error" and "code" of the --json result. If the command has not called cli_fail(), the
+ * first line of its standard error serves as the error. */
 static void set_error_members(enum cli_status status, const json_t *messages)
 {
         const char *first = json_string_value(json_array_get(messages, 0));

@@ -8,13 +8,13 @@
 
 /* Starts capturing stdout and stderr. On failure, prints an error and returns false. */
 bool cli_result_begin(void);
-/* Ends the capture, and prints the object. Returns `status`. */
+/* Stops capturing stdout and stderr, and prints the command's --json result object. Returns `status`. */
 enum cli_status cli_result_end(enum cli_status status);
 bool cli_result_is_open(void);
 
-/* Adds a member to the object. Consumes `value`. */
+/* Adds a member to the command's --json result object. Takes over the reference to `value`. */
 void cli_result_set(const char *key, json_t *value);
-/* Records that the command has changed something, or may have. */
+/* Sets "changed" in the --json result, which means that the command has, or may have, modified something. */
 void cli_result_mark_changed(void);
 /* Calls cli_result_mark_changed() if `status` is CLI_OK. Returns `status`. */
 enum cli_status cli_result_mark_changed_if_ok(enum cli_status status);
@@ -24,6 +24,6 @@ void cli_result_end_child_capture(void);
 /* Prints `object` at once as a line of JSON on the real stdout, ahead of the final result. Consumes
  * `object`. */
 void cli_result_print_progress(json_t *object);
-/* Writes a prompt to `usual`. While output is being captured, writes it to the real standard error
- * instead. */
+/* Writes a prompt to the stream `usual`. While output is being captured for --json, writes to the original
+ * stderr instead, so that the user sees the prompt. */
 void cli_print_prompt(FILE *usual, const char *format, ...) __attribute__((format(printf, 2, 3)));

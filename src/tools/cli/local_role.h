@@ -8,6 +8,7 @@
 /* Derives havend's run directory from the path of its control socket. If the path is too long, prints an
  * error and returns false. */
 bool cli_get_run_dir(const char *socket, char *directory, size_t size);
-/* Reports an error of haven_role() that the user can fix: an unknown group name or, only on a terminal, that
- * havend is not running. Prints nothing if `error` is 0. */
+/* Prints a message for those errors of haven_role() that the user can fix. An unknown group name is always
+ * reported. The error that havend is not running is reported only on a terminal. Prints nothing if `error` is
+ * 0. */
 void cli_report_role_error(const char *directory, const char *group, int error);

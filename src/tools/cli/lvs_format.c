@@ -81,7 +81,7 @@ static void print_standby_preload_note(const json_t *service, FILE *to)
 }
 
 /* Prints a virtual service and its real servers. `there` is true if the service is expected to be in the
- * kernel's table. */
+ * kernel's load-balancing table. */
 static void print_service(const json_t *service, bool there, FILE *to)
 {
         const json_t *server, *fallback = json_object_get(service, "fallback");

@@ -137,7 +137,7 @@ static void keep_output_in_order(void)
                 setvbuf(stdout, NULL, _IOLBF, 0);
 }
 
-/* Returns the first command that one of the words names, or NULL. */
+/* Returns the command for the first element of `word` that is a command name, or NULL if there is none. */
 static const struct command *find_first_command(int count, char **word)
 {
         const struct command *command = NULL;

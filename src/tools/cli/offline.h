@@ -26,13 +26,13 @@ const char *cli_failover_condition_text(const struct config *c, const struct con
 bool cli_check_director_files(const struct config *c);
 /* Prints whether established connections survive a failover, for each director of the group. */
 void cli_describe_directors(const struct config_group *g);
-/* Prints how each file system of the group is protected, and what its disk supports. Defined in
- * check/filesystems.c. */
+/* Prints how each file system of the group is protected against being mounted on two nodes at once, and which
+ * protection its disk supports. Defined in check/filesystems.c. */
 void cli_describe_filesystems(const struct config_group *g);
 
-/* Checks the key, the secrets and the other files that the configuration names, as far as this user may read
- * them. Prints problems on stderr. `installed` means that `c` is this machine's own configuration, so the key
- * must exist. Returns false if havend would not start, or would not work as configured. Defined in
+/* Checks the cluster key, the secrets and the other files that the configuration names, as far as this user
+ * may read them. Prints problems on stderr. `installed` means that `c` is this machine's own configuration,
+ * so the key must exist. Returns false if havend would not start, or would not work as configured. Defined in
  * check/files.c. */
 bool cli_check_files(const struct config *c, bool installed);
 /* Compares the current state of this machine with the configuration, and prints the result on stdout. Returns
@@ -46,14 +46,14 @@ void cli_check_ping_targets(const struct config *c, int self);
 /* Warns on stderr about systemd units that are missing or masked, or that only start other units. Defined in
  * check/services.c. */
 void cli_check_services(const struct config *c, int self);
-/* Warns on stderr about missing prerequisites of databases, and about systemd units that would also start
- * them. Defined in check/databases.c. */
+/* Warns on stderr about missing prerequisites of databases, and about systemd units that would start a
+ * database server independently of haven. Defined in check/databases.c. */
 void cli_check_databases(const struct config *c);
 /* Prints on stderr which settings of the group's existing database server haven would override, and which are
  * incompatible with haven. Defined in check/database_settings.c. */
 void cli_check_database_settings(const struct config *c, const struct config_group *g, int self);
-/* Warns on stderr about the UNLOGGED tables of the server, if it is running. Defined in
- * check/postgresql.c. */
+/* Warns on stderr if the PostgreSQL server of `r` is running and has UNLOGGED tables, which are not
+ * replicated. Defined in check/postgresql.c. */
 void cli_check_unlogged_tables(const struct config_resource *r);
 
 /* Warns on stderr about content of a mirrored directory that is not replicated like ordinary files. Defined
@@ -68,15 +68,16 @@ enum cli_status cli_print_receiver_config(const struct config *c, const char *re
 enum cli_status cli_show_drbd_snapshots(const struct config_group *g, const struct config_resource *r,
                                         json_t *all);
 
-/* The latency that an arbiter disk must achieve. One operation consists of writing one record and reading all
- * records. */
+/* The maximum I/O latencies for a shared disk that serves as the quorum tiebreaker (arbiter). In one
+ * operation, a node writes its own record on the disk and reads the records of all nodes. */
 struct disk_latency_limits {
-        span failure_timeout; /* the failure timeout that applies when the disk's vote is needed */
+        /* the node failure timeout that applies when quorum depends on the tiebreaker disk */
+        span failure_timeout;
         /* The maximum duration of the first operation after a node failure, which must finish before the
          * cluster lease expires. */
         span first_operation;
-        /* The maximum duration of each later operation. Two consecutive operations, plus one heartbeat
-         * interval, must fit into the lease that the disk grants. */
+        /* The maximum duration of each disk operation after the first. Two consecutive operations plus one
+         * heartbeat interval must fit into the lease that the tiebreaker disk grants. */
         span later_operation;
 };
 struct disk_latency_limits cli_disk_latency_limits(const struct config *c);

@@ -7,7 +7,8 @@
 #include <stddef.h>
 
 struct arena {
-        struct arena_chunk *chunk; /* the newest chunk; {0} is an empty arena */
+        /* the most recently allocated block of memory; NULL in an empty, zero-initialized arena */
+        struct arena_chunk *chunk;
         char *next_free;
         size_t bytes_left;
 };

@@ -68,8 +68,8 @@ bool directive_is_enabled(struct directive *in, const char *keyword)
         return strcmp(message, "no") != 0 && strcmp(message, "off") != 0 && strcmp(message, "false") != 0;
 }
 
-/* Returns true if a comment line might contain a password. A setting that was commented out may still have a
- * valid one. */
+/* Returns true if a comment line might contain a password. A commented-out setting can still hold a valid
+ * password, which must not be copied to the generated file. */
 static bool may_hold_secret(const char *line)
 {
         if (strstr(line, "stonith_host") || strstr(line, "auth_pass"))
@@ -118,7 +118,8 @@ void directive_mark_all_used(struct directive *d)
                 c->used = true;
 }
 
-/* Adds the keyword, once, to the list of unneeded keywords, which are reported in a single remark. */
+/* Appends the keyword of `d` to `text`, the list of input keywords that haven does not need. The import
+ * report prints that list as one message. `told` holds the keywords that are already listed. */
 static void add_unneeded_keyword(struct import *im, const struct directive *root, struct arena_map *told,
                                  struct arena_string *text, const struct directive *d)
 {
@@ -137,7 +138,8 @@ void directive_report_unused(struct import *im, struct directive *root, const st
 
         for (struct directive *d = root->first, *next; d; d = next) {
                 const struct skip_reason *r = reasons;
-                next = next_in_file_order(root, d, d->used); /* An unused block is reported as a whole. */
+                /* Do not descend into a block that was not imported; one message covers the whole block. */
+                next = next_in_file_order(root, d, d->used);
                 if (d->used)
                         continue;
                 while (r->keyword && strcmp(r->keyword, directive_word(d, 0)) != 0)

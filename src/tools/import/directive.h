@@ -18,8 +18,8 @@ struct directive {
 
 struct directive *directive_new(struct import *im, struct directive *in, struct input_location at,
                                 size_t count, const char **word);
-/* Returns the first directive with this keyword in the block `in`, and marks it as used. Returns NULL if
- * there is none or `in` is NULL. */
+/* Returns the first directive with this keyword in the block `in`, and marks it as used, so that it is not
+ * reported as "not imported". Returns NULL if there is none or `in` is NULL. */
 struct directive *directive_lookup(struct directive *in, const char *keyword);
 /* Like directive_lookup(), but searches the directives that follow `d` in its block. */
 struct directive *directive_lookup_next(struct directive *d, const char *keyword);
@@ -27,10 +27,11 @@ struct directive *directive_lookup_next(struct directive *d, const char *keyword
 const char *directive_join_args(struct import *im, const struct directive *d);
 /* Returns word number `i`, or "" if there is no such word. */
 const char *directive_word(const struct directive *d, size_t i);
-/* Returns whether the keyword is present and its value is not "no", "off" or "false". Marks the directive as
- * used. */
+/* Returns true if the block `in` has a line with `keyword` whose value is not "no", "off" or "false". Marks
+ * that line as used, so that it is not reported as "not imported". */
 bool directive_is_enabled(struct directive *in, const char *keyword);
-/* Marks the directive and everything in its block as used. */
+/* Marks the directive and everything in its block as used, so that they are not reported as "not
+ * imported". */
 void directive_mark_all_used(struct directive *d);
 
 /* Appends a comment line of the imported file to `waiting`, which collects the comments for the next
@@ -45,5 +46,6 @@ struct skip_reason {
         const char *keyword;
         const char *explanation; /* NULL if the keyword is not needed with haven */
 };
-/* Adds a remark to the report for each unused directive below `root`. */
+/* Reports as "not imported" each input line below `root` that the importer has not used. `reasons` supplies
+ * explanations for known keywords. */
 void directive_report_unused(struct import *im, struct directive *root, const struct skip_reason *reasons);

@@ -1,5 +1,5 @@
-/* Builds the draft of the new configuration file, and provides the helpers for names, quoting and commands
- * that all importers use. See import.h. */
+/* Builds the generated haven.conf as a tree in memory, and provides the helpers for names, quoting and
+ * commands that all importers use. See import.h. */
 #include "tools/import/import.h"
 
 #include "base/text.h"

@@ -23,7 +23,7 @@ struct input_location {
         int line; /* 0 means the whole file */
 };
 
-/* A section, a setting or a comment of the new file. */
+/* A section, a setting or a comment of the generated haven.conf. */
 struct import_item {
         const char *keyword;        /* keyword; NULL for a standalone comment */
         const char *title;          /* section title, or NULL */
@@ -35,15 +35,18 @@ struct import_item {
                 struct item_value *next;
         } * value, **value_tail;                 /* the values of a setting */
         struct import_item *first, *last, *next; /* a section's children, and the item's next sibling */
-        const void *origin; /* the input that a section was made from; NULL if not recorded */
-        int line;           /* line number in the new file, set when the file is written */
+        /* the parsed input object from which this section was generated; NULL if not recorded */
+        const void *origin;
+        int line; /* line number in the generated haven.conf, set when the file is written */
 };
 
 enum remark_type {
-        REMARK_NEEDS_EDIT,   /* the operator must add or correct something in the new file */
-        REMARK_UNSAFE,       /* the new file is less safe than the original; the import is incomplete */
+        REMARK_NEEDS_EDIT, /* the operator must add or correct something in the generated haven.conf */
+        /* the generated configuration lacks a protection of the original, such as fencing; the import then
+         * counts as incomplete */
+        REMARK_UNSAFE,
         REMARK_CHANGED,      /* imported with a different form or behavior */
-        REMARK_NOT_IMPORTED, /* not imported */
+        REMARK_NOT_IMPORTED, /* the original setting was left out of the generated haven.conf */
 };
 #define REMARK_TYPE_COUNT (REMARK_NOT_IMPORTED + 1)
 
@@ -63,12 +66,18 @@ struct import {
         struct arena arena;
         struct import_item root;
         struct local_machine machine;
-        struct arena_map titles;          /* section names in use, with the key "WORD TITLE" */
-        struct arena_map remarks_by_text; /* remarks, indexed by their text */
+        /* section names already used in the generated file; the key is the section type and the name, as in
+         * "node web1" */
+        struct arena_map titles;
+        /* the messages of the import report, indexed by type and text so that duplicates can be merged */
+        struct arena_map remarks_by_text;
         struct remark *remark, **remark_tail;
-        bool failed;     /* an input was rejected, so no new file is written */
-        bool to_file;    /* the import creates the new file itself, and can therefore restrict its mode */
-        bool has_secret; /* the new file contains a password that cannot go in a separate file */
+        bool failed; /* an input was rejected, so no new file is written */
+        /* true if the output goes to a file (-o) instead of stdout, so that haven can restrict its
+         * permissions */
+        bool to_file;
+        /* the generated haven.conf contains a password, so it must be readable only by its owner */
+        bool has_secret;
 };
 
 void import_init(struct import *im);
@@ -80,7 +89,8 @@ void import_free(struct import *im);
  * valid and unique, usually with import_unique_name(). */
 struct import_item *import_add_section(struct import *im, struct import_item *in, const char *word,
                                        const char *title);
-/* Sets a setting with a single value, replacing any previous value. */
+/* Sets the setting named `word` in the output section `in` to a single value, replacing any previous
+ * value. */
 struct import_item *import_set_value(struct import *im, struct import_item *in, const char *word,
                                      const char *format, ...) __attribute__((format(printf, 4, 5)));
 /* Appends a value to a list setting, and creates the setting if necessary. */
@@ -98,14 +108,15 @@ struct import_item *import_add_empty_list(struct import *im, struct import_item 
 struct import_item *import_find_item(const struct import_item *in, const char *word);
 /* Returns whether the setting `word` of the section has `value`, alone or in its list. */
 bool import_has_value(const struct import_item *in, const char *word, const char *value);
-/* Returns a unique node name for the host. Adds a remark if the result no longer matches the host name. */
+/* Derives a valid, unique node name from `host`. Warns in the import report if that name does not match the
+ * host name. */
 const char *import_unique_node_name(struct import *im, const char *host, struct input_location at);
-/* Derives a valid haven name from `text`. The name is unique among those that were requested with the same
- * `word`. */
+/* Derives a valid haven name from `text`. `word` selects a namespace, such as "group". If the name is already
+ * taken in that namespace, a number is appended. */
 const char *import_unique_name(struct import *im, const char *word, const char *text);
 
-/* Adds a remark to the report. Identical remarks about several locations are merged. `about` is the affected
- * item of the new file, or NULL. */
+/* Adds a message (remark) to the report that `haven import` prints at the end. Identical messages about
+ * several input locations are merged. `about` is the affected item of the generated haven.conf, or NULL. */
 void import_add_remark(struct import *im, enum remark_type kind, struct input_location at,
                        const struct import_item *about, const char *format, ...)
         __attribute__((format(printf, 5, 6)));
@@ -140,22 +151,25 @@ const char *import_shell_quote(struct import *im, const char *text);
 /* Appends `word` to a command line, quoted so that both haven and a shell pass it to the program
  * unchanged. */
 void import_append_argument(struct import *im, struct arena_string *command, const char *word);
-/* Adds a remark if the text of a pool's or watch's check contains %h or %p. haven always replaces them there,
- * and has no way to escape them. */
+/* Warns in the import report if `text`, part of a health check, contains a literal %h or %p. In the checks of
+ * `pool` and `watch` sections, haven always replaces these with the host and port, and they cannot be
+ * escaped. */
 void import_report_placeholders(struct import *im, const char *text, struct input_location at);
 /* Converts a command line to one that haven can run. The line is wrapped in a shell call if it uses shell
  * syntax or does not begin with an absolute path. */
 const char *import_convert_command(struct import *im, const char *text);
 /* Adds a node section. Its address is `known` if that is valid, or else comes from import_resolve_host(). If
- * there is none, adds a placeholder and a remark. */
+ * no address is found, writes a placeholder and asks the operator to fill it in. */
 struct import_item *import_add_node(struct import *im, const char *name, const char *known,
                                     struct input_location at);
 
 enum import_result {
         IMPORT_OK,
-        IMPORT_INCOMPLETE, /* something must be added, or the result is less safe than the original */
-        IMPORT_FAILED,     /* an input was rejected; nothing is written */
+        /* the generated file needs manual editing, or is less safe than the original configuration */
+        IMPORT_INCOMPLETE,
+        IMPORT_FAILED, /* an input was rejected; nothing is written */
 };
 
-/* Writes the new file to `to`, and the remarks to `report`. `name` is the new file's name in messages. */
+/* Writes the generated haven.conf to `to`, and the importer's messages for the operator to `report`. Those
+ * messages refer to the generated file as `name`. */
 enum import_result import_finish(struct import *im, const char *name, FILE *to, FILE *report);

@@ -1,5 +1,5 @@
-/* The ldirectord importer. It parses the files with the director's own parser (director/ldirectord), and
- * drafts one director section for each file. */
+/* The ldirectord importer. It parses ldirectord.cf files with the same parser that haven's load balancer uses
+ * (director/ldirectord), and generates one `director` section for each file. */
 #include "tools/import/ldirectord.h"
 
 #include "base/perl_regex.h"
@@ -19,8 +19,11 @@ struct ldirectord_importer {
         struct ldirectord_validation_cache tried;
         struct ldirectord_error error;
         struct import_item *director;
-        struct arena_map pools; /* this service's pools, indexed by forwarding method and checks */
-        const char *port;       /* the service's port; "" for a firewall mark */
+        /* the `pool` sections generated for this virtual service; real servers with the same forwarding
+         * method and health checks share one */
+        struct arena_map pools;
+        /* the virtual service's port; "" if a firewall mark identifies the service instead */
+        const char *port;
 };
 
 static const char *const forward_method_names[] = {
@@ -44,9 +47,9 @@ static const char *format_endpoint(struct import *im, const struct ip *ip, uint1
         return arena_format(&im->arena, "%s%s%s:%u", six ? "[" : "", text, six ? "]" : "", port);
 }
 
-/* Returns true if the setting `w` may be copied to the new file. Returns false for `password` if this type of
- * check also has `password-file`. In that case, adds `password-file` to the check instead, and asks the
- * operator to create the file. */
+/* Keeps passwords out of the generated haven.conf. If `w` is the setting `password` and this type of health
+ * check also supports `password-file`, adds `password-file` instead, asks the operator to create that file,
+ * and returns false. Otherwise returns true, and the caller copies the setting. */
 static bool filter_password_setting(struct ldirectord_importer *l, struct import_item *check,
                                     const struct config_setting *w)
 {
@@ -104,8 +107,9 @@ static void convert_check(struct ldirectord_importer *l, struct import_item *in,
                                 const char *value =
                                         import_insert_placeholders(im, values.text[v], address, port);
                                 size_t bytes = strlen(PERL_REGEX_BYTES_PREFIX);
-                                /* Write the ordinary prefix for a Perl expression, which matches characters
-                                 * instead of bytes. */
+                                /* The ldirectord parser gives regular expressions a prefix that makes them
+                                 * match bytes. In the generated file, use the ordinary Perl prefix instead,
+                                 * which matches characters. */
                                 if (strncmp(value, PERL_REGEX_BYTES_PREFIX, bytes) == 0)
                                         value = arena_format(&im->arena, "%s%s", PERL_REGEX_PREFIX,
                                                              value + bytes);
@@ -263,8 +267,9 @@ static void convert_virtual_service(struct ldirectord_importer *l)
         report_unimported_options(l);
 }
 
-/* Adds the virtual IPs, which ldirectord leaves to other software. An address is added only if this machine
- * is on its network; otherwise a remark is added. */
+/* Adds `address` sections for the virtual services' IPs, which ldirectord does not manage itself. The prefix
+ * length and interface are taken from this machine's address in the same subnet. If there is no such address,
+ * the report asks the operator to add the section. */
 static void add_virtual_ips(struct ldirectord_importer *l, struct import_item *group, struct arena_map *done)
 {
         for (size_t i = 0; i < l->file->service_count; i++) {

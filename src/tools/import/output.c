@@ -10,7 +10,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define REMARK_LOCATIONS_MAX 4   /* locations listed per remark; the rest are only counted */
+/* maximum number of input locations printed with one message of the import report; the rest are only
+ * counted */
+#define REMARK_LOCATIONS_MAX 4
 #define LINE_WIDTH           114 /* a section that fits in this width is written on one line */
 #define DEPTH_MAX            8
 
@@ -81,7 +83,8 @@ static void print_comment(struct printer *p, const char *text, int depth)
 
 static void print_setting(const struct import_item *i, FILE *to)
 {
-        /* An agent's parameter name comes from the input, and might need quotes. */
+        /* The keyword can be the name of an OCF agent's parameter, copied from the imported file, so it might
+         * need quotes. */
         config_print_quoted(i->keyword, to);
         fputs(" = ", to);
         if (i->is_list)

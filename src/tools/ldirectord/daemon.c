@@ -1,5 +1,5 @@
-/* The daemon of haven-ldirectord. It runs one director, monitors the configuration file for changes, and
- * handles signals. */
+/* The daemon of haven-ldirectord. It runs one load balancer (director), monitors the configuration file for
+ * changes, and handles signals. */
 #include "tools/ldirectord/ldirectord_internal.h"
 
 #include "base/child/child.h"
@@ -17,7 +17,8 @@
 #define RUN_DIRECTORY  "/run/haven-ldirectord"
 #define START_RETRY_MS 3000 /* retry delay in milliseconds after a failed start */
 
-#define CONFIG_DEBOUNCE_MS 500 /* milliseconds for which a changed file must be stable before it is read */
+/* the configuration file is reloaded only after it has been unchanged for this many milliseconds */
+#define CONFIG_DEBOUNCE_MS 500
 
 static const int handled_signals[] = {SIGTERM, SIGINT, SIGQUIT, SIGHUP};
 #define SIGNAL_COUNT (sizeof(handled_signals) / sizeof(handled_signals[0]))
@@ -30,12 +31,16 @@ struct daemon_context {
         uv_prepare_t log_flush; /* flushes the log before the loop waits */
         struct director *director;
         enum ldirectord_state state;
-        int ready_fd;              /* pipe to the process that waits for startup, or -1 */
-        uint32_t handled_digest;   /* Digest of the file contents for which a change was last handled. */
-        uint32_t pending_digest;   /* digest of changed contents that might still be incomplete */
-        uint64_t poll_interval_ms; /* interval at which the file is checked */
+        int ready_fd; /* pipe to the process that waits for startup, or -1 */
+        /* Hash of the configuration file's contents at startup, or when a change was last handled. */
+        uint32_t handled_digest;
+        /* hash of a changed configuration file that may still be being written; the change is handled if the
+         * next poll sees the same hash */
+        uint32_t pending_digest;
+        uint64_t poll_interval_ms; /* interval at which the configuration file is checked for changes */
         int status;
-        /* Asks havend whether it uses the file. Runs in a worker thread, because the request can block. */
+        /* Asks havend whether one of its load balancers uses the same ldirectord.cf. Runs in a worker thread,
+         * because the request can block. */
         uv_work_t havend_query;
         bool query_pending;
         enum havend_config_usage havend_usage;
@@ -66,7 +71,8 @@ static void finish_shutdown(struct daemon_context *r)
         ldirectord_mail_shutdown();
 }
 
-/* Begins the shutdown by removing the services from the table, except those with cleanstop=no. */
+/* Begins the shutdown by removing the virtual services from the kernel's IPVS table, except those with
+ * cleanstop=no. */
 static void begin_shutdown(struct daemon_context *r)
 {
         r->state = LDIRECTORD_STOPPING;
@@ -110,8 +116,9 @@ static void on_director_event(void *user, enum director_event event, const char 
         }
 }
 
-/* Returns the parsed file's definition of a service in the director's plan, or NULL. The index needs a range
- * check: if a reload ran out of memory, the file has been replaced but the plan has not. */
+/* Returns the definition in ldirectord.cf of the running virtual service `planned`, or NULL. The index needs
+ * a range check: if a reload ran out of memory, the parsed file is the new one while the load balancer still
+ * runs the old configuration. */
 static const struct ldirectord_service *find_parsed_service(const struct daemon_context *r,
                                                             const struct plan_service *planned)
 {
@@ -163,8 +170,9 @@ static bool list_contains(char *const *list, size_t count, const char *name)
         return false;
 }
 
-/* Updates the instances that `execute` names after a reload. Instances that are no longer named are stopped,
- * those that remain are reloaded, and new ones are started. */
+/* After a reload, updates the additional haven-ldirectord daemons (instances) that `execute` lines in
+ * ldirectord.cf start. Instances that are no longer named are stopped, those that remain are reloaded, and
+ * new ones are started. */
 static void update_child_instances(const struct ldirectord_file *f, char *const *old, size_t old_count)
 {
         for (size_t i = 0; i < old_count; i++)
@@ -185,7 +193,9 @@ static void reload_config(struct daemon_context *r)
         char **old = f->execute;
         size_t old_count = f->execute_count;
 
-        f->execute = NULL; /* Keep the old list for update_child_instances(). */
+        /* Detach the old `execute` list, so that the reload does not free it. update_child_instances()
+         * compares it with the new list. */
+        f->execute = NULL;
         f->execute_count = 0;
         if (ldirectord_load_config(r->s, false) < 0) {
                 f->execute = old;
@@ -257,14 +267,14 @@ static bool is_confirmed_down(const struct daemon_context *r, const struct plan_
         return true;
 }
 
-/* Sends mail about failed servers that have never been in the table. Any other server is reported when it is
- * removed from the table. */
+/* Sends mail about real servers that have been down from the start. Mail is normally triggered by removing a
+ * server from the IPVS table, but these servers were never in that table. */
 static void mail_initially_down_servers(const struct daemon_context *r)
 {
         const struct director_plan *p = director_get_plan(r->director);
 
-        /* Wait for pending changes. A failed server might be about to be removed, which sends its own
-         * mail. */
+        /* Do nothing while changes to the IPVS table are pending. One of them might remove a failed server,
+         * which triggers a mail of its own. */
         if (director_has_pending_changes(r->director))
                 return;
         for (size_t i = 0; i < p->service_count; i++) {
@@ -276,8 +286,8 @@ static void mail_initially_down_servers(const struct daemon_context *r)
         }
 }
 
-/* Handing over to havend. If havend starts after this daemon, as can happen at boot, and one of its directors
- * uses the same file, this daemon exits. */
+/* Asks havend whether one of its load balancers uses the same ldirectord.cf. If so, on_havend_reply() makes
+ * this daemon exit. The situation arises when havend starts after this daemon, as can happen at boot. */
 
 static void query_havend_in_worker(uv_work_t *question)
 {
@@ -301,7 +311,8 @@ static void on_havend_reply(uv_work_t *question, int status)
                 return;
         }
         r->state = LDIRECTORD_STOPPING;
-        finish_shutdown(r); /* Leave the table in place for havend's director. */
+        /* Leave the IPVS table in place, because havend's load balancer now manages it. */
+        finish_shutdown(r);
 }
 
 static void start_handover_check(struct daemon_context *r)

@@ -1,5 +1,5 @@
-/* Asks the local havend whether one of its directors uses the same configuration file, so that
- * haven-ldirectord does not compete with it for the table. */
+/* Asks the local havend whether one of its directors (load balancers) uses the same configuration file, so
+ * that haven-ldirectord does not compete with it for the kernel's IPVS table. */
 #include "tools/ldirectord/ldirectord_internal.h"
 
 #include "base/json.h"

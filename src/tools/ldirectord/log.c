@@ -16,7 +16,7 @@
 #define LOG_BUFFER_SIZE 65536 /* size of the log buffer in bytes */
 
 static struct {
-        FILE *stream;                    /* NULL to log to the file or to syslog */
+        FILE *stream; /* stderr or stdout if the log goes there; NULL to log to `path` or to syslog */
         char path[LDIRECTORD_PATH_SIZE]; /* empty to log to syslog */
         char name[64];
         pid_t pid;
@@ -67,8 +67,9 @@ static void write_lines(int fd, const char *lines, size_t n)
                 log_warning("cannot write to log file %s: %m", logger.path);
 }
 
-/* The file is reopened for each flush, so log rotation needs no signal. All lines of one event loop iteration
- * are written together, because a large table produces a line for every server. */
+/* Writes the buffered lines to the log file. The file is reopened each time, so log rotation needs no signal.
+ * Lines are buffered for one event loop iteration, because loading a large IPVS table logs a line for every
+ * real server. */
 void ldirectord_log_flush(void)
 {
         if (logger.gathered == 0)

@@ -9,7 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#define DOWN_SERVERS_MAX 4096  /* maximum number of servers tracked for reminders */
+#define DOWN_SERVERS_MAX 4096  /* maximum number of failed real servers for which reminder mails are sent */
 #define SMTP_TIMEOUT_MS  60000 /* timeout for a mail server, in milliseconds */
 
 static const char *const state_names[] = {[LDIRECTORD_STARTING] = "starting",
@@ -17,8 +17,8 @@ static const char *const state_names[] = {[LDIRECTORD_STARTING] = "starting",
                                           [LDIRECTORD_STOPPING] = "stopping",
                                           [LDIRECTORD_RELOADING] = "reloading"};
 
-/* The servers that are down, and when each was last reported. They are identified by address, because a
- * reload replaces the parsed file. */
+/* The real servers that are down, and when the last mail about each was sent. They are identified by address,
+ * because a reload would invalidate pointers into the parsed configuration. */
 static struct {
         struct lb_service_key service;
         struct ip ip;
@@ -138,7 +138,7 @@ void ldirectord_mail_server_change(uv_loop_t *loop, const struct ldirectord_file
                                    const struct lb_change *c, bool fallback, const char *subject)
 {
         bool removed = c->type == CHANGE_SERVER_REMOVE, serves = !removed && c->server->weight > 0;
-        /* A fallback server is removed because it is no longer needed, not because it is down. */
+        /* Do not record a removed fallback server as down. It is removed because it is no longer needed. */
         bool was_down = update_down_servers(v, c->server, serves || (removed && fallback));
         bool weight_only = c->type == CHANGE_SERVER_UPDATE && serves && !was_down;
 
@@ -163,7 +163,8 @@ void ldirectord_mail_initially_down(uv_loop_t *loop, const struct ldirectord_fil
         send_alert(loop, f, v, state, subject);
 }
 
-/* Returns the service in the file that still contains the server down[i], or NULL. */
+/* Returns the virtual service in the configuration `f` that contains the server down_servers[i], or NULL if a
+ * reload has removed that server. */
 static const struct ldirectord_service *find_service_of_down_server(const struct ldirectord_file *f, size_t i)
 {
         for (size_t k = 0; k < f->service_count; k++) {

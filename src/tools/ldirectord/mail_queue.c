@@ -30,7 +30,7 @@ static struct {
         struct child *child;              /* the running mail program, or NULL */
         struct queued_mail *first, *last; /* the queued mails */
         size_t count;
-        bool ending; /* the daemon is exiting; a failure discards the queue */
+        bool ending; /* the daemon is exiting, so one failed delivery discards all remaining mails */
 } mail_queue;
 
 static struct queued_mail *dequeue_mail(void)

@@ -207,7 +207,8 @@ void ldirectord_remove_pid_file(const struct ldirectord_instance *s)
                 unlink(s->pid_path);
 }
 
-/* Runs a program as a shell would. Returns its exit status, or 1 if it did not exit normally. */
+/* Runs a program in the foreground with this process's environment, and waits for it. Returns its exit
+ * status, or 1 if it did not exit normally. */
 static int run_in_foreground(char *const *argv)
 {
         struct child_run run = {.argv = argv, .env = environ, .limit = SPAN_FOREVER, .foreground = true};
@@ -360,8 +361,9 @@ static int execute_command(struct ldirectord_instance *s, enum init_command orde
         return EXIT_ERROR;
 }
 
-/* Handles a command for a file that one of havend's directors uses. Never starts, stops or reloads anything.
- * Prints the status, or tells the operator which haven command to use instead. Returns the exit status. */
+/* Handles a command such as "start" for an ldirectord.cf that a load balancer in havend already uses. Never
+ * starts, stops or reloads anything. Prints the status, or tells the operator which haven command to use
+ * instead. Returns the exit status. */
 static int handle_cluster_managed_config(const struct ldirectord_instance *s, enum init_command order,
                                          enum havend_config_usage answer, const char *who)
 {
@@ -432,8 +434,8 @@ int main(int argc, char **argv)
         log_open("haven-ldirectord", true, LOG_LEVEL_WARNING);
         if (!find_config(&s, given))
                 return EXIT_ERROR;
-        /* A stop works even if the file is invalid. It needs only the pid file, because the daemon removes
-         * the table according to the configuration that it has in memory. */
+        /* The "stop" command works even if the configuration file is invalid. It needs only the pid file,
+         * because the running daemon cleans up the IPVS table using the configuration in its memory. */
         if (ldirectord_load_config(&s, true) == 0)
                 ldirectord_log_open(&s);
         else if (order != INIT_COMMAND_STOP)

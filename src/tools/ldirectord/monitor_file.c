@@ -15,8 +15,9 @@ static const char *empty_if_null(const char *text)
         return text ? text : "";
 }
 
-/* Writes the server's name in the monitor file, which describes how the server is checked. The fields are
- * joined with colons. Each run of colons then becomes a space, and backslashes are removed. */
+/* Writes the part of a `monitorfile` line that identifies the real server and its health check. To match
+ * ldirectord's format, the fields are first joined with colons. Each run of colons then becomes a space, and
+ * backslashes are removed. */
 static void write_server_name(const struct ldirectord_service *v, const struct ldirectord_server *s, FILE *to)
 {
         static const char *const types[] = {[LD_CHECK_NEGOTIATE] = "negotiate",

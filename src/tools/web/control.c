@@ -66,7 +66,7 @@ static enum MHD_Result handle_login(struct web_context *w, struct web_request *v
 }
 
 /* Forwards a command to havend in the user's name. havend validates the command, and accepts only those for
- * which request_is_routine_command() is true. */
+ * which request_is_routine_command() is true, such as moving a group. */
 static enum MHD_Result forward_command(struct web_context *w, struct web_request *v, json_t *body)
 {
         const json_t *answer = NULL;
@@ -86,8 +86,9 @@ static enum MHD_Result dispatch_post(struct web_context *w, struct web_request *
 {
         if (strcmp(url, "/login") == 0)
                 return handle_login(w, v, body);
-        /* Check the login only before the command is sent. If `v->query` is set, this call is resuming to
-         * deliver havend's answer, which the user gets even if the login has ended in the meantime. */
+        /* This function runs a second time, with `v->query` set, when havend's answer arrives. Check the
+         * login only the first time, so that the user gets the answer even if the session has ended in the
+         * meantime. */
         if (!v->query && !web_identity_is_valid(&v->id))
                 return web_reply_text(v->connection, MHD_HTTP_UNAUTHORIZED, "log in first");
         if (strcmp(url, "/order") == 0)

@@ -15,11 +15,13 @@
 #define QUEUED_EVENTS_MAX   32
 #define RESPONSE_BLOCK_SIZE 8192
 #define RECONNECT_DELAY     span_ms(500) /* delay before reconnecting to havend */
-#define STATUS_MAX_AGE      span_s(3) /* a cached status is stale after this time; havend sends one every second */
-/* Maximum duration of a stream. The browser then reconnects, and is authorized again. */
+/* a cached status is stale after this time; havend sends one every second */
+#define STATUS_MAX_AGE span_s(3)
+/* Maximum lifetime of a browser's event stream. The browser then reconnects, so its authorization is checked
+ * again. */
 #define STREAM_MAX_DURATION span_s(300)
 
-/* A reference-counted message, shared by the streams that have not sent it yet. */
+/* One server-sent event. Each browser stream that has yet to send it holds a reference. */
 struct sse_message {
         int ref_count;
         size_t length;
@@ -31,12 +33,14 @@ struct event_stream {
         struct MHD_Connection *connection; /* NULL if the slot is free */
         bool suspended;                    /* the connection is suspended, because everything has been sent */
         instant expires_at;
-        /* the login that the stream depends on; its name is empty for a trusted client that needs no login */
+        /* The user who opened the stream; the stream ends when this login does. The name is empty for a
+         * client at a trusted address, which needs no login. */
         struct web_identity id;
         size_t sent; /* bytes of `queue[0]` that have been sent */
         size_t count;
         struct sse_message *queue[QUEUED_EVENTS_MAX + 1];
-        struct sse_message *pending_status; /* the newest unsent status, which is sent after the queue */
+        /* the newest cluster status that has not been sent yet; it is sent once `queue` is empty */
+        struct sse_message *pending_status;
 };
 
 struct event_stream_hub {
@@ -126,7 +130,7 @@ static void unsubscribe_from_havend(struct event_stream_hub *l)
         l->reconnect_at = instant_add(instant_now(), RECONNECT_DELAY);
 }
 
-/* Handles the loss of havend, and notifies the browsers that their data is outdated. */
+/* Handles the loss of the connection to havend, and notifies the browsers that their data is outdated. */
 static void on_havend_disconnected(void *user)
 {
         static const char lost[] = "{\"lost\":true}";

@@ -17,7 +17,7 @@
 struct lag_limit {
         span time;
         int64_t amount; /* lag in bytes or transactions; -1 for no limit */
-        bool bytes;     /* the amount was given with a unit of size */
+        bool bytes;     /* `amount` was given with a size unit such as MB, so it cannot mean transactions */
 };
 
 static const struct health_response invalid_lag_response = {
@@ -134,8 +134,9 @@ struct health_response web_replica_health(const json_t *view, const char *group,
         if (!json_has_string(copy, "role", "follows") ||
             !(json_is_true(json_object_get(copy, "counts")) || accepts_asynchronous(copy, lag, &limit)))
                 return unavailable_response("not a synchronous replica");
-        /* A havend of an earlier release, recognized by the missing member "health", does not report the lag.
-         * Accept its synchronous replica, unless the client has given a limit. */
+        /* Earlier releases of havend do not report the replication lag. Their status also lacks the member
+         * "health", which identifies them here. Report their synchronous replica as usable, unless the client
+         * has given a lag limit. */
         if (!lag && !json_object_get(view, "health"))
                 return (struct health_response){MHD_HTTP_OK, "synchronous replica"};
         return check_lag_limit(copy, &limit);

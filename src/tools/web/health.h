@@ -15,6 +15,6 @@ struct health_response {
 struct health_response web_replica_health(const json_t *view, const char *group, const char *lag);
 /* Returns status 200 if this node is online and has quorum. */
 struct health_response web_node_health(const json_t *view);
-/* Validates a limit for the replication lag. Returns status 200 if `lag` is NULL, a duration or an amount,
- * and status 400 otherwise. */
+/* Validates a limit for the replication lag. Returns status 200 if `lag` is NULL, a duration or an amount of
+ * bytes or transactions, and status 400 otherwise. */
 struct health_response web_validate_lag_limit(const char *lag);

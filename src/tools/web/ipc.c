@@ -85,7 +85,7 @@ static bool grow_buffer(struct web_ipc_connection *w)
 }
 
 /* Passes each complete line to the callback. `fresh` is the number of bytes just received. The callback may
- * close the wire, and even reopen it for another request. */
+ * close the connection, and even reopen it for another request. */
 static void deliver_lines(struct web_ipc_connection *w, size_t fresh)
 {
         size_t done = 0;
@@ -124,7 +124,7 @@ void web_ipc_dispatch(int fds)
 
         for (int i = 0; i < n; i++) {
                 struct web_ipc_connection *w = event[i].data.ptr;
-                if (w->fd != -1) /* An earlier callback may have closed this wire. */
+                if (w->fd != -1) /* An earlier callback may have closed this connection. */
                         read_available_data(w);
         }
 }

@@ -26,7 +26,8 @@ static int pid_fd = -1;
 static char first_error[240];
 static instant next_report;
 static bool core_disconnected;
-static instant successor_deadline; /* when to stop waiting for a successor, once haven-core is gone */
+/* after haven-core has disconnected: the time at which to exit even if no new haven-web has taken over */
+static instant successor_deadline;
 
 void web_lifecycle_init(const char *run_dir)
 {
@@ -85,8 +86,9 @@ void web_lifecycle_on_core_closed(void)
         char byte;
         ssize_t n = recv(LIFECYCLE_FD, &byte, 1, MSG_DONTWAIT);
 
-        /* If haven-core closed the socket with a report still unread, the first recv() fails with ECONNRESET.
-         * Try again, because a final packet may still be queued. */
+        /* If haven-core closed the socket without reading this process's last status report, the first recv()
+         * fails with ECONNRESET. Try again, because haven-core's packet that requests an immediate exit may
+         * still be queued. */
         if (n == -1)
                 n = recv(LIFECYCLE_FD, &byte, 1, MSG_DONTWAIT);
         core_disconnected = true;

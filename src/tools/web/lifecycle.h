@@ -11,19 +11,21 @@
 
 #define LIFECYCLE_FD 3
 
-/* Opens the PID file through which a successor announces itself. Call before dropping privileges. If this
- * call is omitted or fails, the process does not wait for a successor. */
+/* Opens the PID file. A new haven-web writes its PID there to tell this process that it has taken over. Call
+ * before dropping privileges. If this call is omitted or fails, this process exits on a restart without
+ * waiting for the new haven-web. */
 void web_lifecycle_init(const char *run_dir);
-/* Logs an error, and sends it to haven-core in place of "ok" in this and all later reports. If there are
- * several errors, only the first is reported to haven-core. */
+/* Logs an error, and reports it to haven-core at once. The periodic status reports then contain the error
+ * instead of "ok". If there are several errors, haven-core is told only the first. */
 void web_lifecycle_report_error(const char *format, ...) __attribute__((format(printf, 1, 2)));
-/* Tells the previous haven-web that this process serves requests. */
+/* Writes this process's PID to the PID file, which tells the previous haven-web that it can exit. */
 void web_lifecycle_announce_ready(void);
 /* Handles the end of the connection to haven-core. Call when LIFECYCLE_FD is readable, and do not poll the
  * descriptor afterwards. */
 void web_lifecycle_on_core_closed(void);
-/* Sends the periodic report, or checks for a successor. Returns the time in ms until the next call is due, or
- * -1 if the process must end. */
+/* Sends the periodic status report to haven-core. Once haven-core has disconnected, checks instead whether a
+ * new haven-web has taken over. Returns the time in ms until the next call is due, or -1 if the process must
+ * end. */
 int web_lifecycle_poll(void);
-/* Returns true if the process is ending because a successor has taken over. */
+/* Returns true if the process is ending because a new haven-web process has taken over. */
 bool web_lifecycle_is_handing_over(void);

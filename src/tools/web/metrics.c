@@ -109,7 +109,7 @@ static void print_health(const json_t *view, FILE *to)
                             "The health of the cluster, as 'haven health' reports it.");
         for (const char *const *s = health_states; *s; s++)
                 print_sample(to, "health", "state", *s, NULL, NULL, strcmp(health, *s) == 0);
-        if (!problems) /* A havend of an earlier release reports no problems. */
+        if (!problems) /* Earlier releases of havend do not send a list of problems, so omit those metrics. */
                 return;
         print_metric_header(to, "problems", "gauge",
                             "Number of confirmed problems in the cluster, by severity.");
@@ -178,8 +178,8 @@ static void print_links(const json_t *view, FILE *to)
         for_each_nested(json_object_get(view, "nodes"), "links", print_heartbeat_age, to);
 }
 
-/* Returns true if the group is started on this node. For an `everywhere` group, this node's own instance
- * counts. */
+/* Returns true if the group is started on this node. For a group that runs on several nodes at once
+ * (`everywhere`), only the state of the local instance is considered. */
 static bool is_group_active(const json_t *view, const json_t *group)
 {
         const char *self = json_get_string(view, "self");
@@ -542,7 +542,8 @@ static int count_words(const char *words)
 
 static void print_locks(const json_t *view, FILE *to)
 {
-        /* Without a quorum, the list may be outdated. */
+        /* Export the cluster-wide locks only with a quorum, because this node's list of locks may otherwise
+         * be outdated. */
         bool current = json_is_true(json_object_get(json_object_get(view, "quorum"), "held"));
         const json_t *locks = current ? json_object_get(view, "locks") : NULL, *lock;
         size_t i;

@@ -10,8 +10,8 @@
 #include <string.h>
 #include <unistd.h>
 
-/* Maximum number of cached or pending questions. havend's socket accepts 32 connections, and other clients
- * need some of them. */
+/* Maximum number of cached or pending queries to havend. Each pending query uses a connection. havend's
+ * socket accepts 32 connections, and other clients need some of them. */
 #define QUERIES_MAX  24
 #define REQUEST_SIZE 512
 
@@ -19,17 +19,18 @@ struct cached_query {
         char request[REQUEST_SIZE]; /* "" if the slot is unused */
         struct query_cache *cache;
         struct web_ipc_connection connection; /* open while the answer is pending */
-        instant deadline;                     /* when a pending question times out */
-        instant completed_at;                 /* when the question was answered or abandoned */
-        json_t *events;                       /* the events received so far */
-        json_t *response;                     /* NULL if there was no answer */
-        int ref_count;                        /* number of visits that use this question */
+        instant deadline;                     /* when to stop waiting for the answer */
+        instant completed_at;                 /* when the query was answered or abandoned */
+        json_t *events;   /* for an "events" query: the events that havend has sent so far */
+        json_t *response; /* NULL if there was no answer */
+        int ref_count;    /* number of HTTP requests that use this query */
 };
 
 struct query_cache {
         const char *run_dir;
         int epoll_fd;
-        /* counter that gives each question of query_cache_fetch_from_fd() a unique name */
+        /* counter that gives each query of query_cache_fetch_from_fd() a unique cache key, so that its answer
+         * is never shared */
         unsigned long long worker_serial;
         struct web_request *waiting;
         struct cached_query query[QUERIES_MAX];
@@ -101,8 +102,8 @@ struct query_cache *query_cache_new(const char *run_dir, int fds)
         return a;
 }
 
-/* Returns the slot that holds this request, or else the unused slot with the oldest answer. Returns NULL if
- * all slots are in use. */
+/* Returns the cache slot that already holds this request. If there is none, returns a slot to reuse: the one
+ * with the oldest answer among those that no HTTP request needs. Returns NULL if all slots are in use. */
 static struct cached_query *find_query_slot(struct query_cache *a, const char *request)
 {
         struct cached_query *oldest = NULL;
@@ -118,7 +119,8 @@ static struct cached_query *find_query_slot(struct query_cache *a, const char *r
         return oldest;
 }
 
-/* Gets the answer if it is available. Otherwise suspends the visit and returns false. */
+/* If the query has completed, stores its answer in *ret_answer and returns true. Otherwise suspends the HTTP
+ * connection and returns false. */
 static bool get_response_or_suspend(struct cached_query *q, struct web_request *v, const json_t **ret_answer)
 {
         if (!is_query_pending(q)) {

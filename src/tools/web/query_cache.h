@@ -1,6 +1,6 @@
-/* Asynchronous requests from haven-web to havend, with a cache. A request to havend is called a "question".
- * However many HTTP clients need the same answer, havend is asked only once while that answer is fresh. Only
- * the connections that need an answer wait for it. */
+/* Asynchronous requests from haven-web to havend, with a cache. A request to havend is called a query, to
+ * distinguish it from an HTTP request. However many HTTP clients need the same answer, havend is asked only
+ * once while that answer is fresh. Only the connections that need an answer wait for it. */
 #pragma once
 
 #include "base/instant.h"
@@ -12,18 +12,19 @@
 struct query_cache;
 struct cached_query;
 
-/* A visit is the state of one HTTP request, from its first line until the response is complete. */
+/* The state of one HTTP request, from its first line until the response is complete. */
 struct web_request {
         struct MHD_Connection *connection;
         struct web_client client;
         struct web_identity id;
-        /* the request to havend whose answer this visit uses or waits for, or NULL */
+        /* the query to havend whose answer this HTTP request uses or waits for, or NULL */
         struct cached_query *query;
-        /* answers that this visit has already received, kept while it waits for a further one */
+        /* answers that havend has already given for this HTTP request, kept while it waits for another */
         json_t *partial_results;
         size_t body_size;
         char body[1024];
-        struct web_request *next; /* link in the list of suspended visits */
+        /* next in the list of HTTP requests that are suspended until an answer arrives */
+        struct web_request *next;
 };
 
 /* Creates the cache. `run_dir` must stay valid, and `fds` is the result of web_ipc_create_epoll(). Returns
@@ -31,24 +32,25 @@ struct web_request {
 struct query_cache *query_cache_new(const char *run_dir, int fds);
 
 /* Gets havend's answer to `request`, which is one line as described in haven-socket(7). A cached answer is
- * used if it is no older than `fresh`. `timeout` is the timeout. If havend responds with a series of events,
- * they are collected in the member "events" of the answer.
+ * used if it is no older than `fresh`. `timeout` limits the wait for havend. If havend responds with a series
+ * of events, they are collected in the member "events" of the answer.
  *
  * Returns false if the answer is not available yet. The HTTP connection has then been suspended, and the
  * caller must call the function again when it is resumed. Otherwise returns true and sets *ret_answer to a
- * reference that is borrowed until the visit ends. The answer is NULL if havend does not respond, or if all
- * slots of the cache are in use. */
+ * reference that is borrowed until the HTTP request ends. The answer is NULL if havend does not respond, or
+ * if all slots of the cache are in use. */
 bool query_cache_fetch(struct query_cache *a, struct web_request *v, const char *request, span fresh,
                        span timeout, const json_t **ret_answer);
 /* Like query_cache_fetch(), but reads the answer as one line from `fd`, which belongs to a helper process.
- * The first call for a visit takes ownership of `fd`; later calls ignore it. */
+ * The first call for an HTTP request takes ownership of `fd`; later calls ignore it. */
 bool query_cache_fetch_from_fd(struct query_cache *a, struct web_request *v, int fd, span timeout,
                                const json_t **ret_answer);
-/* Detaches the visit from its question. Call when the visit ends. */
+/* Releases the HTTP request's reference to its havend query, and stops it from waiting for the answer. Call
+ * when the HTTP request ends. */
 void query_cache_detach_request(struct query_cache *a, struct web_request *v);
 
-/* Gives up on the questions that have timed out, and resumes the HTTP connections that wait for them. The
- * caller must call MHD_run() before it next blocks in poll(), so that these connections are processed. */
+/* Gives up on the queries to havend that have timed out, and resumes the HTTP connections that wait for them.
+ * The caller must call MHD_run() before it next blocks in poll(), so that these connections are processed. */
 void query_cache_expire(struct query_cache *a);
-/* Returns the time in ms until the next question times out, or -1 if no question is pending. */
+/* Returns the time in ms until the next query to havend times out, or -1 if no query is pending. */
 int query_cache_next_timeout(const struct query_cache *a);

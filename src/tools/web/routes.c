@@ -237,8 +237,8 @@ static enum MHD_Result handle_explain(struct web_context *w, struct web_request 
 }
 
 /* Answers /foresee, which simulates where the groups would run after a change. Without query parameters, it
- * simulates the failure and the standby of each node. The parameter "node" restricts that to one node. With
- * "group" as well, it simulates moving the group to that node. */
+ * simulates for each node that the node fails, and that it is put in standby. The parameter "node" restricts
+ * that to one node. With "group" as well, it simulates moving the group to that node. */
 static enum MHD_Result handle_simulation(struct web_context *w, struct web_request *v)
 {
         static const char *const names[] = {"group", "node"};

@@ -20,11 +20,12 @@
 #include <string.h>
 #include <unistd.h>
 
-#define CONNECTION_MEMORY_LIMIT                                                                              \
-        32768 /* bytes per connection; must hold all request headers, including the cookies of other applications on the same host */
-#define CONNECTION_TIMEOUT_S 5U
-/* Time allowed to finish the current requests when a new haven-web takes over. It is longer than the timeout
- * for which a health endpoint waits for havend. */
+/* bytes per connection; must hold all request headers, including the cookies of other applications on the
+ * same host */
+#define CONNECTION_MEMORY_LIMIT 32768
+#define CONNECTION_TIMEOUT_S    5U
+/* Time allowed to finish the current requests when a new haven-web takes over. A health endpoint waits up to
+ * one second for havend, so this leaves enough time to answer it. */
 #define DRAIN_TIMEOUT span_ms(1500)
 /* Maximum time to wait for the users file at startup. If reading the file hangs, health checks from load
  * balancers must still be answered. */
@@ -32,7 +33,7 @@
 
 /* Connection limits for each listening socket. Further connections are closed at once. */
 static const struct connection_limits {
-        unsigned total, per_client; /* in total, and from one client address */
+        unsigned total, per_client; /* maximum number of connections in total, and from one client address */
         /* the TLS limits are lower, because a TLS connection needs about a hundred times as much memory */
 } plain_limits = {1000, 200}, tls_limits = {200, 50};
 
@@ -93,7 +94,8 @@ static int open_listening_socket(const struct ip *ip, uint16_t port)
         if (fd == -1)
                 return -errno;
         setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
-        /* The previous haven-web may still be listening on this port. */
+        /* Share the port with the previous haven-web, which keeps serving during a restart until this process
+         * is ready. */
         setsockopt(fd, SOL_SOCKET, SO_REUSEPORT, &on, sizeof(on));
         setsockopt(fd, IPPROTO_IP, IP_FREEBIND, &on, sizeof(on));
         if (ip->family == AF_INET6)
@@ -222,9 +224,9 @@ static bool receive_secret_updates(struct web_server *s)
         return n == -EAGAIN || n == -EINTR;
 }
 
-/* Waits until the users file has been read, before any request is served. Sessions restored from the previous
- * haven-web are checked against the accounts, so they would be rejected until then. Returns false if the
- * helper that reads the file has exited. */
+/* Delays serving requests until the users file has been read. Without the accounts from that file, the login
+ * sessions restored from the previous haven-web would be rejected. Returns false if the helper that reads the
+ * file has exited. */
 static bool wait_for_users_file(struct web_server *s)
 {
         struct pollfd news = {.fd = s->secrets_fd, .events = POLLIN};
@@ -235,7 +237,8 @@ static bool wait_for_users_file(struct web_server *s)
         return true;
 }
 
-/* Waits for at most `limit_ms`, and handles what has arrived. Returns false if the server cannot continue. */
+/* Runs one iteration of the event loop, waiting at most `limit_ms` for input. Returns false if the server
+ * cannot continue. */
 static bool run_iteration(struct web_server *s, struct pollfd *fds, int limit_ms)
 {
         if (poll(fds, s->count + 3, min_timeout(limit_ms, next_timeout(s))) == -1)

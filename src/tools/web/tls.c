@@ -7,7 +7,8 @@
 #include <string.h>
 
 #define CERT_CHAIN_MAX 10
-/* Number of certificates that are kept, because a handshake in progress may still use an older one. */
+/* Number of TLS certificates kept in memory, including the current one. A replaced certificate cannot be
+ * freed at once, because a handshake in progress may still use it. */
 #define RETAINED_CREDENTIALS 4
 
 struct tls_credentials {

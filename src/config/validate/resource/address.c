@@ -1,4 +1,5 @@
-/* Validates the broadcast address and the periodic announcements of each virtual IP. Called by judge(). */
+/* Validates the broadcast address and the periodic announcements of each virtual IP. Called by
+ * config_validate(). */
 #include "config/validate/resource/address.h"
 
 #include "config/resource_type.h"

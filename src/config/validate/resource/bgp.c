@@ -6,7 +6,8 @@
 #include "config/validate/constraints.h"
 #include "config/validate/validate.h"
 
-/* Returns the name of a setting of the virtual IP that requires neighbors on its interface, or NULL. */
+/* Returns the name of a setting of the virtual IP that works only on a LAN interface and not on the loopback
+ * interface, or NULL. */
 static const char *find_lan_only_setting(const struct config_resource *r)
 {
         return r->address.verify_count               ? "verify"
@@ -53,8 +54,8 @@ static bool is_node_address(const struct config *c, const struct ip *ip)
         return false;
 }
 
-/* Returns a group in which another resource adds and removes the anycast address `r` of group `g`, or
- * NULL. */
+/* Returns a group in which another resource manages the same IP address as the anycast resource `r` of group
+ * `g`, or NULL. */
 static const struct config_group *find_conflicting_group(const struct config *c, const struct config_group *g,
                                                          const struct config_resource *r)
 {

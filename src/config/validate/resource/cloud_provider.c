@@ -13,7 +13,8 @@
 #define AWS_PROVIDERS       (PROVIDER_BIT(AWS_PRIVATE) | PROVIDER_BIT(AWS_ELASTIC) | PROVIDER_BIT(AWS_ROUTE))
 #define OPENSTACK_PROVIDERS PROVIDER_BIT(OPENSTACK_FLOATING)
 #define API_PROVIDERS       (HETZNER_PROVIDERS | AWS_PROVIDERS | OPENSTACK_PROVIDERS)
-/* These providers translate the address to the node's own, which can have only one such translation. */
+/* These providers map the virtual IP to the node's own address by NAT. Each such node address can have only
+ * one mapping. */
 #define NAT_PROVIDERS  (PROVIDER_BIT(AWS_ELASTIC) | OPENSTACK_PROVIDERS)
 #define IPV6_PROVIDERS (PROVIDER_BIT(HETZNER_FLOATING) | PROVIDER_BIT(AWS_ROUTE) | PROVIDER_BIT(SCRIPT))
 
@@ -106,8 +107,8 @@ static bool groups_share_node(const struct config_group *a, const struct config_
         return false;
 }
 
-/* Reports `r` if it and the `earlier` address would take the provider's assignment from each other. Returns
- * true if so. */
+/* Reports an error, and returns true, if the cloud provider cannot assign the addresses `r` and `earlier`
+ * independently, so that moving one would disturb the other. */
 static bool report_address_conflict(struct config_tree *t, const struct config_group *g,
                                     const struct config_resource *r, const struct config_group *earlier_group,
                                     const struct config_resource *earlier)

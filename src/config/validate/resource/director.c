@@ -136,8 +136,8 @@ static void validate_nft_server(struct config_tree *t, const struct config_virtu
 }
 
 /* Rejects a virtual service with more real servers than nftables supports. The fallback server is counted in
- * addition to all others, because servers with weight 0 (drained or quiesced) stay in the table while the
- * fallback is in use. */
+ * addition to all others, because servers with weight 0 (drained or quiesced) stay in the nftables rules
+ * while the fallback is in use. */
 static void validate_nft_server_count(struct config_tree *t, const struct config_director *d,
                                       const struct config_virtual_service *v)
 {

@@ -1,5 +1,5 @@
 /* Validates the devices, nodes and replication link of each DRBD resource, and its conflicts with other
- * resources. Called by judge(). */
+ * resources. Called by config_validate(). */
 #include "config/validate/resource/drbd.h"
 
 #include "config/validate/constraints.h"

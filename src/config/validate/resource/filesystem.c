@@ -1,4 +1,5 @@
-/* Validates each file system, its group, and its conflicts with other file systems. Called by judge(). */
+/* Validates each file system, its group, and its conflicts with other file systems. Called by
+ * config_validate(). */
 #include "config/validate/resource/filesystem.h"
 
 #include "base/text.h"

@@ -1,12 +1,12 @@
-/* Validates the nodes, name and paths of each GlusterFS volume. Called by judge(). */
+/* Validates the nodes, name and paths of each GlusterFS volume. Called by config_validate(). */
 #include "config/validate/resource/gluster.h"
 
 #include "config/validate/constraints.h"
 
 #include <string.h>
 
-#define REQUIRED_REPLICAS                                                                                    \
-        3 /* With two replicas, no majority can decide which one is correct after a partition. */
+/* With two replicas, no majority can decide which one is correct after a partition. */
+#define REQUIRED_REPLICAS 3
 
 static void validate_volume(struct config_tree *t, const struct config *c, const struct config_group *g,
                             const struct config_resource *r)

@@ -1,4 +1,4 @@
-/* Validates the directory, nodes and receivers of each mirror. Called by judge(). */
+/* Validates the directory, nodes and receivers of each mirror. Called by config_validate(). */
 #include "config/validate/resource/mirror.h"
 
 #include "base/text.h"

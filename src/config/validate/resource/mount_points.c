@@ -54,7 +54,7 @@ static void add_path(struct resource_path_list *all, struct resource_path p, con
                 return;
         normalize_path(text, p.text);
         if (!p.text[0])
-                return; /* The root directory is reported elsewhere. */
+                return; /* Another validation rejects the root directory. */
         all->path = config_xreallocarray(all->path, all->count + 1, sizeof(*all->path));
         all->path[all->count++] = p;
 }
@@ -107,8 +107,9 @@ static bool is_mounted_first(const struct config *c, const struct cluster_settin
         bool same_node = og->everywhere || s->group[inner->group].with >> outer->group & 1 ||
                          (og->node_count == 1 && ig->node_count == 1);
 
-        /* Decide whether `inner` obeys the start order. The replicas of databases and mirrors do not: they
-         * run on standby nodes without waiting for other groups. */
+        /* Decide whether the resource that uses `inner` waits for the groups in its `after` setting. The
+         * replicas of databases and mirrors do not: they run on standby nodes without waiting for other
+         * groups. */
         bool waits =
                 inner->is_mount_point || inner->resource->kind == RESOURCE_GLUSTER || ig->node_count == 1;
 

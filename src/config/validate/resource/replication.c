@@ -1,4 +1,5 @@
-/* Validates each replicated resource within its group and against other resources. Called by judge(). */
+/* Validates each replicated resource within its group and against other resources. Called by
+ * config_validate(). */
 #include "config/validate/resource/replication.h"
 
 #include "config/resource_type.h"

@@ -1,4 +1,4 @@
-/* Verifies that `runs-in` names exactly one earlier resource of the group. Called by judge(). */
+/* Verifies that `runs-in` names exactly one earlier resource of the group. Called by config_validate(). */
 #include "config/validate/resource/runs_in.h"
 
 #include "config/resource_type.h"

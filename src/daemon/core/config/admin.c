@@ -20,8 +20,8 @@
 #define SYNC_RETRY_MIN     span_s(2)
 #define SYNC_RETRY_MAX     span_s(60)
 #define SESSIONS_MAX       (NODES_MAX + 8)
-/* Number of heartbeats that carry a request to open the port. It is more than one because a heartbeat can be
- * lost. */
+/* Number of heartbeats that carry a request to open the TCP port for `haven apply`. It is more than one
+ * because a heartbeat can be lost. */
 #define LISTEN_REQUEST_REPEATS 3
 
 struct listener {
@@ -101,8 +101,9 @@ static void on_connection(uv_poll_t *poll, int status, int events)
 
         if (fd == -1) {
                 if (errno == EMFILE || errno == ENFILE || errno == ENOMEM || errno == ENOBUFS)
-                        /* Stop polling, which would otherwise spin while resources are short. The next call
-                         * of core_admin_open_port() resumes polling. */
+                        /* Stop polling the listening socket. It stays readable while accept4() lacks file
+                         * descriptors or memory, so the event loop would spin. The next call of
+                         * core_admin_open_port() resumes polling. */
                         uv_poll_stop(poll);
                 return;
         }

@@ -17,22 +17,27 @@ void core_admin_close(void);
 /* Does this module's periodic work: closes the TCP port if no node has asked for it in the last 30 seconds,
  * and starts `haven-admin sync` if a run is due. Must be called every few seconds. */
 void core_admin_tick(struct core *core);
-/* Handles the control socket request "admin", and answers `reply`. */
+/* Handles the control socket request "admin", which supports `haven apply`, and answers `reply`. The
+ * operations are "check" (test a proposed configuration), "listen" (open the TCP port on all nodes) and
+ * "sync" (distribute the configuration). */
 void core_admin_command(struct core *core, const struct request *r, struct api_reply *reply);
 
-/* If a new configuration is waiting for `haven confirm`, appends the time that is left to this node's status
- * text in `v`. The wait is deliberately not listed as a problem (problems/problems.h). Otherwise a script
- * could never wait for a healthy cluster before it confirms. */
+/* If a new configuration is waiting for `haven confirm`, appends the remaining time to this node's status
+ * text in `v`. The wait is deliberately not listed as a problem (problems/problems.h). That would make the
+ * cluster count as unhealthy, so a script that waits for a healthy cluster before it confirms would never
+ * confirm. */
 void core_admin_view_self(const struct core *core, instant now, struct view_node *v);
 
-/* Returns whether the next heartbeat to `node` must ask that node to open its TCP port. The request is sent a
- * fixed number of times, and each result of true uses up one of them. Called by status/gather_events.c. */
+/* Returns whether the next heartbeat to `node` must ask that node to open its TCP port for `haven apply`. The
+ * request is sent a fixed number of times, and each result of true uses up one of them. Called by
+ * status/gather_events.c. */
 bool core_admin_take_listen_request(int node);
-/* Opens this node's port for 30 seconds, because a node has asked for it. Does nothing with `apply = no`. */
+/* Opens this node's TCP port for `haven apply` for 30 seconds, because a node has asked for that. Does
+ * nothing if the configuration has `apply = no`. */
 void core_admin_open_port(struct core *core);
 
-/* Returns a JSON object that maps each group whose resources a reload would start or stop to the names of the
- * resources that differ. The caller owns the reference. */
+/* Lists the resources that a reload from `old` to `fresh` would start or stop. Returns a JSON object that
+ * maps each affected group to the names of those resources. The caller owns the reference. */
 json_t *core_admin_changed_resources(const struct config *old, const struct config *fresh);
 
 /* Tests whether a reload would accept the proposed configuration in the file PATH_CANDIDATE_CONFIG, and sends

@@ -123,7 +123,9 @@ int core_confirm_reload(struct core *core)
 {
         if (!core->rollback_config)
                 return -ENOENT;
-        if (!core->restart_scheduled) /* core_schedule_restart() has taken the timer over for its restart. */
+        /* If a restart of haven-core is scheduled, this timer triggers the restart and must keep running (see
+         * core_schedule_restart()). */
+        if (!core->restart_scheduled)
                 uv_timer_stop(&core->confirm_timer);
         config_free(core->rollback_config);
         core->rollback_config = NULL;
@@ -193,8 +195,8 @@ void core_confirm_resume(struct core *core)
                 log_reload_reverted(core);
                 return;
         }
-        /* Only a restarted haven-core resumes the wait. If havend as a whole was restarted, the configuration
-         * file counts as confirmed. */
+        /* Only a restarted haven-core resumes the wait for `haven confirm`. If havend as a whole was
+         * restarted, the configuration file counts as confirmed. */
         if (core->inherited.shared->core > 1)
                 before = load_rollback_config(core, &at);
         core->rollback_config = before;

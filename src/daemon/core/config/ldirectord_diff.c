@@ -1,5 +1,6 @@
-/* Reports, during a reload, what has changed in the ldirectord configuration files of directors. haven.conf
- * contains only the names of these files, so comparing the configurations does not reveal such changes. */
+/* Reports, during a reload, what has changed in the ldirectord configuration files of load balancers
+ * (`director` resources). haven.conf contains only the names of these files, so comparing the configurations
+ * does not reveal such changes. */
 #include "daemon/core/config/loader.h"
 #include "daemon/core/core.h"
 #include "resource/director/director.h"
@@ -7,8 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Builds a table of the plan's virtual services that come from ldirectord files, as if every real server were
- * healthy. */
+/* Builds a table of those virtual services of the load balancer that are defined in ldirectord files. All
+ * real servers are included, regardless of their health. */
 static void build_service_table(const struct director_plan *p, struct lb_table *ret_table)
 {
         const struct virtual_service *twin;
@@ -66,7 +67,7 @@ static bool print_changed_files(const struct director_plan *old, const struct di
         return any;
 }
 
-/* Returns the group's running director with this name, or NULL. */
+/* Returns the group's running load balancer (`director` resource) with this name, or NULL. */
 static struct director *find_director(const struct core *core, int group, const char *name)
 {
         struct director *d;

@@ -1,4 +1,5 @@
-/* Loads the configuration, the cluster key and the directors' plans in a worker thread of haven-core. */
+/* Loads the configuration, the cluster key and the load balancers' service tables in a worker thread of
+ * haven-core. */
 #include "daemon/core/config/loader.h"
 
 #include "base/child/worker.h"

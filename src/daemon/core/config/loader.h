@@ -10,15 +10,15 @@
 
 #include <uv.h>
 
-/* The plan (the virtual services and real servers) of one director. The worker thread builds it, so that the
- * event loop does not have to. */
+/* The virtual services and real servers of one load balancer (`director` resource). The worker thread builds
+ * this list, so that the event loop does not have to. */
 struct loaded_director_plan {
         int group;    /* index into config->group */
         int resource; /* index into the group's resources */
         struct prebuilt_plan *made;
 };
 
-/* A mirror whose directory does not exist on this machine. */
+/* A `mirror` resource (a replicated directory) whose directory does not exist on this machine. */
 struct missing_mirror_dir {
         int group;    /* index into config->group */
         int resource; /* index into the group's resources */
@@ -37,14 +37,15 @@ struct loaded_config {
 
 struct config_loader;
 
-/* Creates a reader. Returns 0 or a negative errno.
+/* Creates a loader, which reads the configuration in a worker thread. Returns 0 or a negative errno.
  *
  * `on_read` is called in the event loop. Its argument `fresh` is valid only during the call. The callback can
  * take ownership of the configuration by setting fresh->config to NULL. */
 int config_loader_new(uv_loop_t *loop, void (*on_read)(void *user, struct loaded_config *fresh), void *user,
                       struct config_loader **ret_reader);
-/* Frees the reader, which may be NULL. The callback is not called afterwards. If a read is in progress, the
- * reader is deliberately leaked, because waiting for the read might block forever. */
+/* Frees the loader, which may be NULL. The `on_read` callback is not called afterwards. If the worker thread
+ * is still reading, the loader is deliberately leaked, because waiting for the thread might block forever. */
 void config_loader_free(struct config_loader *r);
-/* Starts to read the file. Must not be called while a read is in progress. */
+/* Starts to read the configuration file in the worker thread. Must not be called while a read is in
+ * progress. */
 void config_loader_start(struct config_loader *r, const char *path);

@@ -28,7 +28,8 @@ struct reload_report {
         bool dry_run; /* only test whether the reload would succeed */
 };
 
-/* A queued request: one `haven reload`, one SIGHUP, or one test for `haven apply`. */
+/* A queued reload request. It comes from `haven reload`, from SIGHUP, or from `haven apply`, which only tests
+ * a proposed configuration. */
 struct reload_request {
         struct reload_request *next;
         struct api_reply *reply; /* NULL: log the result instead */
@@ -257,7 +258,7 @@ static bool nodes_may_change(struct core *core, const struct config *fresh, span
         return may;
 }
 
-/* Applies a change of the node list by restarting haven-core; with r->check, only tests whether that is
+/* Applies a change of the node list by restarting haven-core; with r->dry_run, only tests whether that is
  * possible. Returns a short summary for the response, or NULL if the change is rejected. */
 static const char *apply_node_changes(struct core *core, const struct config *fresh, span confirm,
                                       const struct reload_report *r)
@@ -273,9 +274,9 @@ static const char *apply_node_changes(struct core *core, const struct config *fr
         return "reloaded; the new list of nodes takes effect when all voting nodes have reloaded this file";
 }
 
-/* Returns whether a working link to `node` is the same in the current configuration and in `fresh`. The nodes
- * reload one after the other, and need such a link to stay connected in between. Also returns true if `node`
- * is offline, because there is then no connection to lose. */
+/* Returns whether at least one working heartbeat link to `node` is unchanged in the new configuration
+ * `fresh`. The nodes reload one after the other, and need such a link to stay connected in between. Also
+ * returns true if `node` is offline, because there is then no connection to lose. */
 static bool keeps_working_link(const struct core *core, const struct config *fresh, int node)
 {
         instant now = instant_now();
@@ -293,7 +294,7 @@ static bool keeps_working_link(const struct core *core, const struct config *fre
 }
 
 /* Applies a change of the heartbeat links by restarting haven-core, which then opens the new links; with
- * r->check, only tests whether that is possible. Returns a short summary for the response, or NULL if the
+ * r->dry_run, only tests whether that is possible. Returns a short summary for the response, or NULL if the
  * change is rejected. */
 static const char *apply_link_changes(struct core *core, const struct config *fresh, span confirm,
                                       const struct reload_report *r)
@@ -360,7 +361,8 @@ static bool apply_key_changes(struct core *core, const struct keyring *keys, FIL
 }
 
 /* Returns whether `node` is online and encrypts with a key that is not in `keys`. Switching to these keys
- * would disconnect the node, and with a weak arbiter, both sides would then elect their own leader. */
+ * would disconnect the node. With an arbiter that can grant quorum to both sides, such as `ping`, each side
+ * would then elect its own leader. */
 static bool would_keys_exclude_node(const struct core *core, int node, const struct keyring *keys)
 {
         char text[CLUSTER_TEXT_SIZE];
@@ -391,9 +393,9 @@ static bool keys_cover_online_nodes(const struct core *core, const struct keyrin
 /* The result of validate_and_apply() if nothing differs. It is compared by address. */
 static const char no_difference[] = "no difference";
 
-/* Validates the new configuration against the running cluster, and applies it unless r->check is set. Returns
- * a short summary for the response, or NULL if the reload is rejected. Takes ownership of fresh->config if
- * that configuration is put into effect. */
+/* Validates the new configuration against the running cluster, and applies it unless r->dry_run is set.
+ * Returns a short summary for the response, or NULL if the reload is rejected. Takes ownership of
+ * fresh->config if that configuration is put into effect. */
 static const char *validate_and_apply(struct core *core, struct loaded_config *fresh, span confirm,
                                       struct reload_report *r)
 {
@@ -485,9 +487,9 @@ static void on_retry_timer(uv_timer_t *timer)
                 start_next_load(reload);
 }
 
-/* If the new keys seem to disconnect a node, postpones the reload once by three heartbeat intervals and
- * returns true. The file is then read again. The delay helps if that node has just switched to a new key, but
- * has not sent a packet with it yet. */
+/* Postpones the reload and returns true if an online node encrypts with a key that is not in the new key
+ * file. That node may just have switched to a new key without having sent a packet with it yet. The files are
+ * read again after three heartbeat intervals. A reload is postponed only once. */
 static bool postpone_if_key_mismatch(struct reload_queue *reload, const struct loaded_config *fresh)
 {
         const struct core *core = reload->core;
@@ -562,9 +564,9 @@ static void on_config_loaded(void *user, struct loaded_config *fresh)
                 return;
         struct reload_request *w = reload->first;
         reload->first = w->next;
-        /* Note now whether another request is waiting. Sending the response can make the client's next
-         * request arrive at once. If the queue is empty, enqueue_reload() starts the read for that request,
-         * and it must not be started again below. */
+        /* Check for waiting requests before the response is sent, because the response can make the client's
+         * next request arrive at once. If that request finds the queue empty, enqueue_reload() starts to load
+         * the configuration for it, and the code below must not start a second load. */
         bool more = reload->first != NULL;
         if (w->dry_run)
                 complete_dry_run(reload->core, w, fresh);

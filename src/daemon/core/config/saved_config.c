@@ -33,9 +33,9 @@ static void on_config_error(void *user, const char *file, int line, const char *
         log_error("%s:%d: %s", file, line, text);
 }
 
-/* Returns whether the configuration `c` defines the running group `g`, with the `everywhere` setting under
- * which the group was started. That setting is inferred from the shared memory: only a group that runs
- * everywhere needs no lease, and is therefore in the state SHARED_ENTRY_FREE while it runs. */
+/* Returns whether the configuration `c` still defines the running group `g`, with an unchanged `everywhere`
+ * setting. The old value of that setting is inferred from shared memory. A group that runs on all its nodes
+ * needs no lease, so it is the only type of running group whose entry is SHARED_ENTRY_FREE. */
 static bool defines_group(const struct config *c, struct shared_group *g)
 {
         for (size_t i = 0; i < c->group_count; i++)
@@ -123,8 +123,9 @@ static bool has_resource(const struct config_group *g, const struct config_resou
         return false;
 }
 
-/* Returns whether a haven-core with `config` could stop everything that runs as the group `old`. Virtual IPs
- * need not be in `config`, because they expire with the lease. */
+/* Returns whether `config` still defines the group `old` and all its resources. haven-core needs these
+ * definitions to stop the resources. Virtual IPs may be missing from `config`, because they expire with the
+ * lease. */
 static bool can_stop_group(const struct config *config, const struct config_group *old)
 {
         int g = config_find_group(config, old->name);
@@ -144,11 +145,12 @@ static bool is_running_locally(const struct shared_state *l, uint32_t group_id)
         return false;
 }
 
-/* Returns whether the file lacks a data group, or a resource of one, that the previous haven-core may have
- * left running. This haven-core would never stop that resource, but would report the group as released and
- * keep the watchdog from resetting the machine (rule 15). After a crash of havend, the shared memory is new,
- * so only the persistent state shows what may run. `path` does not exist after a reboot or a clean
- * shutdown. */
+/* Returns whether the configuration file lacks a group with `exclusive = data`, or a resource of such a
+ * group, that the previous haven-core may have left running. With that file, this process would never stop
+ * the resource, yet would report the group as released and keep the watchdog from resetting the machine. That
+ * would violate safety rule 15. After a crash of havend the shared memory is new, so only the state file
+ * shows what may be running. `path` is the configuration that the previous haven-core saved; it does not
+ * exist after a reboot or a clean shutdown. */
 static bool omits_leftover_data_group(const struct core *core, const char *path)
 {
         char text[STATE_ERROR_SIZE];
@@ -213,7 +215,8 @@ void core_saved_config_remove(const struct core *core)
 
         if (path_join(core->options.run_dir, PATH_RUNNING_CONFIG, path) == 0)
                 unlink(path);
-        /* Without its deadline, an unconfirmed `haven apply` is rolled back as soon as havend starts. */
+        /* Delete the deadline file of `haven apply --confirm`. If the change is still unconfirmed and this
+         * file is missing, the next havend rolls the change back as soon as it starts. */
         if (path_join(core->options.run_dir, PATH_APPLY_DEADLINE, path) == 0)
                 unlink(path);
 }

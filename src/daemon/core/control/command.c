@@ -100,9 +100,9 @@ int core_find_resource(const struct core *core, int group, const char *name, cha
         return -ENOENT;
 }
 
-/* Only some resources can be restarted or put into maintenance individually. A replicated
- * resource cannot, because it runs on several nodes. Addresses, directors and mirrors cannot, because haven
- * itself keeps them working. */
+/* Only some resources can be restarted or put into maintenance individually. A replicated resource cannot,
+ * because it runs on several nodes. Virtual IPs, load balancers and mirrored directories cannot, because
+ * haven itself keeps them working. */
 bool core_resource_is_separable(const struct config_resource *r)
 {
         return resource_type_of(r)->is_separable && !config_as_ocf(r)->promotable;
@@ -180,8 +180,8 @@ static void submit_command(struct core *core, const struct request *c, struct ap
                 api_reply_send(reply, -ENOENT, text);
                 return;
         }
-        /* Tell the client if the command changes nothing. This can be determined only while this node has a
-         * lease, because its copy of the replicated state may otherwise be outdated. */
+        /* Tell the client if the command changes nothing. This can be determined only while this node holds a
+         * lease. Without a lease, its copy of the replicated state may be outdated. */
         if (cluster_has_lease(core->cluster, instant_now()) &&
             core_command_is_noop(cluster_document(core->cluster), &o)) {
                 if (is_start_of_failed_group(core, c, text, sizeof(text))) {
@@ -263,7 +263,8 @@ void core_handle_command(void *user, const struct request *c, struct api_reply *
         case REQUEST_DRILL: core_drill_command(core, c, reply); break;
         case REQUEST_DRAIN:
         case REQUEST_UNDRAIN: core_drain_command(core, c, reply); break;
-        default: assert(!"a question is not an order"); /* api/api.c answers the read-only requests. */
+        /* Read-only requests never get here, because api/api.c answers them. */
+        default: assert(!"a question is not an order");
         }
 }
 
@@ -278,7 +279,8 @@ static bool has_online_node(const struct core *core, const struct config_group *
         return false;
 }
 
-/* Returns the first group on the node that is suspended by maintenance and is not stopped, or -1. */
+/* Returns the first group that is not stopped on the node and that haven is not managing because of
+ * maintenance mode. Returns -1 if there is none. */
 static int find_suspended_on_node(const struct core *core, int node)
 {
         const struct document *d = cluster_document(core->cluster);
@@ -293,8 +295,8 @@ static int find_suspended_on_node(const struct core *core, int node)
         return -1;
 }
 
-/* Returns the first group that `haven stop` would have to stop but that is suspended by maintenance, or -1.
- * The result is `group` itself or a group that depends on it. */
+/* Returns the first group that `haven stop` would have to stop, but cannot stop because of maintenance mode.
+ * The result is `group` itself, a group that depends on it, or -1 if there is none. */
 static int find_suspended_dependent(const struct core *core, int group)
 {
         const struct cluster_settings *s = core->settings;
@@ -436,7 +438,8 @@ static enum api_error to_api_error(const struct request *c, enum command_error e
         case COMMAND_ERR_NO_DATA: return API_ERROR_NO_DATA;
         case COMMAND_ERR_LOCK_NOT_HELD: return API_ERROR_LOCK_NOT_HELD;
         }
-        return API_ERROR_UPGRADE_REQUIRED; /* The leader runs a later release, which has more results. */
+        /* An unknown error code comes from a leader that runs a newer release of haven. */
+        return API_ERROR_UPGRADE_REQUIRED;
 }
 
 void core_on_command_done(struct core *core, const struct completed_command *done)

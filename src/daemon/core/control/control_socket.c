@@ -28,7 +28,7 @@ static void on_command_received(void *user, const struct request *r, const struc
         core_access_log_command(user, r, by);
 }
 
-/* Opens a control socket. `looks` selects the read-only socket. */
+/* Opens a control socket. The socket is read-only if `looks` is true. */
 static int open_api_socket(struct core *core, const char *path, bool looks)
 {
         const struct api_hooks hooks = {.get_access = looks ? core_access_get_rights : get_control_rights,

@@ -18,8 +18,8 @@
 
 #define CALLS_MAX 8
 #define POLL_MS   20
-/* haven-data must begin a call within this time, so that no call starts after its client has been told that
- * it failed. */
+/* haven-data must begin a `haven database` request within this time. Otherwise the operation could start
+ * after the client has already been told that it timed out. */
 #define CALL_START_TIMEOUT span_s(12)
 #define CALL_TIMEOUT       span_s(25) /* The client is told after this time that the call has failed. */
 /* Age at which the last report from haven-data is too old, so that haven-data counts as not responding. The
@@ -36,7 +36,7 @@ struct database_call {
         struct data_operation_request data;
 };
 
-/* A command from one of this node's clients. */
+/* A `haven database` command from a local client that is waiting for the result. */
 struct database_command {
         struct core *core;
         struct api_reply *reply;
@@ -48,14 +48,16 @@ struct database_command {
 };
 
 static struct database_command *commands[CALLS_MAX];
-/* For each other node, its latest call that this node has not answered yet. The ID is 0 if there is none. */
+/* For each other node, its latest `haven database` request that this node has not answered yet. The ID is 0
+ * if there is none. */
 static struct database_call unanswered_calls[NODES_MAX];
-/* IDs of the latest calls that were passed to haven-data, so that a repeated call is not run twice. */
+/* IDs of the latest `haven database` requests that were passed to haven-data. A request is retransmitted
+ * until it is answered, and must not be run twice. */
 static uint32_t forwarded_call_ids[4 * CALLS_MAX];
 
-/* Returns the time, in milliseconds on the clock of instant_now(), after which haven-data must not begin a
- * call that arrives now. The time is fixed here and not in haven-data, because haven-data might be too busy
- * to receive the call for a long time. */
+/* Returns the deadline by which haven-data must begin a request that arrives now, in milliseconds on the
+ * clock of instant_now(). The deadline is computed here because a busy haven-data might not read the request
+ * for a long time. */
 static uint64_t call_start_deadline_ms(void)
 {
         return (uint64_t)instant_add(instant_now(), CALL_START_TIMEOUT).us / 1000;
@@ -104,7 +106,8 @@ static void forward_call(const struct core *core, int group, struct data_helper 
                 forwarded_call_ids[next++ % ARRAY_SIZE(forwarded_call_ids)] = call.id;
 }
 
-/* Runs a call on this node. Returns the answer, or NULL if there is none yet. */
+/* Passes a `haven database` request to this node's haven-data, unless it was passed before. Returns the
+ * answer, or NULL if there is none yet. */
 static json_t *execute_local_call(const struct core *core, const struct database_call *call)
 {
         int group = config_find_group(core->config, call->group);
@@ -240,9 +243,9 @@ bool core_database_write_request(int node, struct writer *w)
         for (size_t i = 0; i < CALLS_MAX; i++) {
                 const struct database_command *c = commands[next[node]++ % CALLS_MAX];
 
-                /* Stop repeating a call when less than CALL_START_TIMEOUT remains until its deadline. If the
-                 * other node received the call only then, it could run the call after the client has been
-                 * told that it failed. */
+                /* Stop retransmitting a request when less than CALL_START_TIMEOUT remains until the client's
+                 * deadline. The other node may take that long to start the operation, and could then run it
+                 * after the client has been told that it failed. */
                 if (!c || c->node != node ||
                     instant_reached(instant_add(instant_now(), CALL_START_TIMEOUT), c->deadline))
                         continue;

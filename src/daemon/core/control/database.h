@@ -10,7 +10,7 @@ void core_database_command(struct core *core, const struct request *request, str
 /* Fails the commands that are waiting for an answer. */
 void core_database_close(void);
 
-/* These functions exchange database commands (calls) and their answers with `node`, as data that is attached
+/* These functions exchange `haven database` requests and their replies with `node`. The messages are attached
  * to heartbeats. A write function returns false if there is nothing to send. */
 bool core_database_write_request(int node, struct writer *w);
 bool core_database_write_reply(struct core *core, int node, struct writer *w);

@@ -13,7 +13,8 @@
 #include <string.h>
 #include <unistd.h>
 
-/* Returns why the resource needs havend on each node of its group, or NULL if it does not. */
+/* Returns why the resource cannot keep working without havend, or NULL if it can. The reason applies to every
+ * node of the group, not only to the active node. */
 static const char *reason_to_need_havend(const struct config_resource *r)
 {
         if (r->kind == RESOURCE_ADDRESS || core_resource_is_separable(r))
@@ -138,8 +139,8 @@ void core_detach_exit(struct core *core)
         uv_stop(core->loop);
 }
 
-/* config_fence_only_isolates() was false when the node detached, but the fence devices may have changed
- * since. */
+/* A node may not detach if fencing would only isolate it without cutting its power. That condition is checked
+ * again here, because the fence devices may have been reconfigured after the node detached. */
 const char *core_detach_forbids_fencing(const struct core *core, int node)
 {
         if (!cluster_document(core->cluster)->member[node].detached ||

@@ -19,12 +19,13 @@
 
 #define RECORD_VERSION 1
 #define RECORD_MAX     (1 + 3 * (1 + NAME_SIZE) + 8 + 8)
-/* Minimum time in microseconds for which the group must have run on this node before a drill. */
+/* Minimum time in microseconds for which the group must have run on this node before a failover test
+ * (`haven drill`). */
 #define GROUP_UPTIME_MIN_US 10000000
-/* The drill is canceled if the leader has not chosen a new owner within this time. That normally takes one or
- * two heartbeats. */
+/* A failover test (`haven drill`) is canceled if the leader has not chosen a new owner within this time. That
+ * normally takes one or two heartbeats. */
 #define NEW_OWNER_TIMEOUT span_s(5)
-/* Maximum duration of a drill, in case the client dies and never ends it. */
+/* Maximum duration of a failover test (`haven drill`), in case the client dies and never ends it. */
 #define DRILL_DURATION_MAX span_s(90)
 
 struct failover_drill {
@@ -96,7 +97,7 @@ bool core_drill_is_running(const struct core *core, uint32_t group)
         return core->drill && core->drill->group == group;
 }
 
-/* Returns the index of the drill's group, or -1 if a reload has removed the group. */
+/* Returns the index of the group whose failover is being tested, or -1 if a reload has removed the group. */
 static int find_drill_group(const struct core *core, const struct failover_drill *d)
 {
         for (size_t i = 0; i < core->config->group_count; i++)
@@ -118,8 +119,8 @@ static bool has_failover_target(const struct core *core, const struct config_gro
         return false;
 }
 
-/* Returns true, with the reason in `text`, if a drill is impossible or would cause a longer outage than a
- * failover. */
+/* Returns true, with the reason in `text`, if a failover test (`haven drill`) must be refused. That is the
+ * case if the test is impossible, or would interrupt the service for longer than a normal failover. */
 static bool find_drill_obstacle(const struct core *core, int group, char *text, size_t size)
 {
         const struct config_group *g = &core->config->group[group];
@@ -164,7 +165,8 @@ static bool find_drill_obstacle(const struct core *core, int group, char *text, 
         return true;
 }
 
-/* Describes where clients reach the group, as "ADDRESS PORT". The port is 0 if no check names one. */
+/* Describes where clients reach the group, as "ADDRESS PORT". The port is 0 if the group has no TCP or TLS
+ * health check. */
 static void format_service_endpoint(const struct config_group *g, char *text, size_t size)
 {
         char address[IP_TEXT_SIZE] = "none";
@@ -256,7 +258,8 @@ void core_drill_command(struct core *core, const struct request *c, struct api_r
         api_reply_send(reply, 0, text);
 }
 
-/* Simulates the failure, after the leader has chosen `taker` as the new owner. */
+/* Simulates a failure of the group on this node for `haven drill`. Called after the leader has chosen the
+ * node `taker` as the group's new owner. */
 static void inject_group_failure(struct core *core, struct failover_drill *d, int group, uint8_t taker)
 {
         struct api_reply *reply = d->reply;

@@ -88,10 +88,10 @@ static void lock_cgroup_path(const struct lock_server *l, const struct local_loc
         run_commands_cgroup_path(l->core->inherited.shared->cgroup_root, h->name, path);
 }
 
-/* Revokes the lock, because its holder has not released it in time or might have gone. The caller then kills
- * the program if it is in haven's cgroup. Any other program learns of the revocation from the status file. It
- * may trust the lease that it last read there, so the lock stays unavailable to others until that lease ends
- * (`free_at`). */
+/* Revokes the lock, because the program that holds it has not released it in time or may have exited. If the
+ * program is in haven's cgroup, the caller then kills it. Any other program learns of the revocation from the
+ * status file, but may keep using the lock until the lease expiry that it last read there. The lock therefore
+ * stays unavailable until that time (`free_at`). */
 static void revoke_lock(struct lock_server *l, struct local_lock *h)
 {
         struct lock_client *c = h->client;
@@ -104,7 +104,8 @@ static void revoke_lock(struct lock_server *l, struct local_lock *h)
                 core_locks_reject_client(c, API_ERROR_LOCK_LOST, "the lock was revoked");
 }
 
-/* Performs one step of the release. Returns true when no program can be using the lock any more. */
+/* Advances the release of a lock: revokes the lock if its holder is overdue, and kills the processes that
+ * remain in the lock's cgroup. Returns true when no program can be using the lock any more. */
 static bool try_release_lock(struct lock_server *l, struct local_lock *h)
 {
         instant now = instant_now();
@@ -150,8 +151,8 @@ static void on_poll_timer(uv_timer_t *timer)
                 uv_timer_stop(timer);
 }
 
-/* Schedules on_poll_timer(). It is not called directly because its events can lead back here, which would
- * re-enter it. */
+/* Schedules on_poll_timer() instead of calling it directly. That function sends events to the cluster state
+ * machine, whose actions can call this function again, so a direct call could recurse. */
 static void start_poll_timer(struct lock_server *l)
 {
         uv_timer_start(&l->timer, on_poll_timer, 0, POLL_INTERVAL_MS);
@@ -159,7 +160,8 @@ static void start_poll_timer(struct lock_server *l)
 
 /* --- Actions of the state machine --- */
 
-/* Initializes the lock's entry, replacing any earlier one. Returns NULL if the table is full. */
+/* Initializes the lock's entry in the table of held locks, replacing any earlier one. Returns NULL if the
+ * table is full. */
 static struct local_lock *init_lock_entry(struct lock_server *l, const struct cluster_action *a)
 {
         struct local_lock *h = core_locks_find_held(l, a->lock);
@@ -184,7 +186,7 @@ static void grant_lock(struct lock_server *l, const struct cluster_action *a)
         struct local_lock *h = init_lock_entry(l, a);
 
         if (!h)
-                abort(); /* The table has an entry for every possible lock. */
+                abort(); /* Cannot happen, because `l->held` has room for every possible lock. */
         for (h->client = l->first; h->client && strcmp(h->client->name, h->name) != 0;)
                 h->client = h->client->next;
         shared->exclusive_data[g - shared->group] = 0;
@@ -214,7 +216,9 @@ static void begin_lock_release(struct lock_server *l, const struct cluster_actio
 {
         struct local_lock *h = core_locks_find_held(l, a->lock);
 
-        if (!h) { /* The previous haven-core began the release; the program may still be running. */
+        /* The previous haven-core began to release this lock. The program that held the lock may still be
+         * running. */
+        if (!h) {
                 h = init_lock_entry(l, a);
                 if (!h)
                         abort();

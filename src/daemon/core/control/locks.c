@@ -124,7 +124,8 @@ static const char *find_command_in_cmdline(const char *words, size_t n, const ch
         return NULL;
 }
 
-/* Sets `who`, for example to "backup.sh, process 4711". Reading /proc does not wait for a disk. */
+/* Sets `c->description`, for example to "backup.sh, process 4711". This is safe in the event loop, because
+ * reading /proc does not wait for a disk. */
 static void describe_client_process(struct lock_client *c)
 {
         char path[64], name[32] = "", words[2048] = "";
@@ -143,7 +144,8 @@ static void describe_client_process(struct lock_client *c)
                     (int)c->pid);
 }
 
-/* Returns the lock to the client that held it under the previous haven-core, if the token matches. */
+/* Gives a lock back to a client that has reconnected after a restart of haven-core. `token` must be the token
+ * with which the lock was granted. Returns whether the client holds the lock again. */
 static bool try_reclaim_lock(struct lock_client *c, const char *token)
 {
         struct local_lock *h = core_locks_find_held(c->locks, text_hash(c->name));

@@ -28,10 +28,10 @@ struct local_lock {
         struct lock_client *client; /* the holder; NULL if it has gone or has not reconnected */
         bool unclaimed;             /* a holder from the previous haven-core may still be running */
         bool stopping;
-        bool revoked; /* revoked: the status file does not list the lock */
+        bool revoked; /* taken from its holder, and removed from the status file */
         /* deadline for the holder to release (if `stopping`) or reconnect (if `unclaimed`) */
         instant deadline;
-        instant free_at; /* with `revoked`: when the program must have noticed the revocation */
+        instant free_at; /* if `revoked`: when the former holder can no longer be using the lock */
         instant acquired_at;
         bool logged;
 };
@@ -54,7 +54,7 @@ struct lock_server {
 /* locks.c */
 /* Sends the state of its lock to the client. The member `key` is omitted if `value` is NULL. */
 void core_locks_send_state(struct lock_client *c, const char *state, const char *key, const char *value);
-/* Notifies the client that it holds the lock, with the token for epoch `e`. */
+/* Notifies the client that it holds the lock, and sends the epoch `e` as the fencing token. */
 void core_locks_send_granted(struct lock_client *c, struct epoch e);
 /* Sends an error and closes the connection, which releases the client's lock. */
 void core_locks_reject_client(struct lock_client *c, enum api_error code, const char *why);
@@ -62,5 +62,6 @@ void core_locks_reject_client(struct lock_client *c, enum api_error code, const 
 /* lock_ownership.c */
 /* Returns the entry of the lock, or NULL if there is none. An `id` of 0 finds an unused entry. */
 struct local_lock *core_locks_find_held(struct lock_server *l, uint32_t id);
-/* Passes an event about the lock's current epoch to the cluster state machine. */
+/* Sends an event, such as "started" or "stopped", for this lock to the cluster state machine. The event
+ * carries the epoch in which the lock was granted. */
 void core_locks_post_event(struct lock_server *l, const struct local_lock *h, enum cluster_event_type kind);

@@ -24,7 +24,7 @@ struct restart_dry_run {
         struct core *core;
         struct api_reply *reply;
         struct child *child;   /* valid until `ended` is set */
-        uv_pipe_t stderr_pipe; /* the trial's standard error */
+        uv_pipe_t stderr_pipe; /* standard error of the new havend's trial run */
         uv_timer_t timeout;
         int open_handles; /* number of libuv handles that are not closed yet */
         bool ended, timed_out;
@@ -41,8 +41,9 @@ static void on_closed(uv_handle_t *handle)
                 free(r);
 }
 
-/* Answers the client and, after a success, asks the supervisor to restart. Does nothing until the trial has
- * exited and all its output has been read. */
+/* Completes the trial run of the installed havend for `haven restart`. Answers the client and, if the trial
+ * succeeded, asks the supervisor to restart. Does nothing until the trial process has exited and all its
+ * output has been read. */
 static void finish_dry_run(struct restart_dry_run *r)
 {
         char text[1200];
@@ -121,9 +122,9 @@ static void on_timeout(uv_timer_t *timer)
         child_signal(r->child, SIGKILL);
 }
 
-/* Passes the names of the groups that run on this node to the trial, in an environment variable. A "*" marks
- * a group that runs everywhere. The trial checks that the configuration file still defines these groups,
- * because the new haven-core could not otherwise stop them. */
+/* Sets an environment variable that tells the trial run of the new havend which groups run on this node. A
+ * "*" marks a group that runs on all its nodes. The trial checks that the configuration file still defines
+ * these groups, because the new haven-core could not otherwise stop them. */
 static void export_running_groups(const struct core *core)
 {
         char held[GROUPS_MAX * (NAME_SIZE + 2)];
@@ -147,9 +148,10 @@ static void export_database_names(const struct core *core)
         free(names);
 }
 
-/* Tells the trial, through an environment variable, if this node has a quorum only with the arbiter's vote.
- * The trial then tests the arbiter. A working lease is not proof enough: the arbiter may be able to renew it,
- * and yet be unable to vote in the election that follows the restart. */
+/* Sets an environment variable for the trial run of the new havend if this node needs the arbiter's vote for
+ * a quorum. The trial then tests whether the arbiter can vote. The current lease does not prove that: an
+ * arbiter may be able to renew a lease, and yet be unable to vote in the election that follows the
+ * restart. */
 static void export_needs_arbiter(const struct core *core)
 {
         instant now = instant_now();
@@ -180,14 +182,16 @@ static int spawn_trial(struct restart_dry_run *r, int error_fd)
                                           .extra_fd = -1,
                                           .on_exit = on_process_exit,
                                           .user = r};
-        int error = child_start(&setup, &r->child); /* The call copies the environment. */
+        /* child_start() copies the environment, so the variables can be unset now. */
+        int error = child_start(&setup, &r->child);
         unsetenv(ENV_RUNNING_GROUPS);
         unsetenv(ENV_DATABASE_NAMES);
         unsetenv(ENV_NEEDS_ARBITER);
         return error;
 }
 
-/* Starts the trial with its standard error connected to `words`. Returns 0 or a negative errno. */
+/* Starts the trial run of the installed havend, with its standard error connected to `r->stderr_pipe`.
+ * Returns 0 or a negative errno. */
 static int start_trial(struct restart_dry_run *r)
 {
         int ends[2];
@@ -227,9 +231,10 @@ void core_restart_daemon(struct core *core, struct api_reply *reply)
         uv_read_start((uv_stream_t *)&r->stderr_pipe, on_alloc, on_stderr_read);
 }
 
-/* Returns whether the ldirectord configuration files of the group's directors are valid, and prints the
- * reason if not. The running haven-core keeps the last valid contents of such a file, but a new one has only
- * the file itself. With an invalid file, it would empty a load balancing table that is working. */
+/* Returns whether the ldirectord configuration files of the group's load balancers are valid, and prints the
+ * reason if not. The running haven-core remembers the last valid contents of such a file, but a restarted
+ * haven-core has only the file itself. If the file were invalid, the restart would empty a working load
+ * balancing table. */
 static bool has_valid_director_files(const struct config_group *g)
 {
         struct director_plan plan;
@@ -300,7 +305,7 @@ static bool can_get_arbiter_vote(struct core *core)
 }
 
 /* Returns whether the state directory and the event journal are writable, and prints the reason if not. A new
- * haven-core does not start unless it can open the journal, and has no vote until it has saved its state.
+ * haven-core does not start unless it can open the journal, and cannot vote until it has saved its state.
  * Free space is not tested, because both steps also succeed on a full disk. */
 static bool can_write_state(const char *directory)
 {

@@ -19,7 +19,8 @@ static void format_not_local_error(const struct core *core, int group, char *tex
                             g->name, g->name);
 }
 
-/* Begins the restart. Returns the index of the group, or a negative errno with a message in `text`. */
+/* Begins to restart the resource that the request names. Returns the index of the group, or a negative errno
+ * with a message in `text`. */
 static int begin_resource_restart(struct core *core, const struct request *c, char *text, size_t size)
 {
         int group = core_find_group(core, c->group, text, size);

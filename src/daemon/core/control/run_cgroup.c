@@ -13,8 +13,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* Number of attempts to move a process. An attempt can fail because another command exits at the same moment
- * and removes the empty parent cgroup. */
+/* Number of attempts to move a process into a cgroup. An attempt can fail because another `haven run` or
+ * `haven lock` exits at the same moment and removes the empty parent cgroup. */
 #define MOVE_ATTEMPTS_MAX 3
 
 struct run_cgroup_move {

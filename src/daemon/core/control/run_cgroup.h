@@ -1,5 +1,6 @@
-/* Moves a command of `haven lock` or `haven run` into havend's cgroup tree when the client lacks the
- * permission to do so itself. In that tree, havend can kill the command before another node starts it. */
+/* Moves a program that was started by `haven lock` or `haven run` into havend's cgroup tree, if the client
+ * lacks the permission to do so. havend can then kill the program before the lock or the group passes to
+ * another node. */
 #pragma once
 
 #include <sys/types.h>
@@ -19,10 +20,10 @@ struct run_cgroup_request {
         void *user;
 };
 
-/* Starts the move in a worker thread, because the kernel can take tens of milliseconds for it. Returns 0 or a
- * negative errno. */
+/* Starts to move the process into havend's cgroup tree. A worker thread does this, because the kernel can
+ * take tens of milliseconds. Returns 0 or a negative errno. */
 int run_cgroup_move(const struct run_cgroup_request *request, struct run_cgroup_move **ret_move);
-/* Abandons and frees the move. `on_done` will not be called. */
+/* Abandons a pending move of a process into a cgroup, and frees `move`. `on_done` will not be called. */
 void run_cgroup_cancel(struct run_cgroup_move *move);
 /* Removes the cgroup into which run_cgroup_move() puts the processes of the group or lock `name`, if that
  * cgroup is empty. */

@@ -1,4 +1,5 @@
-/* Reports which groups cannot be frozen, and warns of repeated pauses (freezing.h). */
+/* Reports which groups cannot be frozen (suspended during a short loss of the lease). Also warns if this
+ * machine is paused repeatedly, for example by its hypervisor. */
 #include "daemon/core/group/freezing.h"
 
 #include "base/duration.h"
@@ -84,7 +85,8 @@ static void describe_freeze_obstacle(const struct core *core, int group, uint8_t
         }
 }
 
-/* Returns the node that the report is about: the group's owner, or else this node if it may run the group. */
+/* Returns the node whose ability to freeze the group is shown in the status. That is the group's owner. If
+ * there is no owner, it is this node if this node may run the group, and otherwise the group's first node. */
 static uint8_t node_to_report_on(const struct core *core, int group)
 {
         const struct config_group *g = &core->config->group[group];
@@ -130,7 +132,7 @@ void core_freezing_explain(const struct core *core, int group, char *text, size_
         char timeout[SPAN_TEXT_SIZE];
 
         if (g->everywhere)
-                return; /* The group needs no lease, so it keeps running during a disturbance. */
+                return; /* A group that runs on all its nodes needs no lease, so it is never frozen. */
         core_freezing_view(core, group, &view);
         if (view.possible)
                 append_formatted(text, size,
@@ -143,7 +145,8 @@ void core_freezing_explain(const struct core *core, int group, char *text, size_
         explain_other_nodes(core, group, text, size);
 }
 
-/* A host without a freezer is ordinary, so the warning is only for groups whose settings rely on freezing. */
+/* Raises a warning if the group cannot be frozen on this node. Many hosts have no cgroup freezer, so the
+ * warning is raised only if the group's settings rely on freezing. */
 static void check_group_freezable(const struct core *core, int group, const struct problem_sink *to)
 {
         const struct config_group *g = &core->config->group[group];

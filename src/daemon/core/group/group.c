@@ -106,9 +106,9 @@ static void mark_group_free(struct core *core, int group)
         shared_group_mark_free(get_shared_group(core, group));
 }
 
-/* Starts a group that runs on all its nodes. Such a group needs no lease, so it is not marked as held, and
- * the supervisor does not release it when the lease expires. The epoch is recorded for a restarted
- * haven-core. */
+/* Starts a group that runs on all its nodes. Such a group needs no lease. It is therefore not marked as held
+ * in shared memory, and the supervisor does not stop it when the lease expires. Only the epoch is recorded
+ * there, so that a restarted haven-core can adopt the group. */
 static void start_everywhere_group(struct core *core, const struct cluster_action *a)
 {
         struct shared_group *g = get_shared_group(core, a->group);
@@ -264,9 +264,9 @@ static void restart_check(struct core *core, const struct config_check *check)
                         check->name, strerror(-error));
 }
 
-/* Logs that a check of the group has gone up or down, and raises an alert if that is news. A failure raises
- * an alert only once, even if the check fails again after the group was restarted. A recovery raises an alert
- * only if the failure did. */
+/* Logs that a check of the group has gone up or down, and raises an alert unless it would be a duplicate. A
+ * failure raises an alert only once, even if the check fails again after the group was restarted. A recovery
+ * raises an alert only if the failure did. */
 static void log_check_change(struct core *core, int group, int check, bool up, const char *text)
 {
         uint8_t *down = &core->started[group].down_checks, bit = (uint8_t)(1U << check);
@@ -410,9 +410,9 @@ void core_checks_restart_failed(struct core *core, int group)
                         restart_check(core, &g->check[i]);
 }
 
-/* Handles the failure of a group that was adopted from the previous haven-core: discards the saved check
- * results that contradict the failure. Those results describe the old resources, and must not be applied to
- * the ones that are started in their place. */
+/* Discards the saved health check results that show the group as healthy, if the group was adopted from the
+ * previous haven-core and has now failed. Those results describe the old resources, and must not be applied
+ * to the ones that are started in their place. */
 static void discard_adopted_results(struct core *core, int group)
 {
         const struct config_group *g = &core->config->group[group];
@@ -554,8 +554,8 @@ void core_on_engine_report(void *user, const struct engine_report *r)
         case ENGINE_PRIMARY_LOST: post_group_event(core, r, CLUSTER_EV_EPOCH_ENDED, false); break;
         case ENGINE_MIGRATED: post_group_event(core, r, CLUSTER_EV_MIGRATED, true); break;
         case ENGINE_MIGRATION_FAILED:
-                /* Check failures were ignored during the migration, so have any check that is still down
-                 * report again. */
+                /* Health check failures were ignored during the live migration. Restart the checks that are
+                 * still down, so that they report their failure again. */
                 core_checks_restart_failed(core, r->group);
                 post_group_event(core, r, CLUSTER_EV_MIGRATED, false);
                 break;
@@ -567,7 +567,8 @@ void core_on_engine_report(void *user, const struct engine_report *r)
                 report_restart_state(core, r->group);
                 break;
         case ENGINE_RESTARTED:
-                /* The previous results describe the failed resource, so the checks start again. */
+                /* Restart the health checks, because their results describe the resource before its
+                 * restart. */
                 core_record_group_start(core, r->group);
                 checks_stop(core, r->group);
                 checks_start(core, r->group);
@@ -585,8 +586,9 @@ void core_on_engine_report(void *user, const struct engine_report *r)
         }
 }
 
-/* Returns a bit mask of the groups that haven has never managed, because they have been in maintenance from
- * the beginning. Their addresses were not left behind by haven, and must not be removed. */
+/* Returns a bit mask of the groups that haven has never managed, because they have been in maintenance mode
+ * since they were configured. Any virtual IPs of these groups were added by someone else, so haven must not
+ * remove them as leftovers. */
 static uint64_t never_managed_groups(const struct core *core)
 {
         char text[STATE_ERROR_SIZE];

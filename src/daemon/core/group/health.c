@@ -125,8 +125,9 @@ static bool runs_colocated_group(const struct core *core, int group)
         return false;
 }
 
-/* Returns a confirmed problem that should keep the group from moving to this node, or NULL. Such a problem
- * predicts that a start would fail, so it is no reason to stop a group that is already running. */
+/* Returns a confirmed problem that predicts that the group would fail to start on this node, or NULL if there
+ * is none. Also returns NULL if the group already runs here, because such a problem is no reason to stop
+ * it. */
 static const struct problem *find_disqualifying_problem(const struct core *core, int group)
 {
         const struct config_group *g = &core->config->group[group];
@@ -299,8 +300,8 @@ void core_health_open(struct core *core, const struct config *old)
         }
         core_update_read_sources(core);
         evaluate_node_checks(core, "the configuration of this node's health checks was reloaded");
-        /* The state machine assumes that this node is eligible for any group that the reload has added, so
-         * tell it otherwise. */
+        /* The cluster state machine assumes that this node is eligible for any group that a reload has added.
+         * If this node is unhealthy, correct that assumption. */
         if (core->unhealthy)
                 report_all_eligibility(
                         core, "a health check of this node is failing ('haven checks' shows which one)");

@@ -100,7 +100,9 @@ void core_maintenance_view_group(const struct core *core, int group, struct view
         struct suspension s = get_group_suspension(core, group);
         struct maintenance own = get_group_maintenance(core, group);
 
-        if (s.cause == SUSPENSION_DETACHED) /* The state of the group or node already shows this. */
+        /* Do not show a detached node as maintenance. The state of the group or node already says that it is
+         * detached. */
+        if (s.cause == SUSPENSION_DETACHED)
                 s.cause = SUSPENSION_NONE;
         if (s.cause == SUSPENSION_NONE && !own.on)
                 return;

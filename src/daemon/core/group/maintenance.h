@@ -8,18 +8,19 @@
  * cluster. */
 extern const struct problem_type core_maintenance_problem;
 
-/* Tells the engine which groups and resources it must not start, stop or recover. */
+/* Tells the resource engine which groups and resources are in maintenance mode, and must therefore not be
+ * started, stopped or recovered. */
 void core_maintenance_update(struct core *core);
 /* These functions add any maintenance of the group or node to its status. */
 void core_maintenance_view_group(const struct core *core, int group, struct view_group *v);
 void core_maintenance_view_node(const struct core *core, int node, struct view_node *v);
 void core_maintenance_problems(const struct core *core, const struct problem_sink *to);
 /* If maintenance keeps haven from managing the group (see cluster/groups/maintenance.h), writes the cause and
- * the command that ends it to `text`, and returns true. The same is done for a group on a detached node.
- * Returns false for any other group. */
+ * the command that ends it to `text`, and returns true. The same is done for a group on a node that
+ * `haven detach` has left without havend. Returns false for any other group. */
 bool core_maintenance_explain(const struct core *core, int group, char *text, size_t size);
 
-/* Appends the operator's comment, the user and the remaining time to `text`, in parentheses. `type` is
- * "group" or "node". Defined in maintenance_reason.c. */
+/* Appends to `text`, in parentheses, why maintenance mode was turned on, by whom, and how long it still
+ * lasts. `type` is "group" or "node". Defined in maintenance_reason.c. */
 void core_maintenance_append_reason(const struct core *core, const char *type, const char *name, span left,
                                     char *text, size_t size);

@@ -1,5 +1,6 @@
-/* Records who has turned maintenance on, and why. The replicated state only says that maintenance is on, so
- * the user name and the comment are stored in the replicated alert state. */
+/* Records who has turned maintenance mode on, and why. The cluster state machine replicates only the fact
+ * that maintenance is on. The user name and the comment are replicated separately, as a record in the alert
+ * state. */
 #include "daemon/core/monitoring/watch.h"
 
 #include "api/view_text.h"
@@ -15,11 +16,12 @@
 /* Record format: version u8, user text, comment text, expiry time u64 (UTC in microseconds; 0: no time
  * limit). Later releases may append fields. */
 #define RECORD_VERSION 1
-/* A record still counts for this long after its expiry time. The leader ends the maintenance by its own
- * clock, which can differ from that of the node that wrote the record. */
+/* The recorded reason for a maintenance stays valid for this long after its expiry time. The leader ends the
+ * maintenance by its own clock, which can differ from the clock of the node that wrote the record. */
 #define EXPIRY_TOLERANCE_US 60000000
 
-/* Returns the key of the record. `name` is empty for the whole cluster. */
+/* Returns the key under which the reason for a maintenance is stored in the replicated alert state. `type` is
+ * "group" or "node". `name` is empty for maintenance of the whole cluster. */
 static uint64_t reason_record_key(const char *type, const char *name)
 {
         char text[2 * NAME_SIZE];

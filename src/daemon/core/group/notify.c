@@ -17,10 +17,11 @@
 
 #define NOTIFY_ARGUMENTS_MAX 64
 #define NOTIFY_TIMEOUT_MS    60000 /* the program is killed after this time */
-#define SHUTDOWN_TIMEOUT_MS  5000  /* how long a leaving node waits for the final calls */
+#define SHUTDOWN_TIMEOUT_MS  5000  /* how long a shutdown waits for the last `notify` programs */
 
-/* Delay before the MASTER call is repeated. When a split brain ends, both nodes still run the group for a
- * moment. The delay ensures that only the node that keeps the group repeats the call. */
+/* Delay before the `notify` program is called again with the role MASTER after a split brain. When a split
+ * brain ends, both nodes still run the group for a moment. The delay ensures that only the node that keeps
+ * the group repeats the call. */
 #define REPEAT_DELAY span_s(1)
 
 enum notify_role {
@@ -72,8 +73,8 @@ static struct notify_state *get_notify_state(struct core *core, uint32_t group)
         return unused;
 }
 
-/* Returns the group's state on this node. A started group that this haven-core is still adopting counts as
- * started, and a frozen group as not held. */
+/* Returns the group's state on this node. The result is OWNERSHIP_STARTED for a running group that this
+ * process is still adopting from the previous haven-core, and OWNERSHIP_NONE for a frozen group. */
 static enum ownership_state get_ownership_state(const struct core *core, uint32_t group)
 {
         const struct cluster_shared_state *p = cluster_get_shared_state(core->cluster);
@@ -108,8 +109,8 @@ static enum notify_role get_current_role(const struct core *core, int group, enu
 
 static void on_program_exit(void *user, int status);
 
-/* Starts the program, with the four arguments of keepalived appended to the configured ones. Returns 0 or a
- * negative errno. */
+/* Starts the group's `notify` program. Like keepalived, appends four arguments to the configured ones:
+ * "INSTANCE", the group's name, the role, and this node's preference. Returns 0 or a negative errno. */
 static int spawn_notify_program(struct core *core, int group, struct notify_state *n)
 {
         const struct config_group *g = &core->config->group[group];

@@ -9,8 +9,8 @@
 #include <stdio.h>
 #include <string.h>
 
-/* Returns the valid record with this name, or NULL. A record consists of the name and the value, each
- * terminated by a NUL. */
+/* Looks up the OCF attribute `name` in the replicated alert state. Returns NULL if its record is missing or
+ * malformed. A record consists of the name and the value, each terminated by a NUL. */
 static const struct alert_record *find_attribute_record(const struct core *core, const char *name)
 {
         const struct alert_record *r =

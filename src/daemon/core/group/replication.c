@@ -100,9 +100,9 @@ void core_replication_on_report(struct core *core, int group)
                                                           .text = v->status.text});
         core_health_set_disk_full(core, group, v->status.full);
         core_update_read_sources(core);
-        /* Report the state of the replicas whenever the server has an epoch. This includes a server that is
-         * not the primary yet but is about to be promoted, because it may first have to learn from the state
-         * machine which replicas it need not wait for. */
+        /* Report the state of the replicas whenever the local database server has been given an epoch. That
+         * includes a server that is about to be promoted. Before it can become the primary, the cluster state
+         * machine may have to tell it which replicas it need not wait for. */
         if (epoch_is_none(v->status.epoch) || v->status.answers_unknown)
                 return;
         core_dispatch_event(core,
@@ -167,9 +167,9 @@ char *core_list_database_names(const struct core *core)
         return text;
 }
 
-/* A database cannot be renamed, because its resource name identifies the data. The name is stored in a marker
- * file next to the data, and in each node's record of the database. Under a new name, every node would treat
- * its copy as data that does not belong to the cluster. */
+/* A database resource cannot be renamed, because its resource name identifies the data. The name is stored in
+ * a marker file next to the data, and in each node's record of the database. Under a new name, every node
+ * would treat its copy as data that does not belong to the cluster. */
 bool core_validate_database_names(const char *names, const struct config *fresh, FILE *to)
 {
         char *text = strdup(names), *rest = text, *data;
@@ -251,8 +251,9 @@ static int64_t local_lag_us(const struct config_group *g, const struct replica_v
         if (!own || !own->has_report || own->status.role != DATA_ROLE_REPLICA)
                 return -1;
         span age = span_between(own->reported_at, instant_now());
-        if (config_replicated_resource(g)->kind ==
-            RESOURCE_DRBD) /* DRBD applies each write before it confirms the write. */
+        /* A synchronous DRBD replica has no lag, because it applies each write before acknowledging it. Only
+         * the age of the report counts. */
+        if (config_replicated_resource(g)->kind == RESOURCE_DRBD)
                 return synchronous ? age.us : -1;
         return own->status.lag == DATA_LAG_UNKNOWN ? -1 : span_add(span_ms(own->status.lag), age).us;
 }

@@ -11,9 +11,10 @@
 #include <string.h>
 
 #define LINE_SIZE        52
-#define RESTART_TIME_MAX span_s(30 * 86400LL) /* a longer time in the file is damage */
+#define RESTART_TIME_MAX span_s(30 * 86400LL) /* a longer duration means that the file is corrupt */
 
-/* Returns the group's times, or zeros for a cheap restart, so that fast groups cause no writes. */
+/* Returns the group's measured start and stop durations. Returns zeros if the group restarts quickly, so that
+ * such groups do not cause the file to be rewritten. */
 static struct restart_times times_to_save(const struct core *core, size_t group)
 {
         struct restart_times t = cluster_restart_times(core->cluster, (uint8_t)group);
@@ -21,7 +22,8 @@ static struct restart_times times_to_save(const struct core *core, size_t group)
         return span_add(t.start, t.stop).us >= RESTART_SLOW_THRESHOLD.us ? t : (struct restart_times){0};
 }
 
-/* The file is not synced, because it is irrelevant after a power failure. */
+/* Writes the groups' start and stop durations to the run directory. There is no fsync(), because the file is
+ * not needed after a power failure. */
 static void save_restart_times(const struct core *core)
 {
         char path[PATH_SIZE];

@@ -8,7 +8,8 @@
 
 #include "daemon/core/core.h"
 
-/* Reads the times that an earlier haven-core has saved. The state machine must exist. */
+/* Reads the groups' measured start and stop durations that an earlier haven-core has saved. The cluster state
+ * machine must already be initialized. */
 void core_restart_times_load(struct core *core);
-/* Saves the times if they have changed. Called in each turn. */
+/* Saves the groups' measured start and stop durations if they have changed. Called after every event. */
 void core_restart_times_update(struct core *core);

@@ -22,13 +22,13 @@
 struct run_commands {
         struct core *core;
         uv_timer_t timer;
-        int fd; /* -1 if the file could not be opened */
-        /* the previous file after it was deleted, kept open because commands may still have locks on it;
-         * otherwise -1 */
+        int fd; /* the file that each `haven run` locks; -1 if it could not be opened */
+        /* If the lock file was deleted and recreated, the descriptor of the old file; otherwise -1. It stays
+         * open because `haven run` processes may still hold locks on it. */
         int unlinked_fd;
         size_t count;
-        /* IDs of the groups whose stop is waiting for commands; IDs are used because a reload can change
-         * indices */
+        /* The groups that will be stopped when their `haven run` programs have exited. IDs are stored because
+         * a reload can change the indices. */
         uint32_t stopping[GROUPS_MAX];
 };
 
@@ -117,7 +117,8 @@ static void stop_group_now(struct core *core, int group)
         engine_stop_group(core->engine, group);
 }
 
-/* Returns whether the stop must wait for a command. It never waits beyond the end of the lease. */
+/* Returns whether stopping the group must wait for a program that `haven run` has started. The result is
+ * always false once this node's lease has expired. */
 static bool must_wait_for_commands(struct core *core, uint32_t group)
 {
         return has_running_commands(core->runs, group) &&

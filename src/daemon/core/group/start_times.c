@@ -17,7 +17,8 @@
 #define LINE_FORMAT "%08" PRIx32 " %" PRId64 "\n"
 #define LINE_SIZE   32
 
-/* Saves the start times. The file is not synced, because it is irrelevant after a power failure. */
+/* Saves the groups' start times in the run directory. There is no fsync(), because the file is not needed
+ * after a power failure. */
 static void save_start_times(const struct core *core)
 {
         char path[PATH_SIZE];

@@ -1,17 +1,18 @@
-/* Shares the results of the health checks of nodes and groups, so that every node can show all of them. The
- * records are for display only. A record is written only when a result changes, and is valid only while its
- * author is online and has not restarted. */
+/* Shares the results of the health checks of nodes and groups, so that every node can show all of them. Each
+ * result is a record in the replicated alert state, and is used only for display. A record is written only
+ * when a result changes. It is valid only while the node that wrote it is online and has not restarted. */
 #include "daemon/core/monitoring/watch.h"
 
 #include "api/view_json.h"
 #include "base/text.h"
 #include "monitor/watch/check_record.h"
 
-#define RECORDS_MAX 1024 /* limit for the whole cluster, so that space remains for alerts */
+#define RECORDS_MAX 1024 /* cluster-wide limit on shared check results, to leave room for alert records */
 
-/* Returns the key of a check's record. `g` is NULL for a check of the node itself. Each incarnation has its
- * own keys, because the logical clock can repeat a value after a restart, and the other nodes would then keep
- * the old record. */
+/* Returns the key of a check's result in the replicated alert state. `g` is NULL for a check of the node
+ * itself. The key changes whenever haven-core restarts on that node. This is necessary because the logical
+ * clock that orders the records can repeat a value after a restart, so the other nodes would ignore a new
+ * record with the old key. */
 static uint64_t check_record_key(const struct monitoring *w, int node, const struct config_group *g,
                                  const struct config_check *check)
 {
@@ -33,8 +34,8 @@ static bool read_current_record(const struct monitoring *w, int node, uint64_t k
                ret_record->core == now.core;
 }
 
-/* Updates the check's record if the result has changed. Returns false if the check has no result on this
- * node, or if the record cannot be stored. */
+/* Updates the check's record in the replicated alert state if the result has changed. Returns false if the
+ * check has no result on this node, or if the record cannot be stored. */
 static bool publish_check_result(struct monitoring *w, uint64_t key, const struct config_check *check)
 {
         const struct core *core = w->core;
@@ -60,8 +61,8 @@ static bool publish_check_result(struct monitoring *w, uint64_t key, const struc
                                   .up = up,
                                   .reason = (uint8_t)result.reason,
                                   .since_us = wall_us - span_between(result.since, instant_now()).us};
-        /* Omit the text of a success. It contains a response time or a reading, which would soon be
-         * outdated. */
+        /* Do not replicate the message of a successful check. It contains a response time or another
+         * measurement, which would soon be outdated. */
         text_copy(r.text, sizeof(r.text), up ? "" : text);
         return alert_state_put(w->alert_state, key, ALERT_RECORD_CHECK_RESULT, bytes,
                                check_record_encode(&r, bytes), (uint32_t)(wall_us / 1000000)) == 0;

@@ -10,9 +10,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* How long a problem must be absent from the list before its end is announced. The delay is needed because a
- * restarted node takes time to find its problems again. The delay for warnings is longer, because a warning
- * does not reappear in the list until it has been confirmed again. */
+/* How long a problem must be absent from the problem list before it is announced as resolved. The delay is
+ * needed because a restarted node takes time to detect its problems again. The delay for warnings is longer,
+ * because a warning must persist for a while before it is listed again. */
 #define CLEAR_DELAY         span_s(5)
 #define WARNING_CLEAR_DELAY span_s(40)
 
@@ -72,8 +72,8 @@ static void record_event(struct monitoring *w, const struct problem *p, enum rea
         file_saver_mark_dirty(w->saver);
 }
 
-/* Returns whether the message can omit where the problem is (the text from problem_format_subject()), because
- * the event's subject and the problem's cause already name the object and the node. */
+/* Returns whether the problem's `cause` text already names the affected object and node. The event message
+ * can then omit the location that problem_format_subject() would add. */
 static bool cause_includes_location(const struct problem *p)
 {
         const char *subject = get_problem_subject(p), *name = strchr(p->object, ' ');
@@ -83,7 +83,8 @@ static bool cause_includes_location(const struct problem *p)
                p->cause[n] == ' ' && strstr(p->cause, p->node);
 }
 
-/* Announces a confirmed problem once, and again if it becomes more severe. */
+/* Logs an event and raises an alert for a confirmed problem. Does nothing if the problem was already
+ * announced with the same or a higher severity. */
 static void announce_problem(struct monitoring *w, const struct problem *p)
 {
         char place[PROBLEM_SUBJECT_SIZE], brief[TITLE_SIZE + PROBLEM_TEXT_SIZE];
@@ -94,7 +95,8 @@ static void announce_problem(struct monitoring *w, const struct problem *p)
             known.severity >= p->severity)
                 return;
         if (write_record(w, *p) < 0)
-                /* Do not announce a problem that could not be recorded. It is tried again in a second. */
+                /* Without a record, the problem would be announced again on every call. Skip it; the next
+                 * attempt is in a second. */
                 return;
         bool named = cause_includes_location(p);
         text_format(brief, sizeof(brief), "%s (%s)%s%s: %s", p->code, problem_severity_name(p->severity),
@@ -127,9 +129,9 @@ static bool is_offline(const struct core *core, const char *name, instant now)
         return false;
 }
 
-/* Returns whether the announced problem `p` might still exist. That is the case if it is in the list. It is
- * also the case if the list is incomplete for the problem's node: the node is offline, its report or a check
- * result is missing, or it has unconfirmed problems. */
+/* Returns whether the announced problem `p` might still exist. That is the case if it is in the current
+ * problem list. It is also the case if too little is known about the problem's node: the node is offline, its
+ * problem report or a check result is missing, or it has problems that are not confirmed yet. */
 static bool may_still_exist(const struct core *core, const struct problem *p, instant now)
 {
         const struct problem_list *list = core_problems_get_list(core);
@@ -146,8 +148,8 @@ static bool may_still_exist(const struct core *core, const struct problem *p, in
         return is_offline(core, p->node, now);
 }
 
-/* Announces the end of each problem that has been absent for long enough. Adds those that have been absent
- * for a shorter time to `absent`. */
+/* Announces as resolved each problem that has been missing from the problem list for long enough. Problems
+ * that have been missing for a shorter time are added to `absent`. */
 static void announce_cleared_problems(struct monitoring *w, instant now, struct problem_list *absent)
 {
         const struct alert_record *r;
@@ -165,7 +167,8 @@ static void announce_cleared_problems(struct monitoring *w, instant now, struct 
                         continue;
                 }
                 p.since_us = since.us;
-                /* If memory runs out, the problem's absence is simply timed from the start again. */
+                /* Running out of memory is harmless: it only restarts the delay before this problem is
+                 * announced as resolved. */
                 (void)problem_list_append(absent, &p);
         }
 }

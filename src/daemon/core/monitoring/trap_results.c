@@ -19,8 +19,9 @@ static bool read_trap_record(const struct monitoring *w, const char *name, struc
         return r && trap_record_decode(r->bytes, r->size, ret_history) == 0;
 }
 
-/* Returns whether both records describe the same trap. The times may differ slightly, because they are
- * computed from two clocks that are not read at the same moment. */
+/* Returns whether both records describe the same trap (a check result sent by an outside program). The
+ * timestamps may differ slightly, because each is converted to wall clock time from two clocks that are not
+ * read at the same moment. */
 static bool is_same_trap(const struct trap_record *a, const struct trap_record *b)
 {
         int64_t apart = a->wall_us - b->wall_us;

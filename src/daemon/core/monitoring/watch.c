@@ -14,8 +14,8 @@
 
 #define TICK_MS             1000
 #define EVALUATION_DELAY_MS 5
-#define NO_LEADER_TIMEOUT                                                                                    \
-        span_s(10) /* After this long without a leader, a node delivers its alerts itself. */
+/* After this long without a leader, a node delivers its alerts itself. */
+#define NO_LEADER_TIMEOUT span_s(10)
 /* A new leader waits at least this long before it delivers alerts, so that it can learn which ones the
  * previous leader has delivered. */
 #define HANDOVER_DELAY_MIN span_s(1)
@@ -65,9 +65,10 @@ static int compare_ids(const void *a, const void *b)
         return x->watched != y->watched ? (x->watched < y->watched ? -1 : 1) : x->check - y->check;
 }
 
-/* Builds the tables of check IDs and record keys. The ID of a check is a hash of the names of its watch,
- * service, host and check. It thus stays the same after a reload or a restart of haven-core, so that the
- * check's saved result is found again. If two hashes collide, one check gets the next free ID. */
+/* Builds `w->id` (the check IDs) and `w->key` (each monitored service's key in the replicated alert state).
+ * The ID of a check is a hash of the names of its watch, service, host and check. It thus stays the same
+ * after a reload or a restart of haven-core, so that the check's saved result is found again. If two hashes
+ * collide, one check gets the next free ID. */
 static int build_check_ids(struct monitoring *w)
 {
         const struct config *c = w->core->config;
@@ -170,9 +171,9 @@ static void expire_suppressions(struct monitoring *w)
         }
 }
 
-/* On the leader, writes the remaining time of each silence to the replicated alert state once a minute. Only
- * the leader's clock decides when a silence ends. A node that joins later or becomes the leader continues
- * from the recorded value. */
+/* On the leader, writes the remaining time of each alert silence (`haven silence`) to the replicated alert
+ * state once a minute. Only the leader's clock decides when a silence ends. A node that joins later or
+ * becomes the leader continues from the recorded value. */
 static void update_silence_times(struct monitoring *w, instant now)
 {
         bool any = false;
@@ -198,7 +199,8 @@ static void on_evaluation_timer(uv_timer_t *timer)
         struct monitoring *w = timer->data;
         struct watch_time time = monitoring_now();
 
-        monitoring_publish_changed_services(w); /* Publish a failure before any notification about it. */
+        /* Replicate a service's failure to the other nodes before queuing a notification about it. */
+        monitoring_publish_changed_services(w);
         instant next = watches_send_due_notifications(w->watches, &time, on_notification, w);
         monitoring_publish_changed_services(w);
         expire_suppressions(w);

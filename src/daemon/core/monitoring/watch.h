@@ -11,7 +11,7 @@
 #include "monitor/watch/alert_state.h"
 #include "monitor/watch/watch.h"
 
-#define WATCH_CHECK_ID_FLAG 0x80000000U /* set in the ID of every check that belongs to a watch */
+#define WATCH_CHECK_ID_FLAG 0x80000000U /* set in the ID of every check of a monitored service */
 
 /* Maps the ID of a check to the watched service that it belongs to. */
 struct watch_check_id {
@@ -36,19 +36,19 @@ struct monitoring {
         uint64_t *key;             /* for each watched service, the key of its record in `alert_state` */
         instant leader_since;      /* INSTANT_NEVER unless this node is the leader and has a lease */
         instant leader_seen;
-        instant silences_updated; /* when this node last rewrote the remaining time of silences */
+        instant silences_updated; /* when this node last rewrote the remaining time of alert silences */
         /* Offset of the wall clock from instant_now(), used to detect a step of the wall clock; 0 if not
          * measured yet. */
         int64_t wall_offset_us;
         struct problem_list
-                /* Problems that were announced and have since disappeared, but not for long enough to
-                 * announce their end. In these entries, `since_us` is the instant at which the problem
-                 * disappeared. */
+                /* Announced problems that have disappeared, but too recently to be announced as resolved. In
+                 * these entries, `since_us` is the time at which the problem disappeared. */
                 absent;
 };
 
 struct watch_time monitoring_now(void);
-/* Schedules an evaluation of the notifications after a change. */
+/* Starts a short timer after which any due notifications are sent. Call this when the state of a monitored
+ * service or an alert suppression has changed. */
 void monitoring_schedule_evaluation(struct monitoring *w);
 /* Schedules a write of the replicated alert state to disk. This function and the next four are defined in
  * watch_state.c. */
@@ -58,24 +58,25 @@ void monitoring_schedule_save(struct monitoring *w);
 void monitoring_load_alert_state(struct monitoring *w, const char *path);
 /* Writes the changed states of the services that this node checks to the replicated alert state. */
 void monitoring_publish_changed_services(struct monitoring *w);
-/* Sets a mark (an acknowledgment, a silence or a disabled check) for all nodes. Returns 0 or a negative
- * errno. */
+/* Adds an alert suppression (an acknowledgment, a silence or a disabled check), and replicates it to all
+ * nodes. Returns 0 or a negative errno. */
 int monitoring_add_suppression(struct monitoring *w, const struct watch_suppression *mark);
-/* Removes a mark for all nodes. */
+/* Removes an alert suppression (an acknowledgment, a silence or a disabled check) on all nodes. */
 void monitoring_remove_suppression(struct monitoring *w, enum watch_suppression_type kind, const char *about);
 /* Records the last trap that a `trap` check has received, in the replicated alert state. A trap is a result
  * that an outside program sends to haven. This function and the next two are defined in trap_results.c. */
 void monitoring_record_trap(struct monitoring *w, const struct watch_check_id *k,
                             const struct check_result *result);
-/* Passes the recorded trap to a check that is starting on this node. */
+/* Initializes a `trap` check that is starting on this node with the last result that an outside program sent
+ * for it, possibly to another node. */
 void monitoring_restore_trap(struct monitoring *w, const struct watch_check_id *k);
-/* Erases the recorded traps of checks that are no longer configured. */
+/* Erases the saved results of `trap` checks that are no longer configured from the replicated alert state. */
 void monitoring_prune_traps(struct monitoring *w);
 /* Records events and queues alerts for the changes in the list of problems. Called once a second. Defined in
  * problem_alerts.c. */
 void monitoring_announce_problems(struct monitoring *w, enum alert_queue_role role);
-/* Shares the results of this node's checks and of its groups' checks. Called once a second. Defined in
- * check_results.c. */
+/* Replicates the results of the node and group health checks that run on this node, so that other nodes can
+ * display them. Called once a second. Defined in check_results.c. */
 void monitoring_publish_checks(struct monitoring *w);
 /* Returns the results of the checks that run on other nodes, as a new JSON array. */
 json_t *monitoring_remote_checks_json(const struct monitoring *w);
@@ -85,5 +86,6 @@ struct watch_summary {
         char node[NAME_SIZE];
         uint16_t up, down, unknown;
 };
-/* Returns false if no node has reported a summary of the watch. */
+/* Gets the numbers of services in a `watch` section that are up, down and unknown. Returns false if no node
+ * has reported these numbers. */
 bool monitoring_get_watch_summary(const struct monitoring *w, int watch, struct watch_summary *ret_summary);

@@ -137,8 +137,8 @@ void monitoring_remove_suppression(struct monitoring *w, enum watch_suppression_
         monitoring_schedule_evaluation(w);
 }
 
-/* Applies a record that sets or removes a mark (an acknowledgment, a silence or a disabled check). `ago` is
- * the time since the record was written. */
+/* Applies a record that adds or removes an alert suppression (an acknowledgment, a silence or a disabled
+ * check). `ago` is the time since the record was written. */
 static void apply_suppression_record(struct monitoring *w, const struct alert_record *r, span ago)
 {
         struct watch_time time = monitoring_now();
@@ -168,8 +168,9 @@ static void apply_service_record(struct monitoring *w, const struct alert_record
                 watch_reset_target(w->watches, (size_t)i, &time);
         if (i == -EBUSY)
                 i = find_service_by_key(w, r->key);
-        /* If this node runs the watch, the record is from another node that believed that it ran the watch
-         * too. This node's results are newer, so publish them again to replace that record. */
+        /* If this node checks the service itself, the record comes from another node that also believed it
+         * was responsible for the checks. This node's results are newer, so publish them again to replace
+         * that record. */
         if (i >= 0 && watches_is_run_locally(w->watches, watches_get_target(w->watches, (size_t)i)->watch))
                 watches_mark_changed(w->watches, (size_t)i);
 }

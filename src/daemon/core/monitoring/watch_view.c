@@ -1,5 +1,5 @@
-/* The operator's interface to watches: their part of the status, the list for `haven checks`, and the
- * commands that acknowledge failures and suppress alerts. */
+/* The operator's interface to service monitoring (`watch` sections): its part of the status, the list for
+ * `haven checks`, and the commands that acknowledge failures and suppress alerts. */
 #include "daemon/core/monitoring/watch.h"
 
 #include "api/view_json.h"
@@ -18,8 +18,9 @@ static const char *const suppression_names[] = {[SUPPRESSION_ACKNOWLEDGED] = "ac
                                                 [SUPPRESSION_SILENCED] = "silenced",
                                                 [SUPPRESSION_DISABLED] = "disabled"};
 
-/* Returns whether `t` ranks before `than`: down comes before unknown, and then the oldest failure comes
- * first. */
+/* Returns whether the failure of the monitored service `t` is more severe than that of `than`. A service that
+ * is down outranks one that cannot be checked. If the states are equal, the older failure is the more
+ * severe. */
 static bool is_more_severe(const struct watch_target *t, const struct watch_target *than)
 {
         return t->state != than->state ? t->state == WATCH_TARGET_DOWN
@@ -79,7 +80,7 @@ void core_watch_view(const struct core *core, struct view *v)
         v->alerts_waiting = (int)queue.waiting;
         int64_t old = queue.oldest_wall_us ? monitoring_now().wall_us - queue.oldest_wall_us : 0;
         if (old < 10000000 && queue.trouble[0] == '\0' && queue.dropped == 0)
-                return; /* Delivery is working normally. */
+                return; /* Alert delivery is working normally, so the status needs no text about it. */
         text_format(v->alerts_text, sizeof(v->alerts_text), "%zu pending (oldest %s)%s%s%s", queue.waiting,
                     duration_format(span_us(old), age), queue.trouble[0] ? "; " : "", queue.trouble,
                     queue.dropped ? "; some alerts were dropped, see the log" : "");
@@ -103,7 +104,7 @@ static const char *suppression_reason(const struct monitoring *w, const struct w
         return t->blocked ? "behind a failure" : t->flapping ? "flapping" : "";
 }
 
-/* Counts, for each watch, the services whose check is known to be unable to run
+/* Counts, for each `watch` section, the monitored services whose check cannot be run
  * (WATCH_TARGET_UNCHECKABLE). */
 static void count_uncheckable_services(const struct monitoring *w, int count[static WATCHES_MAX])
 {
@@ -131,9 +132,9 @@ static enum watch_target_state infer_service_state(const struct monitoring *w, c
                        : WATCH_TARGET_UNKNOWN;
 }
 
-/* Returns whether this node's text and age for the service are current. They are if this node runs the watch.
- * Otherwise they are current only for a failing service, because only failures are sent to other nodes in
- * detail. */
+/* Returns whether this node has the latest check message and the time of the last state change of a monitored
+ * service. It does if it runs the checks itself. Otherwise it does only while the service is failing, because
+ * only failures are replicated in detail. */
 static bool has_current_details(const struct monitoring *w, const struct watch_target *t)
 {
         return watches_is_run_locally(w->watches, t->watch) || watch_target_is_failing(t);

@@ -19,16 +19,18 @@
 #define MISSES_TO_CONFIRM  5
 #define REPLIES_TO_RECOVER 3
 
-/* This node counts as cut off when it has collected ISOLATION_SCORE_THRESHOLD points against one other node.
- * Each probe of the gateway that fails here, while that node seems to reach the gateway, adds one of the
- * amounts below. Probes are one second apart. ISOLATION_SCORE_LINK_UP is the normal amount. */
+/* This node counts as cut off from the gateway when its isolation score reaches this threshold. A separate
+ * score is kept for each other node. The gateway is probed once a second. Each probe that fails here, while
+ * the other node seems to reach the gateway, adds one of the amounts below; ISOLATION_SCORE_LINK_UP is the
+ * normal amount. */
 #define ISOLATION_SCORE_THRESHOLD 16
 #define ISOLATION_SCORE_LINK_UP   1
-/* Points per probe if the other node's heartbeats do not arrive on the interface either. */
+/* Added to the isolation score for a failed gateway probe if the other node's heartbeats do not arrive on
+ * that interface either. */
 #define ISOLATION_SCORE_LINK_DOWN 4
-/* Points per probe if the gateway has never replied to this node, and no group that uses the gateway runs
- * here. No group has to move in that case, and a quick decision keeps groups from failing back to this
- * node. */
+/* Added to the isolation score for a failed probe if the gateway has never replied to this node, and no group
+ * that uses the gateway runs here. The amount is high because declaring this node isolated then moves no
+ * group, and doing so early keeps groups from failing back to it. */
 #define ISOLATION_SCORE_NEW_GATEWAY 8
 
 #define INTERFACE_FAULTS_MAX 32
@@ -84,9 +86,9 @@ static bool is_online(const struct core *core, int node, instant now)
         return cluster_node_state(core->cluster, (uint8_t)node, now, text, sizeof(text)) != NODE_OFFLINE;
 }
 
-/* Returns a copy of `to` for reporting a fault of `object` that affects the groups in the bit mask `groups`.
- * If exactly one group is affected, the problem names it. A fault that affects several groups is reported
- * once, without a group. */
+/* Returns a copy of the problem sink `to` for reporting a fault of `object` that affects the groups in the
+ * bit mask `groups`. If exactly one group is affected, the problem names it. A fault that affects several
+ * groups is reported once, without a group. */
 static struct problem_sink problem_sink_for_groups(const struct core *core, const struct problem_sink *to,
                                                    uint64_t groups, const char *object)
 {
@@ -98,9 +100,9 @@ static struct problem_sink problem_sink_for_groups(const struct core *core, cons
         return about;
 }
 
-/* Returns whether a problem that affects `groups` may be marked with `disqualifies`, which keeps groups away
- * from this node. The mark applies either to the one group that the problem names or to all groups of the
- * node. For any other set of groups, it would also keep away groups that are not affected. */
+/* Returns whether a problem that affects `groups` may have its `disqualifies` flag set, which makes this node
+ * ineligible. The flag can apply only to a single group or to all groups of the node. For any other set of
+ * groups, it would also exclude groups that are not affected. */
 static bool can_disqualify(const struct core *core, uint64_t groups)
 {
         return __builtin_popcountll(groups) == 1 || groups == node_group_mask(core, core->self);
@@ -213,9 +215,9 @@ static void assign_address_roles(struct core *core, int group, instant now, stru
                 if (peer)
                         role.peer = *peer;
                 else if (holder == HOLDER_PEER)
-                        /* This node does not know the active node's address on this network, so it cannot
-                         * tell that node's replies from those of another host. Only the active node then
-                         * checks the virtual IP. */
+                        /* This node does not know the active node's own address on this network. It therefore
+                         * cannot tell whether a reply for the virtual IP comes from the active node or from a
+                         * conflicting host, and leaves that check to the active node. */
                         role.holder = HOLDER_UNKNOWN;
                 address_set_role(a, &role);
                 if (bit && !address_has_carrier(a))
@@ -238,9 +240,9 @@ static bool node_reports_problem(const struct core *core, int node, const char *
         return false;
 }
 
-/* Returns whether the absence of a gateway problem in the report of `node` proves nothing. That is the case
- * if its report is missing, or if it has no usable interface or no gateway for `groups`, so that it cannot be
- * probing the gateway. */
+/* Returns whether `node` might be unable to reach the gateway even though it reports no such problem. That is
+ * the case if its problem report is missing. It is also the case if the node has no usable interface or no
+ * gateway for `groups`, because it is then not probing the gateway at all. */
 static bool is_report_inconclusive(const struct core *core, int node, uint64_t groups)
 {
         const struct problem_list *list = core_problems_get_list(core);

@@ -37,8 +37,8 @@ static const struct problem_type arbiter_unwritable = {
         .remedy = "make the arbiter's storage writable, and free space on it",
 };
 
-/* `delay_s` is long so that a newly installed arbiter is not reported. Such an arbiter has no state either,
- * until the leader admits it after one failure timeout. */
+/* `delay_s` is long so that a newly installed arbiter is not reported as having lost its state. A new arbiter
+ * also has no state at first, until the leader initializes it after one failure timeout. */
 static const struct problem_type arbiter_state_lost = {
         .code = "arbiter-state-lost",
         .severity = SEVERITY_REDUNDANCY_LOST,

@@ -71,8 +71,9 @@ static void check_fence_devices(struct core *core, const struct problem_sink *to
         struct fence_prober_input view = {.config = core->config};
         char text[CLUSTER_TEXT_SIZE];
 
-        /* Do not test the devices until this node's index is final. The test of a poison pill device writes
-         * to the disk slot with that index, which might still belong to another node. */
+        /* Do not test the fence devices until the cluster has confirmed this node's index. The test of a
+         * poison pill device writes to the disk slot with that index, which until then might belong to
+         * another node. */
         if (!core_is_node_index_final(core))
                 return;
         for (uint8_t i = 0; core->config->fence_count && i < (uint8_t)core->config->node_count; i++) {

@@ -131,8 +131,8 @@ static struct problem *raise_group_state_problem(const struct core *core, int gr
                                                                                   : &group_not_running;
         struct problem *p;
 
-        /* A reason that begins with "failed on" already names the state, so the state is not repeated. Its
-         * text after the semicolon is advice, and is left out because the problem has its own remedy. */
+        /* The reason can have the form "failed on NODE; ADVICE". In that case, do not repeat the word
+         * "failed", and drop the advice, because the problem has its own remedy. */
         if (failed && strncmp(reason->text, "failed on ", strlen("failed on ")) == 0)
                 p = problem_raise(to, type, "%s has %.*s", to->group, (int)strcspn(reason->text, ";"),
                                   reason->text);
@@ -155,8 +155,9 @@ static struct problem *raise_group_state_problem(const struct core *core, int gr
         return p;
 }
 
-/* Raises a problem for each node that should run the `everywhere` group but does not. Nodes on which the
- * group has failed are left to examine_failure_records(). */
+/* Examines a group that runs on all its nodes (`everywhere`), and raises a problem for each node on which it
+ * should run but does not. Nodes on which the group has failed are reported by examine_failure_records()
+ * instead. */
 static void examine_everywhere_group(const struct core *core, int group, const struct state_reason *overall,
                                      const struct problem_sink *to)
 {
@@ -217,8 +218,8 @@ static void examine_failure_records(const struct core *core, int group, uint64_t
         }
 }
 
-/* Raises a problem if this node's asynchronous replica is outdated. Only the replica's own node knows its
- * lag. */
+/* Raises a problem if this node's asynchronous replica is not replicating or lags too much. Only the
+ * replica's own node knows its lag. */
 static void examine_async_replica(const struct core *core, int group, const struct problem_sink *to)
 {
         const struct replica_view *own = engine_get_replica_view(core->engine, group);
@@ -278,7 +279,8 @@ static void examine_replicas(const struct core *core, int group, uint8_t primary
         }
 }
 
-/* Raises the problems that follow from the group's state in the cluster. `to` names the group and no node. */
+/* Raises the problems that follow from the group's cluster-wide state, such as failed, blocked or not
+ * running. The caller must set `to->group` and leave `to->node` empty. */
 static void examine_group_state(const struct core *core, int group, const struct problem_sink *to)
 {
         const struct cluster_group *g = &core->settings->group[group];
@@ -291,7 +293,8 @@ static void examine_group_state(const struct core *core, int group, const struct
         if (reason.code == CODE_IN_MAINTENANCE)
                 return; /* The group is not expected to run, and its maintenance is listed separately. */
         if (state == GROUP_UNKNOWN)
-                return; /* The problem node-detached covers the group. */
+                /* The group's node is detached, which is already reported as the problem node-detached. */
+                return;
         if (g->everywhere)
                 examine_everywhere_group(core, group, &reason, to);
         else if (!cluster_has_lease(core->cluster, to->now))

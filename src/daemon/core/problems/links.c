@@ -9,9 +9,9 @@
 #include <string.h>
 
 /* Estimate of how many bytes a failover can add to the encoded replicated state, for each group and for each
- * node. The links are tested with packets that have room for this growth. A group's entry can gain a former
- * owner that might still run it, the source node of a move, a failure record and a sealed (ended) epoch. A
- * node's entry can gain its fencing state. */
+ * node. The heartbeat links are tested with packets that are large enough for this growth. A group's entry
+ * can gain a former owner that might still run it, the source node of a move, a failure record and an epoch
+ * that has ended. A node's entry can gain its fencing state. */
 #define EXTRA_BYTES_PER_GROUP 51
 #define EXTRA_BYTES_PER_NODE  14
 
@@ -80,8 +80,9 @@ static uint64_t link_down_history[NODES_MAX][LINKS_MAX];
 static instant next_sample;
 
 /* Returns how many bytes a link must be able to carry in addition to an ordinary heartbeat. A heartbeat can
- * also contain the replicated state and one extra message (a post). The result is the larger of the two sizes
- * and not their sum, because each is sent again if it is lost, and can then arrive without the other. */
+ * also contain the replicated state and one piggybacked message. The result is the larger of these two sizes,
+ * not their sum. That is enough because each is retransmitted if it is lost, and can then travel without the
+ * other. */
 static size_t max_extra_payload_size(const struct core *core)
 {
         /* Static because it is large; only the event loop uses it. */

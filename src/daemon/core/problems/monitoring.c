@@ -23,8 +23,8 @@ struct failure_summary {
         int count;
 };
 
-/* Returns whether the failure must be left out of the list of problems. That is the case if an operator has
- * acknowledged, silenced or disabled it, or if it results from a failed dependency. */
+/* Returns whether a monitored service's failure must be left out of the list of problems. That is the case if
+ * an operator has acknowledged, silenced or disabled it, or if it results from a failed dependency. */
 static bool is_suppressed(const struct monitoring *w, const struct watch_target *t, instant now)
 {
         return t->blocked || watches_find_suppression(w->watches, t, SUPPRESSION_ACKNOWLEDGED, now) ||

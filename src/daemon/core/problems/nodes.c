@@ -73,7 +73,8 @@ static void raise_node_offline(const struct core *core, int node, struct state_r
 {
         core_mismatch_explain(core, node, to->now, reason);
         const char *advice = strstr(reason->text, "; ");
-        /* These reasons end with advice of their own, which replaces the general remedy. */
+        /* The texts of these reasons have the form "CAUSE; ADVICE". Use that advice instead of the problem's
+         * default remedy. */
         if (advice && (reason->code == CODE_KEY_MISMATCH || reason->code == CODE_CLUSTER_MISMATCH ||
                        reason->code == CODE_NODE_ONE_WAY)) {
                 struct problem *p = problem_raise(to, &node_offline, "%s is offline: %.*s", to->node,
@@ -208,8 +209,8 @@ static void examine_own_checks(const struct core *core, const struct problem_sin
         }
 }
 
-/* Raises a problem if the quorum is lost or has no spare vote, or if this node has no lease. `to` is set up
- * for problems of the whole cluster. `online` is the number of online nodes, including this one. */
+/* Raises a problem if the quorum is lost, if one more lost vote would end it, or if this node has no lease.
+ * `to` must name the cluster and no node. `online` is the number of online nodes, including this one. */
 static void examine_quorum(const struct core *core, int online, const struct problem_sink *to)
 {
         const char *self = core->config->node[core->self].name;
@@ -221,8 +222,8 @@ static void examine_quorum(const struct core *core, int online, const struct pro
         own.node = self;
         quorum_status_text(&s, text, sizeof(text));
         if (cluster_has_lease(core->cluster, to->now)) {
-                /* Report a quorum without a spare vote only if several nodes are online. With a single node
-                 * left, that fact is obvious. */
+                /* Warn that the quorum cannot survive another failure only if several nodes are online. With
+                 * a single node left, that is obvious. */
                 if (code != CODE_QUORUM_REDUNDANT && online > 1)
                         set_quorum_remedy(problem_raise(to, &quorum_at_risk, "%s", text), &s);
         } else if (code == CODE_NO_QUORUM || code == CODE_QUORUM_READ_ONLY) {

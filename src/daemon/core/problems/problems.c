@@ -14,8 +14,8 @@
 #include <stdlib.h>
 
 #define COLLECT_INTERVAL span_s(1)
-/* Age at which another node's report is discarded. If 20 heartbeat intervals are longer, that time is used
- * instead. */
+/* Age at which another node's problem report is discarded. If 20 heartbeat intervals are longer, that time is
+ * used instead. */
 #define REPORT_MAX_AGE span_s(20)
 
 _Static_assert(NODES_MAX <= PROBLEM_PEERS_MAX && NAME_SIZE <= PROBLEM_NAME_SIZE,
@@ -25,12 +25,13 @@ struct problem_collector {
         struct problem_table *table;
         struct problem_exchange *exchange;
         struct problem_list own, cluster;
-        /* each node's incarnation at the last collection, to detect that its haven-core has restarted */
+        /* Each node's incarnation when the problems were last collected. A change means that its haven-core
+         * has restarted. */
         struct incarnation incarnation[NODES_MAX];
         struct eligibility_state eligibility;
         instant due;
         uint32_t recheck;
-        bool incomplete; /* memory ran out in the last collection */
+        bool incomplete; /* memory ran out while the problems were last collected */
 };
 
 static const struct problem_type report_missing = {
@@ -85,8 +86,8 @@ static const struct problem_list *get_node_report(const struct core *core, int n
         return problem_exchange_peer_report(core->problems->exchange, node, now, max_age);
 }
 
-/* Discards the report of each node that is offline or whose haven-core has restarted. Raises a problem for
- * each online node that has no report. */
+/* Discards the problem report of each node that is offline or whose haven-core has restarted. Raises a
+ * problem for each online node that has no report. */
 static void check_peer_reports(struct core *core, const struct problem_sink *to)
 {
         struct problem_collector *p = core->problems;
@@ -155,8 +156,8 @@ static void collect_problems(struct core *core)
                                         .wall_us = instant_wall_clock_us(),
                                         .recheck_generation = p->recheck};
 
-        /* Block further collections. A probe can complete immediately and cause an event, which would
-         * otherwise call this function recursively. */
+        /* Prevent recursion. A readiness probe can complete immediately and dispatch an event, and handling
+         * that event would call this function again. */
         p->due = INSTANT_NEVER;
         text_format(object, sizeof(object), "node %s", to.node);
         check_peer_reports(core, &to);
@@ -176,7 +177,8 @@ void core_problems_update(struct core *core)
                 return;
         if (instant_reached(instant_now(), core->problems->due))
                 collect_problems(core);
-        /* `due` is INSTANT_NEVER during a collection or a reload, when the list must not be used. */
+        /* Skip the eligibility update while problems are being collected or a reload is in progress, because
+         * the problem list must not be used then. In both cases `due` is INSTANT_NEVER. */
         if (core->problems->due.us != INSTANT_NEVER.us)
                 core_health_update(core);
 }

@@ -6,31 +6,34 @@
 #include "base/problem/list.h"
 #include "daemon/core/core.h"
 
-/* Creates the empty list. Returns 0 or -ENOMEM. */
+/* Creates the list of problems, which is initially empty. Returns 0 or -ENOMEM. */
 int core_problems_open(struct core *core);
 void core_problems_close(struct core *core);
-/* Collects this node's problems if a second has passed since the last collection. Called in each turn. */
+/* Collects this node's problems if a second has passed since the last collection. Called after every
+ * event. */
 void core_problems_update(struct core *core);
 /* These two functions pause and resume the collection of problems. A reload pauses it for as long as some
  * modules still use the previous configuration. */
 void core_problems_suspend(struct core *core);
 void core_problems_resume(struct core *core);
-/* Makes all readiness checks of this node run again immediately. */
+/* Makes this node's readiness checks (the self-tests that show whether it could take over) run again
+ * immediately. */
 void core_problems_recheck(struct core *core);
-/* Returns the cluster's list as of the last collection, sorted by problem_list_sort_by_priority(). The list
- * is valid until the next collection. */
+/* Returns the problems of all nodes, sorted by problem_list_sort_by_priority(). The list is valid until the
+ * problems are collected again, which normally happens once a second. */
 const struct problem_list *core_problems_get_list(const struct core *core);
-/* Copies the cluster's list and the resulting health into the view. This node's problems are collected again
- * first, unless an event is being handled, a reload is in progress, or this process is exiting. */
+/* Copies the cluster's list of problems and its overall health into the status `v`. This node's problems are
+ * collected again first, unless an event is being handled, a reload is in progress, or this process is
+ * exiting. */
 void core_problems_view(struct core *core, struct view *v);
 /* These functions write and read the problem reports that are attached to heartbeats. core_problems_write()
  * returns false if there is nothing to send. */
 bool core_problems_write(struct core *core, int node, struct writer *w);
 void core_problems_read(struct core *core, int node, struct reader *r);
 
-/* Each of these functions examines one area, and reports the problems that it finds to `to`
- * (base/problem/problem.h). All of them are called in every collection, with `to` set to this node and to no
- * group. They must not block and must not call core_dispatch_event(). */
+/* Each of these functions examines one area, and adds the problems that it finds to `to`
+ * (base/problem/problem.h). All of them are called each time the problem list is rebuilt, with `to->node` set
+ * to this node and `to->group` empty. They must not block and must not call core_dispatch_event(). */
 void core_monitoring_problems(struct core *core, const struct problem_sink *to);
 void core_web_problems(struct core *core, const struct problem_sink *to);
 void core_node_problems(const struct core *core, const struct problem_sink *to);

@@ -1,6 +1,7 @@
-/* Passes the state machine's requests to the configured arbiter (quorum tiebreaker). This file also
- * implements the weak arbiters `ping` and `none`, which decide whether this node may continue without the
- * nodes that it cannot reach (docs/rules.md, rules 20 and 25). Each strong arbiter has its own file. */
+/* Passes the cluster state machine's requests to the configured arbiter (quorum tiebreaker). This file also
+ * implements the arbiters `ping` and `none`, which decide locally whether this node may continue without the
+ * nodes that it cannot reach (safety rules 20 and 25 in docs/rules.md). They are called weak because both
+ * sides of a partition can get their vote. Each of the other arbiters has its own file. */
 #include "base/duration.h"
 #include "config/node_overrides.h"
 #include "daemon/core/quorum/arbiter_diagnosis.h"
@@ -41,8 +42,8 @@ static void deliver_weak_vote(struct core *core, bool yes, instant asked, const 
                               .type = CLUSTER_EV_ARBITER, .yes = yes, .requested_at = asked, .text = text});
 }
 
-/* Returns whether no interface with one of this node's addresses or virtual IPs has a carrier. Such a node
- * misses heartbeats because it is isolated itself, so it must not conclude that the other nodes have
+/* Returns whether the carrier is down on all interfaces that have this node's addresses or virtual IPs. Such
+ * a node misses heartbeats because it is isolated itself, so it must not conclude that the other nodes have
  * failed. */
 static bool is_isolated(const struct core *core)
 {

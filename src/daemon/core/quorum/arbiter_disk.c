@@ -72,10 +72,10 @@ void core_arbiter_disk_set_keys(struct core *core, const struct keyring *keys)
         sodium_memzero(&derived, sizeof(derived));
 }
 
-/* Each node writes to the disk slot that has its index. The index is final once the replicated state lists
- * this node under it; before that, the slot might belong to another node. A new cluster has no replicated
- * state yet. Its nodes take their indices from the configuration file, which is safe because all of them have
- * the same file. */
+/* On a shared disk, each node writes to the slot that has its node index. The index is final once the
+ * replicated state lists this node under it; before that, the slot might belong to another node. A new
+ * cluster has no replicated state yet. Its nodes take their indices from the configuration file, which is
+ * safe because all of them have the same file. */
 bool core_is_node_index_final(const struct core *core)
 {
         const struct document *d = cluster_document(core->cluster);
@@ -132,7 +132,7 @@ void core_arbiter_disk_request(struct core *core, const struct arbiter_request *
                                                                   .text = disk_arbiter_describe(
                                                                           core->disk, text, sizeof(text))});
         }
-        /* A reload may have changed the interval. */
+        /* A reload may have changed the heartbeat interval. */
         disk_arbiter_set_interval(core->disk, core->config->heartbeat);
         disk_arbiter_submit_request(core->disk, q);
 }

@@ -23,11 +23,11 @@
 /* Maximum number of compare-and-swap attempts for one request. An attempt fails if another node has changed
  * the key first. */
 #define CAS_ATTEMPTS_MAX 4
-/* Number of consecutive lease renewals that this node writes to etcd before it stops writing. It then moves
- * the value to a second etcd key, and renews the lease by only reading that key
- * (cluster/arbiter/cas_arbiter.h). Reaching this number normally takes a minute. The delay is for older
- * releases, which know only the first key: a node that restarts within that minute still finds the value
- * there. */
+/* Number of consecutive lease renewals that this node writes to etcd before it switches to read-only
+ * renewals. It then moves the arbiter's state to a second etcd key, and renews the lease by only reading that
+ * key (cluster/arbiter/cas_arbiter.h). Reaching this number normally takes a minute. The delay is for older
+ * releases of haven, which know only the first key: a node that restarts within that minute still finds the
+ * state there. */
 #define RENEWAL_WRITES_MAX 600
 /* Timeout in seconds of core_arbiter_etcd_can_vote(). haven-etcd makes two requests, and each gets half of
  * this time. */
@@ -222,15 +222,16 @@ static void evaluate_request(struct etcd_arbiter *w)
                 return;
         }
         if (w->tries++ == CAS_ATTEMPTS_MAX)
-                /* Give up without an answer. The state machine repeats the request within one heartbeat
-                 * interval. */
+                /* Other nodes keep changing the etcd key, so give up without an answer. The cluster state
+                 * machine repeats the request within one heartbeat interval. */
                 return;
         w->request.n = (uint32_t)n;
         w->request.revision = w->cas.revision;
         send_request(w, verdict == CAS_ACTION_SWAP_QUIET ? ETCD_SWAP_QUIET : ETCD_SWAP);
 }
 
-/* Records the result of a write, and schedules the next write test. `error` is "" after a success. */
+/* Records the result of a write to etcd, and schedules the next periodic test of whether etcd accepts writes.
+ * `error` is "" after a success. */
 static void record_write_result(struct etcd_arbiter *w, const char *error)
 {
         text_copy(w->write_error, sizeof(w->write_error), error);
@@ -360,7 +361,8 @@ void core_arbiter_etcd_close(struct core *core)
  * etcd is out of space, because etcd could then not store a vote. */
 bool core_arbiter_etcd_can_vote(struct core *core, char why[static ETCD_TEXT_SIZE])
 {
-        core->loop = uv_default_loop(); /* Required to start the child; this loop is never run. */
+        /* Starting haven-etcd requires an event loop, although the loop is never run. */
+        core->loop = uv_default_loop();
         int error = core_arbiter_etcd_open(core);
         struct etcd_arbiter *w = core->etcd;
 

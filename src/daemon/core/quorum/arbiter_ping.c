@@ -1,5 +1,6 @@
-/* The readiness check of the targets of `arbiter ping`. Each target has its own periodic probe. The arbiter
- * itself (arbiter.c) never waits for these probes, and never counts their results as a vote. */
+/* Periodically tests each target of `arbiter ping`, so that an unreachable target is reported before the
+ * arbiter is needed. The arbiter itself (arbiter.c) never waits for these probes, and never counts their
+ * results as a vote. */
 #include "daemon/core/quorum/arbiter_diagnosis.h"
 
 #include "base/duration.h"

@@ -56,24 +56,24 @@ struct witness_client {
         instant key_rejected; /* When a packet with an unknown key last arrived from the witness's address. */
 
         struct witness_request request; /* the latest request */
-        bool repeated; /* `request` was already repeated for a new incarnation of the witness */
+        bool repeated; /* `request` has already been resent once because the witness restarted */
         uint8_t document[DOCUMENT_BYTES_MAX];
         uint8_t body[PACKET_BODY_MAX], packet[PACKET_MAX], input[PACKET_MAX];
 };
 
 /* --- Sending requests --- */
 
-/* Binds the socket of the family to the VRF through which the witness is reached. This is repeated before
- * each request, because the network might be configured after haven has started. */
+/* Binds the IPv4 socket (`family` is 0) or the IPv6 socket (1) to the VRF through which the witness is
+ * reached. This is repeated before each request, because the network might be configured after haven has
+ * started. */
 static void bind_to_vrf(struct witness_client *w, int family, const struct ip *witness)
 {
         const struct ip *own = config_node_local_ip(&w->core->config->node[w->core->self]);
         uv_os_fd_t fd;
 
         if (w->open[family] && uv_fileno((uv_handle_t *)&w->udp[family], &fd) == 0)
-                vrf_bind(fd, vrf_for_destination(
-                                     witness,
-                                     own)); /* After a failure, the witness is reported as unreachable. */
+                /* An error is ignored here; the witness is then reported as unreachable. */
+                vrf_bind(fd, vrf_for_destination(witness, own));
 }
 
 static int send_packet(struct witness_client *w, size_t n)
@@ -188,10 +188,10 @@ static void handle_reply(struct witness_client *w, const struct witness_reply *a
         w->unanswered_since = INSTANT_LONG_AGO;
         if (a->retry && !w->repeated && a->seq == w->seq) {
                 w->repeated = true;
-                /* The flag `may_readmit` says that this node leads without the witness's vote, and therefore
-                 * allows a witness that has lost its state to vote again (rule 6). That was true when the
-                 * request was first sent, but might not be true any more, so the repeated request must not
-                 * claim it. */
+                /* Clear `may_readmit` before resending the request. The flag states that this node is the
+                 * leader without needing the witness's vote, which allows a witness that has lost its state
+                 * to vote again (safety rule 6). That was true when the request was first sent, but might not
+                 * be true now. */
                 w->request.may_readmit = false;
                 send_request(w);
                 return;
@@ -225,8 +225,8 @@ static void on_packet(uv_udp_t *udp, ssize_t n, const uv_buf_t *buffer, const st
         enum packet_result why =
                 cipher_decrypt(&w->cipher, (const uint8_t *)buffer->base, (size_t)n, w->body, &length);
         if (why == PACKET_ACCEPTED && length == 0)
-                /* An empty reply means that the witness has only the other one of this node's two keys. The
-                 * next request is encrypted with that key. */
+                /* During a key rotation this node has two keys. An empty reply means that the witness lacks
+                 * the key that the request used, so the next request uses the other key. */
                 return;
         if (why == PACKET_ACCEPTED)
                 why = witness_reply_decode(w->body, length, &a);

@@ -73,10 +73,9 @@ static void wake_supervisor(struct core *core)
                 eventfd_write(core->inherited.shared->wake_fd, 1);
 }
 
-/* Returns whether no group is being stopped or has failed to stop. The caller waits for this before it arms
- * the watchdog, so that everything that an earlier havend may have left running is stopped first. Opening the
- * watchdog device sends a keepalive. If that happened earlier, it would postpone a reset that other nodes
- * rely on to end those groups. */
+/* Returns true if no group on this node is still stopping or has failed to stop. The watchdog must not be
+ * armed before that, because opening its device sends a keepalive. If an earlier havend left groups running,
+ * the keepalive would postpone the reset on which other nodes rely to end those groups. */
 static bool are_all_stops_complete(const struct core *core)
 {
         const struct cluster_shared_state *p = cluster_get_shared_state(core->cluster);
@@ -152,9 +151,9 @@ void core_handle_stop_failure(struct core *core, int group)
 
         if (g->on_stop_failure != STOP_FAILURE_RESET)
                 return;
-        /* Do not reset for a group without an epoch. This havend never started such a group, and is only
-         * cleaning up after an earlier havend. The same cleanup would fail after every reboot, so a reset
-         * would cause a reboot loop. */
+        /* Do not reset the machine if this havend never started the group, which then has no epoch. The
+         * failed stop was only a cleanup after an earlier havend. It would fail again after every reboot, so
+         * a reset would cause a reboot loop. */
         const struct shared_group *entry = shared_group_find_or_add(core->inherited.shared, g->id);
         if (!entry || entry->epoch_n == 0)
                 return;

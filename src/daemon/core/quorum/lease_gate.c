@@ -14,8 +14,9 @@ uint32_t core_lease_gate_id(const struct core *core)
         return text_hash(core->options.run_dir);
 }
 
-/* Adds the addresses of the previous haven-core to the filter. Traffic for an address that is still held
- * passes until the lease expires. Traffic for an address that is being released is blocked. */
+/* Adds the virtual IPs that the previous haven-core left behind to the eBPF lease filter. Traffic for an
+ * address that is still held passes until the lease expires. Traffic for an address that is being released is
+ * blocked. */
 static bool add_inherited_addresses(struct core *core)
 {
         struct shared_state *l = core->inherited.shared;
@@ -56,8 +57,8 @@ void core_lease_gate_configure(struct core *core, const struct config *old)
                 vip_gate_attach_all(core->vip_manager);
                 return;
         }
-        /* Remove any filter that an earlier haven-core attached. Nothing would renew its lease, so it would
-         * block the addresses permanently. */
+        /* Remove any eBPF lease filter that an earlier haven-core attached. Nothing would extend that
+         * filter's expiry time, so it would block the virtual IPs permanently. */
         vip_gate_disable(core->vip_manager, core_lease_gate_id(core));
         if (policy == LEASE_GATE_POLICY_REQUIRE)
                 log_error(

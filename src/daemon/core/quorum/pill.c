@@ -1,5 +1,6 @@
-/* Poison pills in haven-core. Provides the data that haven-fence-disk needs to write a pill for another node,
- * and runs haven-pill, which reads the pills for this node. */
+/* Fencing with poison pills: messages on a shared disk that make a node reset itself, as in SBD. Provides the
+ * data that haven-fence-disk needs to write a pill for another node, and runs haven-pill, which reads the
+ * pills for this node. */
 #include "daemon/core/core.h"
 
 #include "base/child/supervised.h"
@@ -15,7 +16,8 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-/* File in the run directory with the ID of the boot during which a pill was received. */
+/* File in the run directory that records the receipt of a poison pill (a fencing request). It contains the
+ * kernel's boot ID at that time. */
 #define PILL_MARKER_FILE   "pill.taken"
 #define PILL_LOCK_FILE     "pill.lock"
 #define PILL_RESTART_DELAY span_s(2)
@@ -109,9 +111,9 @@ static void stop_helper(struct core *core)
         supervised_stop(&core->pill, 2000); /* haven-pill exits when its socket is closed. */
 }
 
-/* Reads haven-pill's report of a received pill, if there is one, logs an event and wakes the supervisor. This
- * only speeds up the reset: haven-pill requests the reset through shared memory, so it also happens if
- * haven-core hangs. */
+/* Reads haven-pill's report of a received poison pill, if there is one, logs an event and wakes the
+ * supervisor. This only speeds up the reset: haven-pill requests the reset through shared memory, so it also
+ * happens if haven-core hangs. */
 static void receive_pill_report(struct core *core)
 {
         uint8_t from;

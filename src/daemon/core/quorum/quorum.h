@@ -7,8 +7,8 @@
 /* arbiter_fence.c */
 int core_arbiter_fence_open(struct core *core);
 void core_arbiter_fence_request(struct core *core, const struct arbiter_request *q);
-/* Reports the result of fencing a node to the fence arbiter. `off` is true if the node is certainly fenced.
- * `asked` is when the call of the fence agent that confirmed this was started. */
+/* Reports the result of fencing a node to the fence arbiter. `off` is true if a fence agent has confirmed
+ * that the node is fenced. `asked` is the time at which that agent was started. */
 void core_arbiter_on_fence_result(struct core *core, int node, bool off, instant asked);
 /* Tells the fence arbiter that an operator has declared the node to be off. */
 void core_arbiter_on_confirm_off(struct core *core, int node);
@@ -81,5 +81,6 @@ int core_pill_open(struct core *core, const struct keyring *keys);
 void core_pill_configure_fencer(struct core *core);
 void core_pill_close(struct core *core);
 void core_pill_set_keys(struct core *core, const struct keyring *keys);
-/* Starts, stops or restarts haven-pill as the configuration requires, and reports a received pill. */
+/* Starts, stops or restarts haven-pill as the configuration requires. haven-pill watches the shared disk for
+ * poison pills (fencing requests). Also logs an event if it has received one. */
 void core_pill_update(struct core *core);

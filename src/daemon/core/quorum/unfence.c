@@ -67,9 +67,9 @@ void core_unfence_close(struct core *core)
 
 /* --- Conditions for unfencing --- */
 
-/* Returns whether the group of entry `t` might use the fenced storage, which is true for groups with
- * `exclusive = data`. A group that is no longer configured is assumed to use it, because its settings are
- * unknown. A cluster lock never does. */
+/* Returns whether the group `t` might use the shared storage that fencing protects, which is true for groups
+ * with `exclusive = data`. A group that is no longer configured is assumed to use it, because its settings
+ * are unknown. A cluster lock never does. */
 static bool may_use_storage(const struct config *c, const struct cluster_ownership *t)
 {
         for (size_t i = 0; i < c->group_count; i++)
@@ -78,9 +78,9 @@ static bool may_use_storage(const struct config *c, const struct cluster_ownersh
         return !t->lock[0];
 }
 
-/* Returns whether groups on this node are using the fenced storage, are still stopping, or are not using it.
- * When havend starts, every group counts as stopping until the resources of the previous run are known to be
- * gone. */
+/* Returns whether groups on this node are using the shared storage that fencing protects, are still stopping,
+ * or are not using it. When havend starts, every group counts as stopping until the resources of the previous
+ * run are known to be gone. */
 static enum unfencer_storage_use storage_use(const struct core *core)
 {
         const struct cluster_shared_state *p = cluster_get_shared_state(core->cluster);
@@ -194,9 +194,10 @@ void core_unfence_reload(struct core *core)
                 report_eligibility(core);
 }
 
-/* This node might have been fenced since its last status query. Until the new query has confirmed the access,
- * the state machine is told that there is none, so that a switchover does not stop the group on its owner too
- * early. In a failover the owner is offline, and no query is made. */
+/* This node might have lost its storage access since it last asked the fence devices. Until a new query has
+ * confirmed the access, the cluster state machine is told that there is none. A switchover thus does not stop
+ * the group on its owner before this node is known to be able to start it. In a failover the owner is
+ * offline, and no query is made. */
 void core_unfence_verify(struct core *core, int group)
 {
         const struct config_group *g = &core->config->group[group];
@@ -214,9 +215,10 @@ bool core_unfence_excludes_group(const struct core *core, int group)
                needs_storage_access(core, &core->config->group[group]);
 }
 
-/* Fencing is restricted only while the arbiter is weak. A node whose storage access is cut keeps running, and
- * with a weak arbiter it would also keep its quorum and its groups. Validation rejects such a configuration,
- * but the situation still arises temporarily, while two voting nodes wait for a third one to join. */
+/* Fencing is restricted only while the arbiter is weak, that is, able to vote for both sides of a partition.
+ * A node whose storage access is cut keeps running, and with such an arbiter it would also keep its quorum
+ * and its groups. Validation rejects this configuration, but the situation still arises temporarily while two
+ * voting nodes wait for a third one to join. */
 const char *core_unfence_forbids_fencing(const struct core *core, int node)
 {
         if (cluster_get_arbiter_type(core->cluster) != CLUSTER_ARBITER_WEAK)

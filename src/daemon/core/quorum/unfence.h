@@ -19,5 +19,6 @@ void core_unfence_verify(struct core *core, int group);
 bool core_unfence_excludes_group(const struct core *core, int group);
 /* Returns the reason why this node must not fence `node` at present, or NULL if it may. */
 const char *core_unfence_forbids_fencing(const struct core *core, int node);
-/* Returns whether a reload may install `fresh`. If not, prints the reason to `to`. */
+/* Returns false, and prints the reason to `to`, if the new configuration `fresh` would require unfencing a
+ * node while a group with `exclusive = data` is running. */
 bool core_unfence_allows_reload(const struct core *core, const struct config *fresh, FILE *to);

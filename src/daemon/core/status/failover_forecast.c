@@ -22,9 +22,10 @@ static const struct problem_type no_failover = {
 struct failover_forecast {
         struct view_failover_forecast survival;
         uint8_t active; /* the active node; NODE_NONE unless the group runs on a single node */
-        /* The reason is already listed as another problem, so no-failover is not raised in addition. */
+        /* True if the obstacle to a failover is already listed as a problem of its own. The problem
+         * "no-failover" is then not raised in addition. */
         bool has_problem;
-        /* advice for the operator; if NULL, the general advice for no-failover is shown */
+        /* Advice for the operator. If NULL, the default advice of the problem "no-failover" is shown. */
         const char *remedy;
 };
 
@@ -85,8 +86,8 @@ static bool prevents_failover(const struct core *core, const struct problem *p, 
                 return true;
         if (p->severity == SEVERITY_WARNING)
                 return false;
-        /* This problem prevents a failover. It does not disqualify the node, because a switchover may still
-         * work. */
+        /* An ineligible mirror replica prevents a failover to its node. The problem's `disqualifies` flag is
+         * not set, because a switchover may still work, so it needs this separate test. */
         if (strcmp(p->code, "mirror-replica-ineligible") == 0)
                 return problem_applies_to(core, p, target, to->unit);
         /* An address conflict prevents a failover to any node, so the problem names no node. A switchover
@@ -322,8 +323,8 @@ void core_survival_problems(const struct core *core, const struct problem_sink *
         }
 }
 
-/* Appends an item to the list of unverified preconditions. If the item does not fit, the list ends with ";
- * and more" instead. */
+/* Appends an item to the list of failover preconditions that haven cannot test in advance. If the item does
+ * not fit, the list ends with "; and more" instead. */
 static void add_unverified_condition(struct view_failover_forecast *s, const char *what, const char *type,
                                      const char *name)
 {
@@ -338,8 +339,8 @@ static void add_unverified_condition(struct view_failover_forecast *s, const cha
                   n + length + sizeof(more) <= sizeof(s->unverified) ? item : more);
 }
 
-/* Lists the preconditions of the group's failover that no readiness check can test. The list follows from the
- * configuration. */
+/* Lists the preconditions of the group's failover that haven cannot test in advance, such as the devices that
+ * an OCF agent needs. The list is derived from the configuration. */
 static void list_unverified_conditions(const struct core *core, int group, uint8_t active, instant now,
                                        struct view_failover_forecast *s)
 {

@@ -1,5 +1,6 @@
 /* Statistics on failovers and switchovers: how often each group has moved to this node from another one, and
- * how long the outages lasted. Each node counts only its own takeovers, since the start of its haven-core. */
+ * how long the outages lasted. Each node counts only the moves to itself, since the start of its
+ * haven-core. */
 #include "daemon/core/core.h"
 
 #include <stdlib.h>
@@ -8,7 +9,7 @@ struct group_failover_stats {
         uint32_t group; /* group ID */
         struct epoch epoch;
         uint8_t owner;
-        instant started_at; /* start of the takeover in progress; INSTANT_LONG_AGO: none */
+        instant started_at; /* start of the current move to this node; INSTANT_LONG_AGO: none */
         bool planned;       /* a switchover rather than a failover */
         struct view_failover_stats sum;
 };
@@ -28,9 +29,9 @@ static struct group_failover_stats *find_group_stats(const struct core *core, ui
         return NULL;
 }
 
-/* Returns the group's entry, and creates it if necessary. Returns NULL if there is no room for it. A new
- * entry starts with the current assignment, which is not counted as a takeover because the previous owner is
- * unknown. */
+/* Returns the group's failover statistics, and creates the entry if necessary. Returns NULL if there is no
+ * room for it. A new entry starts with the current owner, and does not count a failover for it, because the
+ * previous owner is unknown. */
 static struct group_failover_stats *find_or_add_group_stats(struct core *core, const struct assignment *a)
 {
         struct group_failover_stats *g = find_group_stats(core, a->group);
@@ -44,8 +45,8 @@ static struct group_failover_stats *find_or_add_group_stats(struct core *core, c
         return g;
 }
 
-/* Records a new assignment, and starts timing if the group is moving to this node. After a failure, the
- * outage is measured from the last message of the failed owner. */
+/* Records that the group has been reassigned, and starts to time the outage if the group is moving to this
+ * node. After a failure, the outage is measured from the last message of the failed owner. */
 static void record_new_assignment(const struct core *core, struct group_failover_stats *g,
                                   const struct assignment *a, instant now)
 {

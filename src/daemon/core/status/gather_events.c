@@ -1,9 +1,9 @@
 /* Implements `haven events --all`, which merges the events of all reachable nodes into one timeline. This
  * file also decides which data is attached to each heartbeat, and dispatches the data that arrives.
  *
- * A heartbeat can carry one extra message, called a post. There are several types of post (POST_*), and they
- * take turns. Two types serve `haven events --all`: the request for events, and the answer. No events are
- * sent unless a node has asked for them.
+ * A heartbeat can carry one extra message, called a post. There are several types of post (PIGGYBACK_*), and
+ * they take turns. Two types serve `haven events --all`: the request for events, and the answer. No events
+ * are sent unless a node has asked for them.
  *
  * A post of the replicated alert state has no header, and never begins with eight zero bytes. Every other
  * post begins with eight zero bytes, followed by its type (u8). An older release that knows only the alert
@@ -31,14 +31,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Maximum number of bytes of event text in one heartbeat. With its header and the heartbeat, a piece of this
- * size fits into one Ethernet frame. */
+/* Maximum number of bytes of the reply to `haven events --all` that one heartbeat carries. A chunk of this
+ * size fits into one Ethernet frame together with its header and the heartbeat. */
 #define EVENT_CHUNK_SIZE_MAX 1100
 #define CHUNKS_MAX           256
-#define EVENTS_MAX           200 /* per node */
+#define EVENTS_MAX           200 /* most events that `haven events --all` fetches from one node */
 #define POLL_INTERVAL_MS     50
-/* How long to wait for the next piece of a node's answer before giving up on that node. If 20 heartbeat
- * intervals are longer, that time is used instead. */
+/* How long `haven events --all` waits for the next chunk of a node's events before giving up on that node. If
+ * 20 heartbeat intervals are longer, that time is used instead. */
 #define CHUNK_TIMEOUT span_s(2)
 
 enum {
@@ -52,7 +52,7 @@ enum {
         PIGGYBACK_TYPE_COUNT
 };
 
-/* The answer that has been received from one node. */
+/* The chunks of events that have been received so far from one node, for `haven events --all`. */
 struct incoming_reply {
         bool wanted, complete;
         uint16_t chunks, first_missing;
@@ -69,7 +69,7 @@ struct timeline {
         } * entry;
 };
 
-/* The request of a local client. Only one can run at a time. */
+/* A local client's `haven events --all`. Only one can run at a time. */
 struct events_request {
         struct core *core;
         struct api_reply *reply;
@@ -80,20 +80,21 @@ struct events_request {
         struct timeline timeline;
 };
 
-/* This node's answer to the request of another node. */
+/* The events that this node is sending to another node, on which `haven events --all` is running. */
 struct outgoing_reply {
         uint32_t number; /* number of the request; 0: none received */
         uint16_t chunks, next, first_missing;
         size_t n;
         char *text;
-        bool due; /* a request has arrived, and pieces remain to be sent */
+        bool due; /* a request has arrived, and chunks remain to be sent */
 };
 
 struct event_collector {
         uint32_t number;
         struct events_request *request; /* NULL if no local client is waiting */
         struct outgoing_reply outgoing[NODES_MAX];
-        uint8_t next_type[NODES_MAX]; /* type of post to try first in the next heartbeat to each node */
+        /* for each node, the PIGGYBACK_* type to try first in the next heartbeat */
+        uint8_t next_type[NODES_MAX];
 };
 
 /* --- Answering requests --- */
@@ -127,7 +128,8 @@ static void append_event_line(void *user, const struct view_event *e)
         free(line);
 }
 
-/* Prepares the answer to a new request. If the events do not fit, the oldest ones are dropped. */
+/* Prepares the reply to another node's request for this node's last `count` events. If the events do not fit
+ * into CHUNKS_MAX chunks, the oldest ones are dropped. */
 static void prepare_reply(struct core *core, struct outgoing_reply *a, uint32_t number, int count)
 {
         struct line_buffer l = {0};
@@ -172,7 +174,8 @@ static void encode_reply_chunk(struct outgoing_reply *a, struct writer *w)
                          a->n - at < EVENT_CHUNK_SIZE_MAX ? a->n - at : EVENT_CHUNK_SIZE_MAX);
         if (++a->next == a->chunks) {
                 a->next = a->first_missing;
-                a->due = false; /* Wait until the requester reports which pieces are missing. */
+                /* All chunks have been sent once. Wait until the requester reports which ones are missing. */
+                a->due = false;
         }
 }
 
@@ -194,8 +197,8 @@ static void add_timeline_entry(void *user, const struct view_event *e)
         t->entry[t->n++] = (struct timeline_entry){.event = *e};
 }
 
-/* Adds the events of a complete answer to the timeline. Data from another node is validated like any other
- * input. */
+/* Adds the events from a node's complete reply to the merged list `q->timeline`. Lines that are not valid
+ * events are skipped. */
 static void merge_reply_events(struct events_request *q, int node)
 {
         struct incoming_reply *a = &q->answer[node];
@@ -380,8 +383,8 @@ size_t core_piggyback_write(void *user, int node, uint8_t *bytes, size_t size)
         struct writer w;
         size_t n = 0;
 
-        /* Try the types of post in rotation, so that a long transfer of one type does not block the
-         * others. */
+        /* A heartbeat carries only one piggybacked message. Try the message types in rotation, so that a long
+         * transfer of one type does not block the others. */
         for (int i = 0; i < PIGGYBACK_TYPE_COUNT && n == 0; i++) {
                 int type = g->next_type[node];
 
@@ -415,7 +418,7 @@ void core_piggyback_read(void *user, int node, const uint8_t *bytes, size_t n)
         case PIGGYBACK_DATABASE_REQUEST: core_database_read_request(node, &r); break;
         case PIGGYBACK_DATABASE_REPLY: core_database_read_reply(node, &r); break;
         case PIGGYBACK_ADMIN: core_admin_open_port(core); break;
-        default: break; /* A type from a later release is ignored. */
+        default: break; /* Ignore a message type from a newer release of haven. */
         }
 }
 
@@ -424,8 +427,9 @@ int core_gather_open(struct core *core)
         core->gather = calloc(1, sizeof(*core->gather));
         if (!core->gather)
                 return -ENOMEM;
-        /* Begin the request numbers at a random value. Other nodes cache their last answer by request number,
-         * and must not mistake a new request for one of the previous haven-core. */
+        /* Start the numbering of `haven events --all` requests at a random value. Other nodes cache their
+         * last reply by request number, so reusing a number of the previous haven-core would return stale
+         * events. */
         randombytes_buf(&core->gather->number, sizeof(core->gather->number));
         return 0;
 }

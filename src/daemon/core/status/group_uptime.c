@@ -22,7 +22,8 @@ struct start_record {
         int64_t wall_us;
 };
 
-/* Returns the key of the record. Each node has its own records, so that no two nodes write the same one. */
+/* Returns the key of a group's start time in the replicated alert state. The key includes the node's name, so
+ * that no two nodes write the same record. */
 static uint64_t start_record_key(const char *group, const char *node)
 {
         char name[RECORD_NAME_SIZE];
@@ -95,7 +96,8 @@ static bool has_epoch(const struct view_event *e, const char *epoch)
 
         if (e->code[0])
                 return strcmp(e->epoch, epoch) == 0;
-        /* Releases without event codes recorded the epoch only in the text. */
+        /* Older releases of haven wrote events without a `code`, and had the epoch only in the message
+         * text. */
         snprintf(text, sizeof(text), "(epoch %s)", epoch);
         return strstr(e->text, text) != NULL;
 }
@@ -111,9 +113,9 @@ static void on_journal_event(void *user, const struct view_event *e)
                 s->wall_us = e->wall_us;
 }
 
-/* Searches the journal for the start time of an adopted group that has no record. This happens if an earlier
- * release started the group, or if the replicated alert state was lost. Returns 0 if the journal has no such
- * event. */
+/* Searches the event journal for the start time of a group that the previous haven-core left running. This is
+ * needed if the replicated alert state has no start time, because an older release started the group or
+ * because that state was lost. Returns 0 if the journal has no such event. */
 static int64_t find_start_in_journal(const struct core *core, const struct start_record *p)
 {
         struct journal_search s = {.record = p};
@@ -123,7 +125,7 @@ static int64_t find_start_in_journal(const struct core *core, const struct start
         return s.wall_us;
 }
 
-/* Erases the records of groups and nodes that are no longer configured. */
+/* Erases the recorded start times of groups and nodes that are no longer configured. */
 static void prune_stale_records(struct monitoring *w)
 {
         const struct config *config = w->core->config;
@@ -163,8 +165,8 @@ static int find_unrecorded_group(const struct core *core, const struct cluster_o
  * adjusted. */
 #define CLOCK_STEP_THRESHOLD_US 60000000
 
-/* Adjusts this node's records after a step of the wall clock. For example, a machine without a real-time
- * clock boots in the year 2000 and gets the correct time later. */
+/* Adjusts the recorded start times of this node's groups after the wall clock has jumped. For example, a
+ * machine without a real-time clock boots in the year 2000 and gets the correct time later. */
 static void adjust_for_clock_step(struct core *core, const struct cluster_shared_state *shared)
 {
         struct monitoring *w = core->monitoring;
@@ -191,8 +193,8 @@ void core_group_uptime_update(struct core *core)
         if (!core->monitoring)
                 return;
         adjust_for_clock_step(core, shared);
-        /* In the first call, every group on this node was left running by the previous haven-core. Remember
-         * these groups, because they were started earlier than now. */
+        /* At the first call, any group on this node was left running by the previous haven-core. Remember
+         * these groups, so that the current time is not recorded as their start time. */
         if (!core->has_adopted_state)
                 core->adopted_state = *shared;
         core->has_adopted_state = true;

@@ -1,6 +1,7 @@
 /* Explains why a node appears to be offline if its heartbeats arrive with the wrong key or cluster name.
  *
- * Rejected packets are not authenticated, so they affect only messages, and never a decision. */
+ * Rejected packets are not authenticated, so they affect only what operators are told, and never a decision
+ * of the cluster. */
 #include "daemon/core/core.h"
 
 #include "base/text.h"

@@ -29,9 +29,10 @@ bool core_has_quorum_without(const struct core *core, uint8_t node, instant now)
         return s.votes - counts >= s.needed;
 }
 
-/* Only a group with `exclusive = data` can stay blocked, because it is not handed to another node while the
- * unreachable node might still write the data (rule 15). Fencing lifts the block. So does an armed watchdog,
- * or, with a weak arbiter, a setting that accepts the risk of split brain. */
+/* Only a group with `exclusive = data` can stay blocked. It is not handed to another node while the
+ * unreachable node might still write the data (safety rule 15). Fencing always lifts the block. If the
+ * arbiter rules out split brain, an armed watchdog lifts it too. With a weak arbiter (`ping` or `none`), it
+ * is instead lifted by a setting that accepts the risk of split brain. */
 bool core_group_would_block(const struct core *core, const struct cluster_group *g, uint8_t node,
                             bool can_fence)
 {

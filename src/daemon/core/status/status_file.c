@@ -17,22 +17,22 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* How long after its planned wakeup readers of the status file still regard haven-core as running. The margin
- * must cover a restart: the supervisor waits one second for a delayed haven-core, and then starts a new
- * one. */
+/* Readers of the status file regard haven-core as running until this long after its planned wakeup time. The
+ * margin must cover a restart: the supervisor waits one second for a delayed haven-core, and then starts a
+ * new one. */
 #define KEEPALIVE_MARGIN span_s(3)
-/* Maximum time by which the lease in the status file ends before the real lease, so that programs can stop
- * before the supervisor would kill them. The margin costs nothing in normal operation: the lease is renewed
- * with every heartbeat, so it gets this close to its end only if it is about to expire anyway. */
+/* The lease expiry in the status file is up to this much earlier than the real one, so that programs can stop
+ * before the supervisor would kill them. This has no effect in normal operation, because every heartbeat
+ * renews the lease long before it expires. */
 #define LEASE_MARGIN span_ms(20)
 
 struct status_file_writer {
         int fd;
         struct status_file *mapping;
-        struct status_file_group_list next; /* the list that is being prepared */
+        struct status_file_group_list next; /* the group list that will be published next */
 };
 
-/* Maps the file. Returns NULL on failure. */
+/* Maps the status file into memory. Returns NULL on failure. */
 static struct status_file *map_status_file(int fd)
 {
         void *map = mmap(NULL, sizeof(struct status_file), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
@@ -40,8 +40,8 @@ static struct status_file *map_status_file(int fd)
         return map == MAP_FAILED ? NULL : map;
 }
 
-/* Reuses the file of the previous haven-core, so that programs that have mapped it keep receiving updates.
- * Returns 0 or a negative errno. */
+/* Reuses the status file of the previous haven-core, so that programs that have mapped it keep receiving
+ * updates. Returns 0 or a negative errno. */
 static int reuse_status_file(const char *path, struct status_file_writer *w)
 {
         struct stat st;
@@ -182,8 +182,8 @@ static void write_group(struct core *core, int group, struct status_file_group *
         text_copy(to->name, sizeof(to->name), g->name);
         to->everywhere = g->everywhere;
         to->state = local_group_state(core, group, t);
-        /* A group that runs here keeps the epoch with which it was started, even if the replicated state has
-         * a newer one. */
+        /* For a group that runs here, publish the epoch (fencing token) with which it was started, even if
+         * the replicated state has a newer one. */
         struct epoch e = a ? a->epoch : (struct epoch){0};
         if (t && to->state != HAVEN_AWAY && !g->everywhere)
                 e = t->epoch;
@@ -192,7 +192,7 @@ static void write_group(struct core *core, int group, struct status_file_group *
                 text_copy(to->node, sizeof(to->node), core->config->node[a->owner].name);
 }
 
-/* Appends the locks that programs on this node hold to the list, after the groups. */
+/* Appends the cluster locks that programs on this node hold to the status file's list of groups. */
 static void write_locks(const struct core *core, struct status_file_group_list *list)
 {
         const struct cluster_shared_state *p = cluster_get_shared_state(core->cluster);
@@ -227,8 +227,9 @@ void core_status_file_write(struct core *core)
                 w->mapping->list[(serial + 1) % 2] = w->next;
                 atomic_store(&w->mapping->serial, serial + 1);
         }
-        /* Publish the lease after the list. In the opposite order, a reader could combine the new lease with
-         * the old list, and conclude that this node still holds a group that it has lost. */
+        /* Publish the lease expiry after the list of groups. In the opposite order, a reader could combine
+         * the new lease with the old list, and conclude that this node still holds a group that it has
+         * lost. */
         struct timing t = cluster_timing(core->cluster);
         span margin = span_min(LEASE_MARGIN, span_min(t.retransmit, span_us(t.heartbeat.us / 4)));
         atomic_store(&w->mapping->until_us,

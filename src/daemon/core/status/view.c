@@ -217,8 +217,8 @@ static void fill_eligibility(const struct core *core, int group, struct view_gro
         }
 }
 
-/* Returns a mask of the nodes on which the group is active. Unlike the assignment, this includes a previous
- * owner that is still stopping the group. */
+/* Returns a bit mask of the nodes on which the group is active. Besides the assigned owner, this can include
+ * a previous owner that is still stopping the group. */
 static uint64_t running_nodes(const struct core *core, int group, instant now)
 {
         uint64_t nodes = 0;

@@ -62,7 +62,8 @@ static enum probe_exit_status probe_file(const char *path, long long age_max, lo
         return (age_max > 0 && age > age_max) || st.st_size < size_min ? PROBE_EXIT_THRESHOLD : PROBE_EXIT_OK;
 }
 
-/* Checks the age of a heartbeat file. Uses CLOCK_REALTIME, because file timestamps use that clock. */
+/* Checks that a file which a service touches periodically was modified within the last `ms_max` milliseconds.
+ * Uses CLOCK_REALTIME, because file timestamps use that clock. */
 static enum probe_exit_status probe_heartbeat_file(const char *path, long long ms_max)
 {
         char text[DURATION_TEXT_SIZE];
@@ -145,8 +146,8 @@ static const char *get_basename(const char *path)
         return slash == NULL ? path : slash + 1;
 }
 
-/* Returns the state letter of a process. The letter follows the last ')', because the process name may
- * contain any character. */
+/* Returns the state letter of a process from /proc/PID/stat. The letter follows the last ')', because the
+ * process name may contain any character. */
 static char get_process_state(const char *pid)
 {
         char text[512];
@@ -247,8 +248,8 @@ static enum probe_exit_status probe_interface(const char *device, long long spee
 
 int main(int argc, char **argv)
 {
-        /* Accept two numbers as well as three. An older release of haven-checker, which may still be running
-         * after an upgrade, passes only two. */
+        /* The third numeric argument is optional. An older release of haven-checker, which may still be
+         * running after an upgrade, passes only two. */
         if (argc == 6 || argc == 5) {
                 const char *of = argv[2];
                 long long first = atoll(argv[3]), second = atoll(argv[4]);

@@ -38,8 +38,9 @@ static _Noreturn void exit_with_connection_error(unsigned code, const char *text
         case CR_SERVER_GONE_ERROR:
                 if (error == 0)
                         sql_probe_exit(REASON_CLOSED, "%s", "");
-                /* These errno values are not the real cause. When the library rejects a packet with an
-                 * invalid header, it reports whatever errno an earlier non-blocking call has left behind. */
+                /* EAGAIN and EINPROGRESS really mean that the server's response was invalid. When libmariadb
+                 * rejects a packet header, it reports whatever errno an earlier non-blocking call has left
+                 * behind. */
                 if (error == EAGAIN || error == EINPROGRESS)
                         sql_probe_exit(REASON_BAD_RESPONSE, "%s", "");
                 sql_probe_exit(reason_from_errno(error, connected), "%s",
@@ -77,7 +78,8 @@ static _Noreturn void exit_with_mysql_error(void)
         sql_probe_exit(REASON_MISMATCH, "%s", text);
 }
 
-/* Waits for the events that the library has asked for, and returns those that occurred. */
+/* Waits for the socket events (MYSQL_WAIT_*) that libmariadb has asked for, and returns those that
+ * occurred. */
 static int wait_for_socket(int wanted)
 {
         short events = (short)(((wanted & MYSQL_WAIT_READ) != 0 ? POLLIN : 0) |
@@ -146,7 +148,7 @@ static void log_in(const struct sql_probe_settings *l)
                 exit_with_mysql_error();
 }
 
-/* Closes the connection cleanly on every exit. Remaining rows are not read. */
+/* Closes the database connection cleanly, without reading any remaining rows. Registered with atexit(). */
 static void close_connection(void)
 {
         mysql_close(mysql);

@@ -69,8 +69,8 @@ static _Noreturn void exit_with_connection_error(PGconn *conn)
                        "%s", text);
 }
 
-/* Starts connecting to the numeric address. Uses nothing from this user's own setup: no service file,
- * .pgpass, certificates or Kerberos ticket. */
+/* Starts connecting to the server's IP address. libpq is kept from using the operating system user's service
+ * file, .pgpass, certificates or Kerberos ticket. */
 static PGconn *start_connection(void)
 {
         const struct {
@@ -149,7 +149,7 @@ static void evaluate_query_result(PGconn *conn, const PGresult *result)
 
 static PGconn *conn;
 
-/* Closes the connection cleanly on every exit. */
+/* Closes the database connection cleanly. Registered with atexit(). */
 static void close_connection(void)
 {
         PQfinish(conn);

@@ -35,9 +35,11 @@ struct sql_probe_settings {
         const char *expect; /* Regular expression for the result, or NULL to accept any. */
 };
 
-/* Receives the settings, reads the password file and sets the memory limit. Exits on failure. */
+/* Receives the check's settings from haven-checker, reads the password file and sets the memory limit. Exits
+ * on failure. */
 struct sql_probe_settings sql_probe_init(void);
-/* Reports that the connection is established. Call this once, as early as possible. */
+/* Tells haven-checker that the connection to the database server is established. Call this once, as early as
+ * possible. */
 void sql_probe_report_connected(void);
 /* Waits until the socket is ready for `events` (POLLIN, POLLOUT), for at most `timeout_ms` (-1 for no limit).
  * Returns the events that occurred, or 0 on timeout. */

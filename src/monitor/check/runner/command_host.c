@@ -24,7 +24,7 @@
 #include <uv.h>
 
 #define CORE_FD              3
-#define RUNNING_COMMANDS_MAX 512  /* Concurrent commands. Further requests fail as a local problem. */
+#define RUNNING_COMMANDS_MAX 512  /* Further commands are not run, and their checks report a local error. */
 #define GRACE_MS             1000 /* Time from SIGTERM to SIGKILL. */
 #define STRING_LIST_MAX      256
 /* Soft limit on open files for commands. It is lowered to the usual value, because some programs try to close
@@ -46,7 +46,7 @@ struct running_command {
         int handles; /* Open libuv handles. The struct is freed with the last one. */
 };
 
-/* The strings of a request. Each list is NULL-terminated. */
+/* The user, arguments and environment of a program to run. Each list is NULL-terminated. */
 struct command {
         char *user[2];
         char *arguments[STRING_LIST_MAX];
@@ -104,7 +104,8 @@ static void switch_user(struct command *c, const int fd[static COMMAND_FD_COUNT]
                 send_status(fd[COMMAND_FD_STATUS], COMMAND_USER_SWITCH_FAILED, 0);
                 _exit(127);
         }
-        prctl(PR_SET_PDEATHSIG, SIGKILL); /* Changing the user has cleared this setting. */
+        /* Set this again, because the kernel clears it when the user changes. */
+        prctl(PR_SET_PDEATHSIG, SIGKILL);
         if (getppid() != host_state.pid)
                 _exit(127);
         add_default_env(c->environment, "HOME=", account.home);
@@ -230,7 +231,9 @@ static void on_grace_expired(uv_timer_t *timer)
         struct running_command *r = timer->data;
 
         kill(-r->pid, SIGKILL);
-        kill(r->pid, SIGKILL); /* The child may not have called setsid() yet. */
+        /* Also signal the child itself, which has no process group of its own until it has called
+         * setsid(). */
+        kill(r->pid, SIGKILL);
 }
 
 static void on_command_canceled(uv_poll_t *handle, int status, int events)
@@ -315,8 +318,8 @@ static void start_command(uint64_t key, struct command *c, const int fd[static C
 
 /* --- Requests --- */
 
-/* Splits `count` strings into the NULL-terminated `list`. Returns the position after them, or NULL if they
- * are truncated. */
+/* Stores pointers to `count` consecutive NUL-terminated strings in `list`, followed by NULL. Returns the
+ * position after the last string, or NULL if the data ends too early. */
 static char *split_string_list(char *at, const char *end, size_t count, char **list)
 {
         for (size_t i = 0; i < count; i++) {
@@ -352,7 +355,8 @@ static bool handle_request(char *bytes, size_t n, const int fd[static COMMAND_FD
         return true;
 }
 
-/* Closes the descriptors of a request that arrived with only some of them. */
+/* Closes the file descriptors that came with a request. Used when not all of the expected descriptors have
+ * arrived. */
 static void close_received_fds(const struct cmsghdr *c)
 {
         int fd[COMMAND_FD_COUNT];
@@ -422,7 +426,8 @@ static _Noreturn void run_command_host(int fd)
 
         prctl(PR_SET_NAME, "haven-commands");
         prctl(PR_SET_CHILD_SUBREAPER, 1);
-        /* If the checker's process group is killed, this process must survive to kill the commands. */
+        /* Leave haven-checker's process group. If that group is killed, this process must survive to kill the
+         * running commands. */
         setsid();
         host_state.pid = getpid();
         if (host_state.as_users && geteuid() == 0)

@@ -23,8 +23,8 @@
 
 #define COMMAND_REQUEST_MAX ((size_t)24 * 1024)
 
-/* The header of a request. It is followed by `user_count` + `argument_count` + `env_count` NUL-terminated
- * strings, in the same SOCK_SEQPACKET packet. */
+/* The header of a request to haven-commands to run a program. It is followed by `user_count` +
+ * `argument_count` + `env_count` NUL-terminated strings, in the same SOCK_SEQPACKET packet. */
 struct command_request {
         /* Identifies the check. A command is not started while an earlier one with the same key is still
          * running. */
@@ -34,15 +34,16 @@ struct command_request {
         uint16_t env_count;      /* The complete environment, as NAME=VALUE strings. */
 };
 
-/* The descriptors that accompany a request, in this order. */
+/* The descriptors that are passed to haven-commands with each request to run a program, in this order. */
 enum command_fd { COMMAND_FD_STDIN, COMMAND_FD_STDOUT, COMMAND_FD_STDERR, COMMAND_FD_STATUS };
 #define COMMAND_FD_COUNT (COMMAND_FD_STATUS + 1)
 
 enum command_status_type {
-        COMMAND_EXITED,             /* `value` is the status from waitpid(2). */
-        COMMAND_NOT_RUN,            /* `value` is an errno. */
-        COMMAND_ALREADY_RUNNING,    /* Not run, because the previous command with this key has not exited. */
-        COMMAND_USER_SWITCH_FAILED, /* Not run as the user; the cause was written to standard error. */
+        COMMAND_EXITED,          /* `value` is the status from waitpid(2). */
+        COMMAND_NOT_RUN,         /* `value` is an errno. */
+        COMMAND_ALREADY_RUNNING, /* Not run, because the previous command with this key has not exited. */
+        /* Not run, because switching to the configured user failed; the cause is on standard error. */
+        COMMAND_USER_SWITCH_FAILED,
         /* An interim status: the child has switched to the configured user. The final status follows
          * later. */
         COMMAND_USER_SWITCHED
@@ -53,5 +54,6 @@ struct command_status {
         int32_t value;
 };
 
-/* Forks the command host. Returns the socket for requests, or a negative errno. */
+/* Forks haven-commands, the process that starts the programs of command checks. Returns the socket for
+ * sending requests to it, or a negative errno. */
 int command_host_start(bool as_users);

@@ -77,7 +77,9 @@ static void on_socket_state(void *user, ares_socket_t fd, int readable, int writ
                 return;
         }
         if (place == NULL)
-                return; /* c-ares never uses this many sockets. If it did, the query would time out. */
+                /* All DNS_LOOP_SOCKETS_MAX slots are in use. c-ares never needs that many; if it did, the
+                 * query would time out. */
+                return;
         if (s == NULL)
                 s = *place = new_polled_socket(l, fd);
         if (s != NULL)

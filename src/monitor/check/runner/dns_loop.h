@@ -9,8 +9,8 @@
 
 struct dns_loop_socket;
 
-/* Called after each call from the event loop into c-ares, which may have run query callbacks. It is not
- * called from within c-ares, so it may close the channel. */
+/* Called whenever c-ares has finished processing a socket event or a timeout, which may have completed
+ * queries. c-ares has already returned at that point, so the callback may close the channel. */
 typedef void dns_loop_processed_fn(void *user);
 
 struct dns_loop {
@@ -23,17 +23,18 @@ struct dns_loop {
         void (*on_readable)(void *user, ares_socket_t fd);
 };
 
-/* Opens the channel. `options` and `mask` are as for ares_init_options(3), except that this function sets
- * `sock_state_cb`. Returns 0 or a negative errno. dns_loop_close() must be called in either case. */
+/* Opens a c-ares channel. `options` and `mask` are as for ares_init_options(3), except that this function
+ * sets `sock_state_cb`. Returns 0 or a negative errno. dns_loop_close() must be called in either case. */
 int dns_loop_open(struct dns_loop *l, uv_loop_t *loop, struct ares_options *options, int mask,
                   dns_loop_processed_fn *on_turn, void *user);
-/* Sets the timer for the next timeout of c-ares. Call this after starting queries, and in every `on_turn`
- * that does not close the channel. */
+/* Sets the timer for the next timeout of c-ares. Call this after starting queries, and from the
+ * `on_processed` callback unless that closes the channel. */
 void dns_loop_arm_timer(struct dns_loop *l);
-/* Schedules a call of `on_turn` from the event loop. Use this if a query has completed immediately. */
+/* Schedules a call of the `on_processed` callback from the event loop. Use this if a query has completed
+ * immediately. */
 void dns_loop_wake(struct dns_loop *l);
-/* Closes the channel. The callbacks of pending queries run during this call, with ARES_EDESTRUCTION. `l` may
- * be freed in `on_closed`, which receives `owner` as the handle's data. */
+/* Closes the c-ares channel. The callbacks of pending queries run during this call, with ARES_EDESTRUCTION.
+ * `l` may be freed in `on_closed`, which receives `owner` as the handle's data. */
 void dns_loop_close(struct dns_loop *l, uv_close_cb on_closed, void *owner);
 
 /* Converts the status of a c-ares setup function to 0 or a negative errno. */

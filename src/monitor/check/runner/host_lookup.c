@@ -35,7 +35,8 @@ static void close_lookup(struct host_lookup *l)
 static void set_lookup_failure(int status, struct probe_result *e)
 {
         switch (status) {
-        case ARES_ESERVFAIL: /* Older versions of c-ares report these three as ARES_ECONNREFUSED. */
+        /* Older versions of c-ares report ESERVFAIL, EREFUSED and ENOTIMP as ARES_ECONNREFUSED. */
+        case ARES_ESERVFAIL:
         case ARES_EREFUSED:
         case ARES_ENOTIMP:
         case ARES_ETIMEOUT:
@@ -97,7 +98,8 @@ static int start_lookup(uv_loop_t *loop, const char *host, sa_family_t family, s
                 return -ENOMEM;
         l->on_done = on_done;
         l->user = user;
-        ares_library_init(ARES_LIB_INIT_ALL); /* Reference-counted; see on_handle_closed(). */
+        /* c-ares counts these calls; on_handle_closed() makes the matching cleanup call. */
+        ares_library_init(ARES_LIB_INIT_ALL);
         r = dns_loop_open(&l->ares, loop, &o, ARES_OPT_TRIES | ARES_OPT_TIMEOUTMS, on_resolver_processed, l);
         if (r != 0) {
                 close_lookup(l);

@@ -12,8 +12,8 @@ struct host_lookup;
 
 #define LOOKUP_ADDRESSES_MAX 8 /* Further addresses of a name are ignored. */
 
-/* Receives `count` addresses. If `count` is 0, `failure` has the reason. The lookup is invalid once this is
- * called. */
+/* Called with the `count` addresses that a host name resolves to. If `count` is 0, `failure` has the reason.
+ * The struct host_lookup must not be used any more. */
 typedef void lookup_done_fn(void *user, const struct ip *ip, size_t count,
                             const struct probe_result *failure);
 

@@ -60,7 +60,7 @@ int main(int argc, char **argv)
         r = get_program_directory(directory, sizeof(directory));
         if (r == 0)
                 r = sandbox_enter();
-        /* In this mode, the process holds a socket to a haven-commands that runs any command as any user.
+        /* With --as-users, this process holds a socket to a haven-commands that runs any command as any user.
          * Make the process non-dumpable, so that other processes of the same user cannot take that socket
          * through ptrace or /proc. */
         if (r == 0 && context.as_users && prctl(PR_SET_DUMPABLE, 0) == -1)

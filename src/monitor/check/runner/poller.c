@@ -14,7 +14,7 @@
 struct poller {
         uv_poll_t poll;
         int epoll;
-        /* The current batch. `data.ptr` is NULL if the socket has since been closed. */
+        /* The events from the latest epoll_wait(). `data.ptr` is NULL if the socket has since been closed. */
         struct epoll_event event[EVENTS_PER_ITERATION];
         int current, count;
 };

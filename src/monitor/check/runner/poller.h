@@ -17,13 +17,14 @@ struct polled_socket;
  * read on until it gets the EOF or the error. */
 typedef void poller_ready_fn(struct polled_socket *polled, uint32_t events);
 
-/* One socket. The owner embeds this struct. */
+/* A socket that is registered with the poller. The code that uses the socket embeds this struct in its
+ * own. */
 struct polled_socket {
         poller_ready_fn *on_ready;
         int fd;
 };
 
-/* Returns 0 or a negative errno. */
+/* Creates a poller on the event loop. Returns 0 or a negative errno. */
 int poller_new(uv_loop_t *loop, struct poller **ret_poller);
 /* Frees the poller. All its sockets must have been closed. Afterwards the event loop must run once more, so
  * that libuv can close the handle. */
@@ -32,7 +33,8 @@ void poller_free(struct poller *p);
 /* Takes ownership of `fd`, and calls `on_ready` from the event loop when it is ready. Returns 0 or a negative
  * errno. On error, the caller still owns `fd`. */
 int poller_add(struct poller *p, struct polled_socket *polled, int fd, poller_ready_fn *on_ready);
-/* Requests another call of `on_ready`, because the owner has left data unread for the next iteration. */
+/* Requests another call of `on_ready` if the socket is still ready. Polling is edge-triggered, so a callback
+ * that leaves data unread must call this. */
 void poller_rearm(struct poller *p, struct polled_socket *polled);
 /* Closes the socket. `on_ready` is not called again. */
 void poller_close_socket(struct poller *p, struct polled_socket *polled);

@@ -10,8 +10,8 @@
 /* A check is reported at least once in this many probes, so that haven-core knows that its state is
  * current. */
 #define REPORT_EVERY_N_PROBES 10
-#define MESSAGE_REPORT_INTERVAL_MS                                                                           \
-        1000 /* Minimum time between reports if only the text of a failure changes. */
+/* Minimum time between reports if only the text of a failure changes. */
+#define MESSAGE_REPORT_INTERVAL_MS 1000
 
 bool runner_send_packet(struct runner *r, const struct checker_packet *p)
 {
@@ -72,10 +72,11 @@ static void batch_unchanged_report(struct scheduled_check *l)
                 runner_flush_unchanged(l->runner);
 }
 
-/* Returns true if the probe must be reported although the state and the reason code are unchanged. There are
- * three such cases. The probe is one of the first `failures_to_report` consecutive failures, which haven-core
- * counts. Or a command's output, which is a load balancing weight, has changed. Or the text of a failure has
- * changed, and the last report is at least MESSAGE_REPORT_INTERVAL_MS old. */
+/* Returns true if the probe must be reported although the check's state and reason code are unchanged. There
+ * are three such cases. (1) The probe is one of the first `failures_to_report` consecutive failures, which
+ * haven-core counts. (2) The check is a command that prints a load balancing weight, and its output has
+ * changed. (3) The text of a failure has changed, and the last report is at least MESSAGE_REPORT_INTERVAL_MS
+ * old. */
 static bool needs_extra_report(const struct scheduled_check *l)
 {
         enum probe_status finding = reason_to_probe_status(l->outcome.reason);
@@ -89,8 +90,8 @@ static bool needs_extra_report(const struct scheduled_check *l)
                 span_between(l->reported_at, l->probed_at).us >= MESSAGE_REPORT_INTERVAL_MS * 1000);
 }
 
-/* Returns true if the last report is still correct except for the times: the check is up and the probe has
- * succeeded. */
+/* Returns true if the check is up, the probe has succeeded, and its message has not changed. The last full
+ * report to haven-core is then still correct except for its timestamps. */
 static bool is_up_and_unchanged(const struct scheduled_check *l)
 {
         return l->health.state == CHECK_STATE_UP &&

@@ -11,8 +11,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define KEEPALIVE_INTERVAL_MS                                                                                \
-        5000 /* Keepalive interval. After four missed ones, haven-core kills the checker. */
+/* Keepalive interval. After four missed ones, haven-core kills the checker. */
+#define KEEPALIVE_INTERVAL_MS 5000
 #define PACKETS_PER_ITERATION 64
 /* Maximum number of probes that are started in one event loop iteration, so that responses are handled in
  * between. */
@@ -55,7 +55,8 @@ static void on_timer(uv_timer_t *timer)
                 r->more_due = ++looks > PROBES_PER_ITERATION;
                 if (r->more_due)
                         break;
-                runner_handle_check_timer((struct scheduled_check *)d); /* `timer` is the first member. */
+                /* The cast is valid because `timer` is the first member of struct scheduled_check. */
+                runner_handle_check_timer((struct scheduled_check *)d);
         }
 }
 
@@ -95,8 +96,8 @@ static void abort_out_of_memory(uint32_t id)
         log_error("checker: cannot run a health check (internal ID %u): out of memory; haven-checker is "
                   "exiting and will be restarted automatically",
                   id);
-        /* haven-core restarts this process and sends all checks again. If the process continued, this check
-         * would silently never run. */
+        /* Abort, so that haven-core restarts this process and sends all checks again. If the process
+         * continued, this check would silently never run. */
         abort();
 }
 

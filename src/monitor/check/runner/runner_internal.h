@@ -1,5 +1,4 @@
-/* Internal data structures of the runner, which is the scheduler in haven-checker. In these names, a "look"
- * is a running check or one of its probes, and a "turn" is the scheduled start of a probe. */
+/* Internal data structures of the runner, which is the scheduler in haven-checker. */
 #pragma once
 
 #include "monitor/check/check_map.h"
@@ -8,7 +7,7 @@
 #include "monitor/check/runner/runner.h"
 #include "monitor/check/runner/timer_heap.h"
 
-/* An implementation of a check type that is in use, with its shared state. */
+/* A loaded implementation of a check type, with the state that all its checks share. */
 struct probe_backend {
         const struct probe_ops *ops;
         void *shared;
@@ -20,7 +19,7 @@ struct runner {
         uv_poll_t poll;
         uv_timer_t keepalive_timer;
         struct check_map checks;  /* The struct scheduled_check of each check, by ID. */
-        struct timer_heap timers; /* Contains every check. */
+        struct timer_heap timers; /* The next probe start or timeout of every check. */
         uv_timer_t timer;         /* Fires for the first entry in `timers`. */
         uint64_t timer_ms;        /* Expiry time of `timer`, on the uv_now() clock. */
         /* Total time for which this process was stalled, for example because it was paused or got no CPU. */
@@ -32,11 +31,13 @@ struct runner {
         instant now; /* Cached time of this iteration, or INSTANT_NEVER if not read yet. */
         struct probe_context context;
         char object_dir[512];
-        /* The implementations in use, in no particular order. A check type can have two. */
+        /* The loaded implementations of check types, in no particular order. A type can have two: one built
+         * in, and one in a shared object. */
         struct probe_backend backend[2 * CHECK_TYPE_COUNT];
         size_t backend_count;
         const struct lookup_ops *resolver; /* The resolver, or NULL until the first lookup. */
-        /* Number of checks started so far. It determines the offset of the next check within its interval. */
+        /* Number of checks started so far. It is used to give each new check a different time offset, so that
+         * the probes are spread over the interval. */
         uint32_t started;
         int handles;               /* Open libuv handles. The runner is freed with the last one. */
         uint32_t first_pending_id; /* Lowest ID that may have an unsent report, or UINT32_MAX for none. */
@@ -61,15 +62,16 @@ struct scheduled_check {
         uint32_t generation;
         struct config_check check;
         struct check_health health;
-        uint32_t phase;    /* Offset within the interval, as a fraction of 2^32. */
+        uint32_t phase; /* When in each interval the probe starts; 2^32 corresponds to the whole interval. */
         uint64_t start_ms; /* Start time of the next or current probe, on the uv_now() clock. */
         /* `start_ms` belongs to the check's regular schedule (one probe per interval), and is not an extra
          * probe. */
         bool on_schedule;
-        uint64_t deadline_ms; /* Timeout of the probe or of its current address, on the uv_now() clock. */
-        uint64_t stalled_ms;  /* The runner's `stalled_ms` when the probe began. */
-        bool repeated;        /* The previous probe was inconclusive and is being repeated. */
-        struct probe *probe;  /* The probe in progress, or NULL. */
+        /* When the probe times out or tries the host's next address, on the uv_now() clock. */
+        uint64_t deadline_ms;
+        uint64_t stalled_ms; /* The runner's `stalled_ms` when the probe began. */
+        bool repeated; /* The previous probe failed while this process was paused, and is being repeated. */
+        struct probe *probe;              /* The probe in progress, or NULL. */
         struct host_lookup *lookup;       /* The host name lookup that precedes the probe, or NULL. */
         struct host_addresses *addresses; /* Set while one of several addresses is being tried. */
         struct probe_backend *backend;    /* NULL until the first probe. */
@@ -79,7 +81,7 @@ struct scheduled_check {
         instant reported_at;
         int unreported;         /* Probes since the last report to haven-core. */
         int failures_to_report; /* Number of consecutive failures that are reported individually. */
-        bool message_changed;   /* `outcome.said` has changed since the last report. */
+        bool message_changed;   /* `outcome.message` has changed since the last report. */
         bool report_pending;    /* A report is pending because the socket was full. */
 };
 
@@ -92,12 +94,13 @@ uint64_t runner_stalled_ms(struct runner *r);
 
 /* --- scheduled_check.c --- */
 
-/* Returns the offset of the nth check within its interval. The offsets are spread evenly for any number of
- * checks. */
+/* Returns when in each interval the nth check is probed, where 2^32 corresponds to the whole interval. The
+ * offsets are spread evenly for any number of checks. */
 uint32_t runner_phase_offset(uint32_t n);
 /* Schedules the first probe of a new check. Returns 0 or -ENOMEM. */
 int runner_schedule_first_probe(struct scheduled_check *l);
-/* Restores the last trap message from a START packet, if the packet has one. */
+/* Gives a passive (`trap`) check the last result that it received earlier, if haven-core's START packet
+ * contains one. */
 void runner_restore_trap(struct scheduled_check *l, const struct checker_packet *p);
 /* Handles a check whose timer has expired: starts a probe, or checks the running probe for a timeout. */
 void runner_handle_check_timer(struct scheduled_check *l);
@@ -105,14 +108,15 @@ void runner_free_check(struct scheduled_check *l);
 
 /* --- report.c --- */
 
-/* Sends a packet. Returns false if haven-core is not reading or has gone away. */
+/* Sends a packet to haven-core. Returns false if haven-core is not reading or has gone away. */
 bool runner_send_packet(struct runner *r, const struct checker_packet *p);
 /* Reports a finished probe to haven-core if necessary. `changed` means that the state or the reason has
  * changed. */
 void runner_report_result(struct scheduled_check *l, bool changed);
-/* Sends the pending reports. Called when the socket has become writable. */
+/* Sends the check reports that were deferred because the socket to haven-core was full. Called when the
+ * socket has become writable. */
 void runner_send_pending_reports(struct runner *r);
 /* Sends the batched reports of unchanged results. */
 void runner_flush_unchanged(struct runner *r);
-/* Turns polling of the socket for writability on or off. */
+/* Turns polling of the socket to haven-core for writability on or off. */
 void runner_poll_writable(struct runner *r, bool wanted);

@@ -8,11 +8,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define FIRST_PROBE_SPREAD_MS                                                                                \
-        1000 /* First probes are spread over this time, or over the interval if shorter. */
-/* A probe may start late by 1/SLACK_DIVISOR of its interval, but by at most SLACK_MAX_MS. A result may be
- * late by a tenth of the interval in total. A late start may use half of that allowance, and a late read of
- * the response the other half. */
+/* The first probes of new checks are spread over this time, or over the check interval if that is shorter. */
+#define FIRST_PROBE_SPREAD_MS 1000
+/* A probe may start late by 1/SLACK_DIVISOR of its interval, but by at most SLACK_MAX_MS, so that several
+ * probes can be started in one wakeup. A result may be late by a tenth of the interval in total. The divisor
+ * allows half of that for the start, and leaves the other half for reading the response. */
 #define SLACK_DIVISOR 20
 #define SLACK_MAX_MS  100
 /* While a probe runs, the runner wakes up this many times per timeout. A late wakeup reveals that the process
@@ -74,7 +74,7 @@ static bool is_state_unsettled(const struct scheduled_check *l)
         return false;
 }
 
-/* Chooses the start time of the next probe. Each check has a regular schedule (its "grid"): one probe per
+/* Chooses the start time of the next probe. Each check has a regular schedule: one probe per
  * interval, at the check's own offset. The offsets keep thousands of checks that were started together from
  * running at once.
  *
@@ -181,7 +181,8 @@ static void handle_probe_error(struct scheduled_check *l, int error)
         handle_probe_result(l, &result);
 }
 
-/* Attaches the check to an implementation, and opens the implementation on its first use. */
+/* Makes the check use the given implementation of its check type. The implementation is initialized when the
+ * first check uses it. */
 static int attach_backend(struct scheduled_check *l, const struct probe_ops *door)
 {
         struct runner *r = l->runner;
@@ -230,8 +231,8 @@ static int start_backend_probe(struct scheduled_check *l)
                                       &l->probe);
 }
 
-/* Sets the timeout of the probe, or of its current address, to `end`. The timer is set to fire after at most
- * 1/WAKEUPS_PER_TIMEOUT of the check's timeout, so that a pause of this process is noticed.
+/* Sets the time `end` at which the probe times out or tries the host's next address. The timer may fire
+ * earlier, after 1/WAKEUPS_PER_TIMEOUT of the check's timeout, so that a pause of this process is noticed.
  * runner_handle_check_timer() then sets the timer again until `end` is reached. */
 static void set_probe_deadline(struct scheduled_check *l, uint64_t end)
 {
@@ -309,9 +310,10 @@ static void abort_timed_out_probe(struct scheduled_check *l)
         handle_probe_result(l, &result);
 }
 
-/* Handles the expiry of the probe's timer. If the whole timeout has passed, the probe fails. Otherwise only
- * the current address's share of the time has passed. A probe that is still connecting then moves on to the
- * next address, and one that is already connected gets the rest of the timeout. */
+/* Handles a probe that has reached its deadline. If the check's whole timeout has passed, the probe fails.
+ * Otherwise the host has several addresses, and only the current one has used up its share of the time. A
+ * probe that is still connecting then moves on to the next address, and one that is already connected gets
+ * the rest of the timeout. */
 static void handle_probe_deadline(struct scheduled_check *l)
 {
         struct host_addresses *a = l->addresses;

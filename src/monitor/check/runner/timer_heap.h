@@ -22,9 +22,10 @@ struct timer_heap {
         size_t count, capacity;
 };
 
-/* Adds an entry that is not queued. `by_ms` must not be before `from_ms`. Returns 0 or -ENOMEM. */
+/* Adds a timer that may fire from `from_ms` and must fire by `by_ms`, which must not be earlier. The entry
+ * must not be in the heap yet. Returns 0 or -ENOMEM. */
 int timer_heap_add(struct timer_heap *h, struct timer_entry *d, uint64_t from_ms, uint64_t by_ms);
-/* Changes the time window of a queued entry. */
+/* Changes the earliest (`from_ms`) and latest (`by_ms`) firing time of an entry that is in the heap. */
 void timer_heap_reschedule(struct timer_heap *h, struct timer_entry *d, uint64_t from_ms, uint64_t by_ms);
 /* Removes an entry. Does nothing if the entry is not queued. */
 void timer_heap_remove(struct timer_heap *h, struct timer_entry *d);

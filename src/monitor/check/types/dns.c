@@ -19,7 +19,7 @@
 
 /* c-ares 1.28 added ares_query_dnsrec(), and deprecated ares_query() and ares_set_servers_ports(). */
 #define HAVE_DNSREC (ARES_VERSION >= 0x011c00)
-/* Some versions after 1.18, such as 1.27, discard a malformed response without reporting an error. */
+/* Some c-ares versions after 1.18, such as 1.27, discard a malformed response without reporting an error. */
 #define MAY_DISCARD_MALFORMED (ARES_VERSION >= 0x011300)
 
 struct probe {
@@ -45,7 +45,8 @@ static void abort_probe(struct probe *p, struct probe_result *ret_result)
         probe_free(p);
 }
 
-/* Compares two records. A trailing dot in a name is ignored, and addresses are compared by value. */
+/* Compares two DNS records in text form. A trailing dot in a name is ignored, and addresses are compared by
+ * value. */
 static bool records_equal(const char *a, const char *b)
 {
         size_t n = strlen(a), m = strlen(b);
@@ -187,8 +188,8 @@ static void send_query(struct probe *p, const char *name, int type)
                           NULL);
 }
 
-/* Makes the check's address the only name server of the channel, and returns a c-ares status. c-ares silently
- * drops a link-local or site-local address (fe80::/10, fec0::/10), and the query then fails with
+/* Makes the checked server the only name server that c-ares queries, and returns a c-ares status. c-ares
+ * silently drops a link-local or site-local address (fe80::/10, fec0::/10), and the query then fails with
  * ARES_ENOSERVER. */
 static int set_server(struct probe *p)
 {
@@ -205,7 +206,7 @@ static void send_query(struct probe *p, const char *name, int type)
         ares_query(p->ares.channel, name, ns_c_in, type, on_answer, p);
 }
 
-/* Makes the check's address the only name server of the channel, and returns a c-ares status. */
+/* Makes the checked server the only name server that c-ares queries, and returns a c-ares status. */
 static int set_server(struct probe *p)
 {
         const struct config_check *c = p->check;

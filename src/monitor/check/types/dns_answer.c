@@ -22,7 +22,8 @@ int dns_type_number(enum dns_type type)
         return record_type_numbers[type];
 }
 
-/* Reads the name at the cursor. A compressed name can refer to any earlier part of the message. */
+/* Reads a domain name at the position of `r`. The whole DNS message `m` is needed because a compressed name
+ * can refer to any earlier part of it. */
 static bool read_name(const ns_msg *m, struct reader *r, char name[static NS_MAXDNAME])
 {
         int n = ns_name_uncompress(ns_msg_base(*m), ns_msg_end(*m), r->at, name, NS_MAXDNAME);

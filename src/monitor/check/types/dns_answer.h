@@ -14,7 +14,8 @@ struct dns_answer {
         char text[DNS_RECORDS_MAX][DNS_RECORD_TEXT_SIZE];
 };
 
-/* Parses an untrusted response. Returns 0, or -EBADMSG if it is not a valid DNS message. */
+/* Extracts the records of `type` from an untrusted DNS response. Returns 0, or -EBADMSG if it is not a valid
+ * DNS message. */
 int dns_answer_parse(const uint8_t *bytes, size_t size, enum dns_type type, struct dns_answer *ret_answer);
 /* Returns the number that represents `type` in the DNS protocol. */
 int dns_type_number(enum dns_type type);

@@ -22,13 +22,13 @@
 #include <unistd.h>
 
 #define BATCH_SIZE 64
-/* Maximum number of batches that are read in one event loop iteration, so that other checks are not
- * starved. */
+/* Maximum number of batches of echo replies that are read in one event loop iteration, so that other checks
+ * are not starved. */
 #define BATCHES_MAX 16
-#define REPLY_BUFFER_SIZE                                                                                    \
-        128 /* Buffer for a reply: an IP header of up to 60 bytes, and struct echo_message. */
-#define PAYLOAD_SIZE_MAX 8192 /* The largest `size` setting of a check. */
-#define PACKETS_MAX      20
+/* Buffer for a reply: an IP header of up to 60 bytes, and struct echo_message. */
+#define REPLY_BUFFER_SIZE 128
+#define PAYLOAD_SIZE_MAX  8192 /* The largest `size` setting of a check. */
+#define PACKETS_MAX       20
 
 /* The ICMP echo header and the start of the payload. The rest of the payload is zeros. The kernel computes
  * the checksum for ICMPv6. */
@@ -48,7 +48,8 @@ _Static_assert(sizeof(struct echo_message) == 8 + TOKEN_SIZE, "as it is on the w
 struct icmp_shared;
 struct probe;
 
-/* Maps the `slot` number in a reply to its probe. */
+/* An entry in the table of running probes. Each echo request carries its probe's index in this table
+ * (`slot`), so that the reply can be matched without a search. */
 struct probe_slot {
         struct probe *probe; /* NULL if the slot is free. */
 };
@@ -63,7 +64,8 @@ struct probe {
         uint32_t received_mask; /* One bit per answered request, because a reply can be duplicated. */
         span rtt_sum;
         instant sent_at[PACKETS_MAX];
-        struct loop_timer *send_timer; /* Spaces the packets apart. NULL if there is only one packet. */
+        /* Sends the probe's echo requests at intervals. NULL if there is only one request. */
+        struct loop_timer *send_timer;
         bool queued;
         struct probe *next;
         probe_done_fn *on_done;
@@ -297,7 +299,7 @@ static void fail_queue_head(struct echo_socket *endpoint, int error)
         finish_probe(pop_send_queue(endpoint), &e);
 }
 
-/* Sends one batch from the queue. Returns false if the socket's buffer is full. */
+/* Sends up to BATCH_SIZE queued echo requests. Returns false if the socket's buffer is full. */
 static bool send_batch(struct echo_socket *endpoint)
 {
         static struct packet_batch o;
@@ -310,7 +312,8 @@ static bool send_batch(struct echo_socket *endpoint)
         if (sent == -1 && (errno == EAGAIN || errno == ENOBUFS))
                 return false;
         if (sent == -1) {
-                /* The error concerns only the first packet; the others are retried. */
+                /* An error from sendmmsg() concerns only the first packet. Fail that probe, and leave the
+                 * others queued. */
                 fail_queue_head(endpoint, errno);
                 return true;
         }

@@ -18,7 +18,8 @@
 #define FTP_FILE_SIZE_MAX ((size_t)64 * 1024)
 #define POLL_INTERVAL_MS  20
 
-/* URL schemes. Appending "s" selects TLS from the first byte. */
+/* The URL scheme of each check type. An appended "s", as in "imaps", selects implicit TLS instead of
+ * STARTTLS. */
 static const char *const schemes[CHECK_TYPE_COUNT] = {[CHECK_FTP] = "ftp",
                                                       [CHECK_SMTP] = "smtp",
                                                       [CHECK_IMAP] = "imap",
@@ -38,7 +39,8 @@ struct probe {
         struct loop_timer *poll_timer;
         size_t bytes; /* Size of the response so far. */
         bool greeted; /* The first line was "+OK" (POP3). */
-        /* The fallback mechanism that the server offers in addition to a challenge-response mechanism. */
+        /* PLAIN or LOGIN if the server offers it besides a challenge-response mechanism such as CRAM-MD5;
+         * otherwise FALLBACK_NONE. */
         enum sasl_fallback offered;
         enum sasl_fallback used;
         char error_line[200]; /* The server's latest error line, or empty. */
@@ -60,7 +62,7 @@ static void on_poll_timer(void *user)
 {
         const struct probe *p = user;
 
-        probe_curl_perform(p->loop); /* This may end the probe. */
+        probe_curl_perform(p->loop); /* This call may finish the probe and free `p`. */
 }
 
 /* Returns true if this check must call libcurl periodically, instead of only when a socket is ready. libcurl
@@ -113,10 +115,11 @@ static void evaluate_ftp_file(const struct probe *p, struct probe_result *e)
 
 /* --- Login mechanisms --- */
 
-/* For each fallback mechanism, the set of checks that must use it. libcurl tries only the strongest mechanism
- * that a server offers, such as CRAM-MD5. A server that stores password hashes rejects CRAM-MD5, so the probe
- * retries with PLAIN or LOGIN. The check is then added to this set, and its later probes use the working
- * mechanism at once. Otherwise every probe would cause a failed login, which can get this node locked out. */
+/* For each SASL fallback mechanism, the set of checks that must use it. libcurl tries only the strongest
+ * mechanism that a server offers, such as CRAM-MD5. A server that stores password hashes rejects CRAM-MD5, so
+ * the probe retries with PLAIN or LOGIN. The check is then added to this set, and its later probes use the
+ * working mechanism at once. Otherwise every probe would cause a failed login, which can get this node locked
+ * out. */
 static void *fallback_checks[FALLBACK_COUNT]; /* tsearch(3) trees of pointers to struct config_check. */
 
 static int compare_pointers(const void *a, const void *b)
@@ -148,9 +151,9 @@ static bool line_has_mechanism(const char *line, const char *name)
         return false;
 }
 
-/* Returns the fallback mechanism that a capability line offers alongside a challenge-response mechanism.
- * Examples of such lines are "250-AUTH CRAM-MD5 LOGIN", "* CAPABILITY IMAP4rev1 AUTH=PLAIN AUTH=CRAM-MD5" and
- * "SASL PLAIN SCRAM-SHA-1". */
+/* Returns the SASL mechanism (PLAIN or LOGIN) to fall back on, if the server's capability line offers one
+ * alongside a challenge-response mechanism. Examples of such lines are "250-AUTH CRAM-MD5 LOGIN", "*
+ * CAPABILITY IMAP4rev1 AUTH=PLAIN AUTH=CRAM-MD5" and "SASL PLAIN SCRAM-SHA-1". */
 static enum sasl_fallback find_offered_fallback(const char *line)
 {
         if ((strstr(line, "AUTH") == NULL && strstr(line, "SASL") == NULL) ||
@@ -204,7 +207,8 @@ static void evaluate_transfer(struct probe *p, CURLcode code, struct probe_resul
         else if (code == CURLE_LDAP_CANNOT_BIND)
                 e->reason = REASON_DENIED;
         else if (code == CURLE_LDAP_SEARCH_FAILED)
-                /* The message keeps the server's text, such as "No such object". */
+                /* Change only the reason code. The result's message already has the server's text, such as
+                 * "No such object". */
                 e->reason = REASON_MISMATCH;
         else if (code == CURLE_OK && kind == CHECK_LDAP && p->bytes == 0)
                 e->reason = REASON_MISSING;
@@ -230,7 +234,9 @@ static void on_transfer_done(void *user, CURL *easy, CURLcode code)
         if (code == CURLE_LOGIN_DENIED && p->offered != FALLBACK_NONE && p->used == FALLBACK_NONE) {
                 use_sasl_fallback(p, p->offered);
                 if (probe_curl_start_transfer(p->loop, easy, on_transfer_done, p) == 0)
-                        return; /* Retry within the remaining timeout. */
+                        /* The login is being retried with the fallback mechanism, within the remaining
+                         * timeout. */
+                        return;
         }
         if (code == CURLE_OK && p->used != FALLBACK_NONE)
                 tsearch(p->check, &fallback_checks[p->used], compare_pointers);

@@ -10,9 +10,9 @@
 
 #define ROLE_NAME_SIZE 8 /* Buffer size for a name in `role_names`. */
 
-/* The first bytes of a request, without a terminating NUL. They have the same length as the magic bytes that
- * begin a replication connection (resource/mirror/net/channel.c), and distinguish the request from such a
- * connection. */
+/* The first bytes of a request for the replication lag, without a terminating NUL. Replication connections
+ * arrive on the same port and begin with different magic bytes of the same length
+ * (resource/mirror/net/channel.c), so haven-mirror can tell the two apart. */
 static const uint8_t magic[16] = "haven mirror ?\r\n";
 
 static const char *const role_names[LAG_ROLE_COUNT] = {[LAG_PRIMARY] = "owner",

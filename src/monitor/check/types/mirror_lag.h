@@ -9,9 +9,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Size of a request in bytes. haven-mirror receives these requests on the port that it also uses for
- * replication. A request therefore has the same size as the first message of a replication connection (the
- * greeting in resource/mirror/net/channel.h). */
+/* Size in bytes of the request with which a `mirror` check asks for the replication lag. haven-mirror
+ * receives these requests on the port that it also uses for replication. A request therefore has the same
+ * size as the first message of a replication connection (the greeting in resource/mirror/net/channel.h). */
 #define LAG_REQUEST_SIZE  100
 #define LAG_RESPONSE_SIZE 160 /* Buffer size for the response, including the terminator. */
 
@@ -19,7 +19,8 @@ enum lag_role {
         LAG_PRIMARY, /* The primary, where the directory is written. */
         LAG_REPLICA,
         LAG_NEW_REPLICA, /* A replica that has not been up to date since its process started. */
-        LAG_NO_REPLICA,  /* There is no complete replica yet, or something else has replaced it. */
+        /* This node has no complete copy of the directory yet, or something else has replaced the copy. */
+        LAG_NO_REPLICA,
 };
 #define LAG_ROLE_COUNT (LAG_NO_REPLICA + 1)
 
@@ -30,11 +31,12 @@ struct lag_response {
         int64_t since_contact_ms; /* Time since the primary was last heard, or 0 if there is no primary. */
 };
 
-/* Returns the ID that identifies the mirrored directory `path` in a request. */
+/* Returns the ID that identifies the mirrored directory `path` in a request for the replication lag. */
 uint32_t lag_directory_id(const char *path);
 void lag_encode_request(const char *path, uint8_t question[static LAG_REQUEST_SIZE]);
 bool lag_is_request(const uint8_t question[static LAG_REQUEST_SIZE]);
-/* Writes the response as one line with a newline, and returns its length. */
+/* Formats haven-mirror's report of its replication lag as one line with a newline, and returns its length. */
 size_t lag_format_response(const struct lag_response *l, char line[static LAG_RESPONSE_SIZE]);
-/* Parses a response. Returns false if it is invalid. Fields that a newer release appends are ignored. */
+/* Parses haven-mirror's report of its replication lag. Returns false if it is invalid. Fields that a newer
+ * release appends are ignored. */
 bool lag_parse_response(const char *line, struct lag_response *ret);

@@ -114,8 +114,9 @@ int radius_encode_request(struct radius_request *r, const struct check_radius *c
 
 /* --- Responses --- */
 
-/* Verifies the Response Authenticator (RFC 2865 section 3). It is the digest of the response, with the
- * request's authenticator substituted, followed by the secret. */
+/* Verifies the Response Authenticator (RFC 2865 section 3). It is the MD5 digest of the response followed by
+ * the shared secret. For this digest, the response's authenticator field is replaced by that of the
+ * request. */
 static bool verify_response_authenticator(const struct radius_request *r, const char *secret,
                                           const uint8_t *bytes, size_t n)
 {

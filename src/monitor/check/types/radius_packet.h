@@ -29,7 +29,8 @@ enum radius_response {
 
 /* Encodes the request into `r->bytes`. Returns 0, or -ENOTSUP if MD5 is not available. */
 int radius_encode_request(struct radius_request *r, const struct check_radius *check);
-/* Classifies a response. `message` receives the server's Reply-Message, or is empty. */
+/* Verifies that a RADIUS packet is a correctly signed response to `r`, and returns its type. `message`
+ * receives the server's Reply-Message, or is empty. */
 enum radius_response radius_parse_response(const struct radius_request *r, const char *secret,
                                            const uint8_t *bytes, size_t n,
                                            char message[static RADIUS_REPLY_MESSAGE_SIZE]);

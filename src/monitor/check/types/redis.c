@@ -31,7 +31,8 @@ static bool send_ping_request(struct probe *p)
 
 static void on_ready(struct polled_socket *polled, uint32_t events)
 {
-        struct probe *p = (struct probe *)polled; /* `polled` is the first member. */
+        /* The cast is valid because `polled` is at the start of struct probe. */
+        struct probe *p = (struct probe *)polled;
 
         if ((p->connection.connected || send_ping_request(p)) && (events & ~(uint32_t)EPOLLOUT) != 0)
                 tcp_request_read_response(&p->connection, on_response_data);

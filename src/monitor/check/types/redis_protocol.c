@@ -11,7 +11,8 @@ static bool set_probe_result(struct probe_result *e, enum probe_reason reason, c
         return true;
 }
 
-/* Evaluates one response line without its CRLF. Returns true if the line decides the result. */
+/* Evaluates one line of the Redis response without its CRLF. Returns true if the line decides the check's
+ * result, which is then stored in `e`. */
 static bool evaluate_response_line(struct redis_response_parser *a, const char *line, struct probe_result *e)
 {
         if (a->awaiting_auth && strcmp(line, "+OK") == 0) {

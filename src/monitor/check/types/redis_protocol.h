@@ -15,7 +15,7 @@
  * each. */
 #define REDIS_REQUEST_MAX 1024
 
-/* Writes the request and returns its length. */
+/* Writes the Redis commands (AUTH if there is a password, then PING) to `text`, and returns their length. */
 size_t redis_encode_request(const struct check_login *login, char text[static REDIS_REQUEST_MAX]);
 
 struct redis_response_parser {

@@ -64,7 +64,7 @@ static void on_handshake_done(struct probe *p)
                 }
         }
         p->answer.awaiting_auth = login->password != NULL;
-        /* The request is small enough to fit into the buffer of a new socket. */
+        /* A single write is enough, because the request fits into the buffer of a new socket. */
         int n = SSL_write(p->ssl, request, (int)redis_encode_request(login, request));
         if (n <= 0)
                 tls_session_fail(p, SSL_get_error(p->ssl, n));

@@ -13,8 +13,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-/* Buffer size for the request. It is sufficient because the URI, which occurs four times, has at most 255
- * bytes. */
+/* Buffer size for the SIP OPTIONS request. It is sufficient because the URI, which occurs four times, has at
+ * most 255 bytes. */
 #define REQUEST_MAX 2048
 
 struct probe {
@@ -44,8 +44,8 @@ static int generate_branch_id(struct probe *p)
         return 0;
 }
 
-/* Writes the request and returns its length. The rport parameter makes the server reply to the request's
- * source port (RFC 3581). */
+/* Writes the SIP OPTIONS request to `text` and returns its length. The rport parameter makes the server reply
+ * to the request's source port (RFC 3581). */
 static size_t write_request(const struct probe *p, const struct ip *from, uint16_t port,
                             char text[static REQUEST_MAX])
 {
@@ -149,8 +149,9 @@ static bool parse_tcp_responses(struct probe *p, struct probe_result *e)
                         return false;
                 if (r == 0 && evaluate_response(p, &a, e))
                         return true;
-                /* The response is invalid, or is one that must be skipped. Skipping is possible only if its
-                 * whole body has already arrived. Otherwise the probe fails. */
+                /* The response is invalid, provisional (1xx), or for another request. The latter two can be
+                 * skipped, but only if the whole body has already arrived. In all other cases the probe
+                 * fails. */
                 if (r < 0 || a.size > p->n) {
                         set_bad_response(e);
                         return true;

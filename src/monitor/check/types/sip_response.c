@@ -11,7 +11,7 @@
 #define SIP_VERSION_PREFIX "SIP/2.0 "
 #define BODY_MAX           65535
 
-/* A line or a part of one. */
+/* A part of a SIP header line. It points into the response and is not NUL-terminated. */
 struct text_slice {
         const char *start;
         size_t n;
@@ -41,7 +41,7 @@ static bool has_branch(struct text_slice via, const char *branch)
         for (size_t i = 0; i < via.n; i++) {
                 struct text_slice p;
                 if (via.start[i] == ',')
-                        return false; /* The entry of the next hop begins here. */
+                        return false; /* A comma ends the first Via entry, and the branch was not in it. */
                 if (via.start[i] != ';')
                         continue;
                 p = trim_slice(via.start + i + 1, via.n - i - 1);
@@ -72,7 +72,7 @@ static bool parse_status_line(const char *line, size_t n, struct sip_response *a
         return true;
 }
 
-/* The results from the headers parsed so far. */
+/* What has been found so far in the Via, CSeq and Content-Length headers of a SIP response. */
 struct parsed_headers {
         bool via, branch_matches, options;
         size_t body_size;
@@ -98,7 +98,7 @@ static bool parse_header_field(const char *line, size_t n, const char *branch, s
         const char *colon = memchr(line, ':', n);
 
         if (n > 0 && (line[0] == ' ' || line[0] == '\t'))
-                return true; /* A continuation of the previous line. */
+                return true; /* Skip a line that continues the previous header. */
         if (!colon)
                 return false;
         struct text_slice name = trim_slice(line, (size_t)(colon - line));

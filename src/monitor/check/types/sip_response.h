@@ -16,5 +16,6 @@ struct sip_response {
         size_t size;          /* Size of the whole response, including the body. */
 };
 
-/* Returns 0, -EAGAIN if the headers are incomplete, or -EBADMSG if the bytes are not a SIP response. */
+/* Parses a SIP response, and determines whether it answers the request with this Via `branch` parameter.
+ * Returns 0, -EAGAIN if the headers are incomplete, or -EBADMSG if the bytes are not a SIP response. */
 int sip_parse_response(const char *bytes, size_t n, const char *branch, struct sip_response *ret_answer);

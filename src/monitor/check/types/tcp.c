@@ -142,8 +142,8 @@ static void read_response(struct probe *probe)
         } while (n != -1 && handle_received_data(probe, (size_t)n));
 }
 
-/* Handles the result of connect() and sends the check's string. Returns false if the probe has ended and was
- * freed. */
+/* Handles the result of connect() and sends the check's `send` string. Returns false if the probe has ended
+ * and was freed. */
 static bool handle_connect_result(struct probe *probe, uint32_t events)
 {
         char bytes[SEND_MAX];
@@ -161,7 +161,8 @@ static bool handle_connect_result(struct probe *probe, uint32_t events)
                 finish_probe(probe, REASON_REFUSED, 0);
         else if (text != NULL && send(probe->polled.fd, bytes, unescape_send_string(text, bytes),
                                       MSG_NOSIGNAL | MSG_DONTWAIT) == -1)
-                /* The string fits into a new socket's buffer, so any error is fatal. */
+                /* The string fits into a new socket's buffer, so EAGAIN cannot occur, and any error ends the
+                 * probe. */
                 finish_probe(probe, reason_from_errno(errno, true), errno);
         else if (probe->check->tcp.expect == NULL)
                 finish_probe(probe, REASON_OK, 0);
@@ -172,7 +173,8 @@ static bool handle_connect_result(struct probe *probe, uint32_t events)
 
 static void on_ready(struct polled_socket *polled, uint32_t events)
 {
-        struct probe *probe = (struct probe *)polled; /* `polled` is the first member. */
+        /* The cast is valid because `polled` is the first member of struct probe. */
+        struct probe *probe = (struct probe *)polled;
 
         if ((probe->connected || handle_connect_result(probe, events)) && (events & ~(uint32_t)EPOLLOUT) != 0)
                 read_response(probe);

@@ -20,7 +20,7 @@
 #define TRAPS_PER_ITERATION 64
 #define LISTENERS_MAX       8 /* Maximum number of sockets, one per pair of port and `source` address. */
 
-/* The last trap of one check. */
+/* The last trap (a status report from an outside program) that one check has received. */
 struct trap_state {
         struct trap_state *next;
         const struct config_check *check;
@@ -129,7 +129,7 @@ static int open_trap_socket(uint16_t port, const struct ip *source)
         int fd = socket(at->family, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0), off = 0;
         struct sockaddr_storage own;
 
-        if (fd == -1 && source->family == 0) { /* The kernel has no IPv6. */
+        if (fd == -1 && source->family == 0) { /* Fall back to IPv4 if the kernel has no IPv6. */
                 at = &any4;
                 fd = socket(AF_INET, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
         }
@@ -294,7 +294,8 @@ static void restore_last_trap(void *shared, const struct config_check *check, co
         memcpy(told->summary, past->message, sizeof(told->summary));
 }
 
-/* Removes the check's state, and closes the sockets that no other check uses. */
+/* Forgets the last trap of a check that is being removed, and closes the listening sockets that no other
+ * check uses. */
 static void remove_trap_state(void *shared, const struct config_check *check)
 {
         struct trap_shared *traps = shared;

@@ -52,7 +52,7 @@ static bool parse_status_number(const char *text, int *ret_number)
         return isdigit((unsigned char)text[0]) && *end == '\0';
 }
 
-/* Parses one line. Returns false if the line makes the trap invalid. */
+/* Parses one "tag=value" line of a trap. Returns false if the line makes the trap invalid. */
 static bool parse_trap_line(struct trap *t, const char *line, size_t n, bool *ret_has_status)
 {
         const struct {
@@ -70,7 +70,7 @@ static bool parse_trap_line(struct trap *t, const char *line, size_t n, bool *re
                 return *ret_has_status;
         }
         if (n >= 4 && memcmp(line, "sum=", 4) == 0) {
-                /* A long summary is truncated. */
+                /* The result is ignored, because a summary that is too long may be truncated. */
                 unescape_value(line + 4, n - 4, t->summary, sizeof(t->summary));
                 t->summary[strcspn(t->summary, "\r\n")] = '\0';
         }

@@ -9,7 +9,8 @@
 #include <errno.h>
 #include <linux/rtnetlink.h>
 
-/* The interfaces of virtual MAC addresses must go first, because only the filter keeps them silent. */
+/* Deletes this instance's unused macvlan interfaces. This must be done before the eBPF lease filter is
+ * detached, because only the filter keeps them from sending with the virtual MAC address. */
 static int delete_macvlans(struct netlink *n, struct interfaces *all, uint32_t instance)
 {
         bool have_addresses = false;
@@ -39,8 +40,9 @@ int lease_gate_detach_all(uint32_t instance)
         r = netlink_dump(&n, RTM_GETLINK, interfaces_on_message, &all);
         if (r == 0)
                 r = delete_macvlans(&n, &all, instance);
-        /* An interface keeps its TCX programs when it moves to another network namespace, where they cannot
-         * be detached from here. */
+        /* Empty the filter's maps, so that it passes all packets wherever it stays attached. An interface
+         * that has moved to another network namespace keeps its TCX programs, and they cannot be detached
+         * from here. */
         if (gate_hook_find_program(&n, LOOPBACK_IFINDEX, instance, true, &id) == 0)
                 tcx_clear_gate_maps(id);
         for (size_t i = 0; i < all.link_count; i++) {

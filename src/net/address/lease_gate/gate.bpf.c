@@ -98,8 +98,9 @@ static __always_inline bool is_address_blocked(struct __sk_buff *skb, const stru
                         return false;
                 /* fall through */
         case GATE_REMOVED:
-                /* Drop only packets that this host itself sends. An outgoing packet that has an ingress
-                 * interface is merely being forwarded, to or from the new owner of the address. */
+                /* Drop only packets that this host itself sends. An outgoing packet with a nonzero
+                 * ingress_ifindex came from another host and is merely being forwarded, to or from the new
+                 * owner of the address. */
                 return direction == EGRESS && skb->ingress_ifindex == 0 &&
                        bpf_ktime_get_boot_ns() < e->until_ns;
         default: return true;
@@ -190,7 +191,8 @@ static __always_inline bool should_drop_ipv6(struct __sk_buff *skb, __u32 at, en
                is_ipv6_address_blocked(skb, icmp + 8, way, CLASS_DISCOVERY);
 }
 
-/* Returns true if the frame is to or from a virtual MAC address that this node must not use. */
+/* Returns true if the frame is to or from a virtual MAC address that this node must not use, because the
+ * address is blocked or the lease has expired. */
 static __always_inline bool is_mac_blocked(struct __sk_buff *skb, enum direction direction)
 {
         struct gate_mac_key key = {.ifindex = skb->ifindex};

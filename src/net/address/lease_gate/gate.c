@@ -36,8 +36,8 @@ struct lease_gate {
         struct bpf_object *bpf;
         int program[GATE_DIRECTIONS]; /* The descriptors of the programs, owned by `bpf`. */
         int addresses;                /* The descriptor of the map gate_guarded, owned by `bpf`. */
-        int macs;                     /* The same for the map gate_macs. */
-        struct gate_shared *shared;   /* A mapping of the programs' only global variable. */
+        int macs;                     /* The descriptor of the map gate_macs, owned by `bpf`. */
+        struct gate_shared *shared;   /* The eBPF programs' only global variable, mapped into this process. */
         uint32_t instance;
 };
 
@@ -205,7 +205,7 @@ static int run_test_packet(struct lease_gate *g, const struct ip *ip, bool *ret_
         return lease_gate_test_frame(g, GATE_INGRESS, &frame, sizeof(frame), ret_dropped);
 }
 
-/* Returns 1 if the filter passes a packet before the deadline and drops one after it, by this process's
+/* Returns 1 if the filter passes a packet before the lease expiry and drops one after it, by this process's
  * clock. Otherwise returns 0 or a negative errno. */
 static int self_test_once(struct lease_gate *g, const struct ip *ip)
 {

@@ -25,9 +25,9 @@ struct lease_gate;
 
 #define LEASE_GATE_ERROR_SIZE 200
 
-/* Loads the filter with an expired lease, and verifies with test packets that it blocks traffic after the
- * deadline. `instance` distinguishes this havend from others. Returns 0, or a negative errno with a message
- * in `reason`. */
+/* Loads the eBPF lease filter, whose lease is initially expired, and verifies with test packets that it
+ * blocks traffic after the deadline. `instance` distinguishes this havend from others. Returns 0, or a
+ * negative errno with a message in `reason`. */
 int lease_gate_new(uint32_t instance, struct lease_gate **ret_gate,
                    char reason[static LEASE_GATE_ERROR_SIZE]);
 /* Frees `g`, which may be NULL. Attached programs stay in the kernel. */
@@ -37,18 +37,19 @@ uint32_t lease_gate_instance_id(const struct lease_gate *g);
 
 /* Sets the time until which the traffic of leased addresses passes. */
 void lease_gate_set_expiry(struct lease_gate *g, instant end);
-/* Registers an address. With `leased`, its traffic passes until the lease expires; otherwise it is blocked
- * immediately. Returns 0 or a negative errno. */
+/* Registers an address in the eBPF lease filter. With `leased`, its traffic passes until the lease expires;
+ * otherwise it is blocked immediately. Returns 0 or a negative errno. */
 int lease_gate_add_address(struct lease_gate *g, const struct ip *ip, uint8_t prefix, bool leased);
 /* lease_gate_mark_removed() records that the address has been removed from the kernel. For
  * GATE_REMOVED_LINGER_S more seconds, the filter drops packets that this host still sends from the address;
- * all other traffic passes. `served` means that the address stays configured for a real server
- * (resource/director/loopback_vip.h). In that case only the host's ARP and neighbor discovery packets that
- * advertise the address are dropped. */
+ * all other traffic passes. `served` means that the address stays configured because this node is a real
+ * server behind the load balancer (resource/director/loopback_vip.h). In that case only the host's ARP and
+ * neighbor discovery packets that advertise the address are dropped. */
 #define GATE_REMOVED_LINGER_S 5
 void lease_gate_mark_removed(struct lease_gate *g, const struct ip *ip, bool served);
-/* Records that an address that lease_gate_mark_removed() has marked as removed is now configured for a real
- * server, as if lease_gate_mark_removed() had been called with `served`. Does nothing for other addresses. */
+/* Lets ordinary traffic pass again for a removed address, because this node now uses it as a real server
+ * behind the load balancer. The effect is that of lease_gate_mark_removed() with `served`. Does nothing
+ * unless the address is marked as removed. */
 void lease_gate_mark_real_server(struct lease_gate *g, const struct ip *ip);
 
 /* Registers a virtual MAC address on its macvlan interface, like lease_gate_add_address(). Returns 0 or a
@@ -60,21 +61,25 @@ void lease_gate_remove_mac(struct lease_gate *g, unsigned ifindex, struct mac ma
 int lease_gate_test_frame(struct lease_gate *g, enum gate_direction direction, const void *frame, size_t size,
                           bool *ret_dropped);
 
-/* Stores the descriptors of the two programs, which remain valid as long as `g` exists. */
+/* Stores the descriptors of the ingress and egress eBPF programs, which remain valid as long as `g`
+ * exists. */
 void lease_gate_get_program_fds(const struct lease_gate *g, int ret_program[static GATE_DIRECTIONS]);
-/* Attaches the filter to one interface in clsact. Returns 0 or a negative errno. */
+/* Attaches the eBPF lease filter to the clsact qdisc of one interface. Returns 0 or a negative errno. */
 int lease_gate_attach(struct lease_gate *g, struct netlink *n, unsigned ifindex);
-/* Returns an explanation for an error of lease_gate_attach(), or for GATE_ERROR_EXCLUDED. */
+/* GATE_ERROR_EXCLUDED means that an interface has a virtual IP but is listed in `gate-exclude`.
+ * lease_gate_attach_error_text() explains this code and the errors of lease_gate_attach(). */
 #define GATE_ERROR_EXCLUDED (-ECANCELED)
 const char *lease_gate_attach_error_text(int error);
 
 /* lease_gate_for_each_leftover() calls `on_found` for each address in the filter that an earlier process has
- * attached to the interface: the registered ones, and those that have recently left. It returns 0, even if no
- * filter is attached, or a negative errno. -EPERM means that this process may not read the filter. */
+ * attached to the interface: the registered ones, and those that were recently removed from the node. It
+ * returns 0, even if no filter is attached, or a negative errno. -EPERM means that this process may not read
+ * the filter. */
 typedef void lease_gate_address_fn(void *user, const struct ip *ip, uint8_t prefix);
 int lease_gate_for_each_leftover(uint32_t instance, struct netlink *n, unsigned ifindex,
                                  lease_gate_address_fn *on_found, void *user);
 
-/* Disarms this instance's filter and detaches it from all interfaces, which is slow (cleanup.c). Also
- * deletes the unused interfaces of virtual MAC addresses. Needs neither libbpf nor a struct lease_gate. */
+/* Makes this havend's eBPF lease filter pass all packets, and detaches it from all interfaces, which is slow
+ * (cleanup.c). Also deletes the unused interfaces of virtual MAC addresses. Needs neither libbpf nor a struct
+ * lease_gate. */
 int lease_gate_detach_all(uint32_t instance);

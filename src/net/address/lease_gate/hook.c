@@ -13,7 +13,7 @@
 /* The lease filter must run first, because an earlier filter could accept a packet that must be dropped. */
 #define FILTER_PRIORITY 1
 
-/* The lowest bit of a handle is set if haven created the clsact qdisc. */
+/* The lowest bit of a tc filter handle is set if haven created the clsact qdisc. */
 #define CLSACT_FOREIGN 0U
 #define CLSACT_OWNED   1U
 
@@ -139,7 +139,8 @@ int gate_hook_find_program(struct netlink *n, unsigned ifindex, uint32_t instanc
         return -ENOENT;
 }
 
-/* Returns 1 if the direction has a program, 0 if not, or a negative errno. */
+/* Replaces this instance's ingress or egress program on the interface, in both TCX and clsact. Returns 1 if
+ * such a program was attached, 0 if not, or a negative errno. */
 static int replace_in_direction(struct netlink *n, unsigned ifindex, enum gate_direction direction,
                                 uint32_t instance, int program)
 {

@@ -1,5 +1,5 @@
 /* Keeps the lease filter attached to every interface, including new interfaces and those from which other
- * software has removed it. Implements the takeover_gate_*() functions of vip.h. */
+ * software has removed it. Implements the vip_gate_*() functions of vip.h. */
 #include "net/address/address.h"
 #include "net/address/lease_gate/gate.h"
 #include "net/address/lease_gate/tcx.h"
@@ -48,8 +48,9 @@ static void record_attach_result(struct net_interface *link, int error)
         link->hook_pending = false;
 }
 
-/* Attaches the filter to an interface, or leaves that to the thread. A new interface must not get a clsact
- * qdisc if TCX is available, because its creator might be about to add an ingress qdisc. */
+/* Attaches the eBPF lease filter to an interface through clsact. If the TCX hook is available, leaves the
+ * work to the worker thread instead. clsact is avoided on a new interface because it would conflict with an
+ * ingress qdisc that the interface's creator might be about to add. */
 static void attach_to_interface(struct vip_manager *t, struct net_interface *link)
 {
         bool was_attached = link->hook_known && !link->hook_excluded;
@@ -64,8 +65,9 @@ static void attach_to_interface(struct vip_manager *t, struct net_interface *lin
                 link->hook_pending = true;
 }
 
-/* Protects an interface at startup, without any delay: replaces the filter of an earlier process, or uses
- * clsact until the thread has attached the filter through TCX. Returns false if an earlier filter remains. */
+/* Attaches the eBPF lease filter to an interface at startup, without waiting for the slow TCX hook. The
+ * filter of an earlier process is replaced in place. If there is none, clsact is used until the worker thread
+ * has attached the filter through TCX. Returns false if an earlier filter could not be replaced. */
 static bool attach_at_startup(struct vip_manager *t, struct net_interface *link)
 {
         int program[GATE_DIRECTIONS];
@@ -74,7 +76,8 @@ static bool attach_at_startup(struct vip_manager *t, struct net_interface *link)
         int replaced = gate_hook_replace(&t->requests, link->index, lease_gate_instance_id(t->gate), program);
         link->hook_tried = link->hook_known = true;
         link->hook_excluded = is_excluded(t, link);
-        /* The kernel drops all outgoing packets of an interface while it removes a qdisc. */
+        /* If virtual IPs are already in service, do not remove the clsact qdisc later. The kernel drops all
+         * outgoing packets of an interface while it removes a qdisc. */
         link->keeps_clsact = replaced > 0 && t->gate_in_use;
         int r = replaced < 0 ? replaced : 0;
         if (link->hook_excluded)
@@ -88,7 +91,8 @@ static bool attach_at_startup(struct vip_manager *t, struct net_interface *link)
         return replaced >= 0;
 }
 
-/* Passes all interfaces to the thread, the unprotected ones first. */
+/* Passes all interfaces to the thread that attaches the lease filter. Those that still lack the filter come
+ * first. */
 static void send_interfaces_to_worker(struct vip_manager *t)
 {
         struct gate_worker_list *list =
@@ -120,7 +124,7 @@ static void update_gate_coverage(struct vip_manager *t)
         t->gated = complete;
 }
 
-/* Applies the latest results of the thread, if there are any. */
+/* Records the latest results of the thread that attaches the lease filter, if there are any. */
 static void collect_results(struct vip_manager *t)
 {
         struct gate_worker_list *list = t->gate_worker ? gate_worker_take_results(t->gate_worker) : NULL;
@@ -226,8 +230,8 @@ int vip_gate_load(struct vip_manager *t, uint32_t instance, char reason[static V
 
         if (r < 0)
                 return r;
-        /* Carry the addresses of the previous filter over, so that packets that are still queued from them
-         * cannot get out. */
+        /* Mark the addresses of the previous filter as removed in the new filter, so that queued packets with
+         * those source addresses are still dropped. */
         for_each_leftover(t, instance, carry_over_address,
                           &(struct carry_over_context){.manager = t, .new_gate = fresh});
         stop_thread(t);
@@ -275,8 +279,9 @@ void vip_gate_attach_all(struct vip_manager *t)
         start_thread(t);
         for (size_t i = 0; i < t->interfaces.link_count; i++)
                 replaced &= attach_at_startup(t, &t->interfaces.links[i]);
-        /* An interface that was moved to another network namespace still has the earlier filter, whose lease
-         * nobody renews. If no interface has that filter, the kernel has already unloaded it. */
+        /* Make the earlier process's filter pass all packets. An interface that was moved to another network
+         * namespace may still have that filter, whose lease nobody renews. If no interface has it, the kernel
+         * has already unloaded it and the call does nothing. */
         if (earlier && replaced)
                 tcx_clear_gate_maps(earlier);
         update_gate_coverage(t);
@@ -313,7 +318,9 @@ void vip_gate_disable(struct vip_manager *t, uint32_t instance)
             tcx_clear_gate_maps(id) == 0 &&
             gate_worker_new(instance, (const int[]){-1, -1}, false, &t->gate_worker) == 0)
                 send_interfaces_to_worker(t);
-        else /* Nothing is attached, or only in clsact. */
+        else
+                /* The filter is not attached, or is attached only through clsact, so detaching it directly is
+                 * quick. */
                 vip_gate_close(t, instance);
 }
 

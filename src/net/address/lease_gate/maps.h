@@ -6,21 +6,23 @@
 
 #define GATE_ADDRESSES_MAX 1024
 
-/* The global variable of the programs. haven-core maps it, and renews the lease with a single store. */
+/* The global variable of the lease filter's eBPF programs. haven-core maps it, and renews the lease with a
+ * single store. */
 struct gate_shared {
         __u64 lease_end_ns; /* The lease expiry on CLOCK_BOOTTIME. */
         __u32 instance;     /* Identifies the havend that loaded the filter. */
         __u32 has_macs;     /* Nonzero once the map gate_macs has had an entry. */
 };
 
-/* An address as a map key. IPv4 is stored as ::ffff:a.b.c.d, which no packet carries, because this mapping is
- * used only inside a host (RFC 4291 2.5.5.2). */
+/* An IP address as a map key. IPv4 is stored as ::ffff:a.b.c.d. This cannot collide with the address of an
+ * IPv6 packet, because such addresses never appear on the network (RFC 4291 2.5.5.2). */
 struct gate_key {
         __u8 bytes[16];
 };
 
 /* A virtual MAC address on its macvlan interface, as a map key. The value is GATE_LEASED or GATE_BLOCKED. The
- * interface is part of the key, because a bridge on this node must still forward the active node's frames. */
+ * key includes the interface so that the MAC address is blocked only there. A bridge on this node must still
+ * forward the active node's frames, which have the same MAC address. */
 struct gate_mac_key {
         __u32 ifindex;
         __u8 mac[6];
@@ -31,14 +33,15 @@ enum gate_mode {
         GATE_LEASED,  /* Traffic passes until the lease expires. */
         GATE_BLOCKED, /* All traffic is blocked. */
         GATE_REMOVED, /* The address was removed; drop what this host still sends from it until `until_ns`. */
-        /* Like GATE_REMOVED, but a real server still uses the address, so drop only its ARP and neighbor
-         * discovery. */
+        /* Like GATE_REMOVED, but this node still uses the address as a real server behind the load balancer,
+         * so drop only its ARP and neighbor discovery. */
         GATE_REAL_SERVER,
 };
 
 struct gate_entry {
-        __u64 until_ns; /* On CLOCK_BOOTTIME; for GATE_REMOVED and GATE_REAL_SERVER. */
-        __u8 mode;      /* A value of enum gate_mode. */
-        __u8 prefix;    /* The prefix length, which a later havend needs to remove the address. */
+        /* For GATE_REMOVED and GATE_REAL_SERVER, the CLOCK_BOOTTIME time at which dropping ends. */
+        __u64 until_ns;
+        __u8 mode;   /* A value of enum gate_mode. */
+        __u8 prefix; /* The prefix length, which a later havend needs to remove the address. */
         __u8 unused[6];
 };

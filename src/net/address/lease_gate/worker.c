@@ -1,4 +1,5 @@
-/* The thread of haven-core that attaches the lease filter through TCX and keeps it in front. */
+/* The thread of haven-core that attaches the lease filter through TCX and keeps it ahead of other software's
+ * TCX programs. */
 #include "net/address/lease_gate/worker.h"
 
 #include "base/text.h"
@@ -15,10 +16,11 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-/* The polling interval. Each check makes two quick system calls for each interface. */
+/* How often the thread checks that the lease filter is still the first TCX program. Each check makes two
+ * quick system calls for each interface. */
 #define POLL_INTERVAL_MS 250
 /* The kernel holds its lock on the network configuration (RTNL) while it attaches or detaches a program. This
- * pause after each change lets the event loop's requests through. */
+ * pause after each change lets the event loop's netlink requests through. */
 #define PAUSE_US 2000
 
 /* The event loop and the thread pass data to each other by atomically exchanging pointers, so neither waits
@@ -38,7 +40,8 @@ struct gate_worker {
         struct netlink requests;
         struct gate_worker_list *list;
         bool unpublished; /* `list` has results that the event loop has not been given. */
-        bool made_change; /* A slow change was made since `list` was taken. */
+        /* The thread has attached or detached a program, which is slow, in its current pass over `list`. */
+        bool made_change;
 };
 
 struct gate_worker_list *gate_worker_list_new(size_t count)
@@ -64,8 +67,8 @@ static void pause_after_change(struct gate_worker *g)
 }
 
 /* Attaches the lease filter at the front of the TCX list. If it is already further back, it is detached
- * first, because a program can be attached only once. A clsact filter covers that gap, also if the process is
- * killed in it. */
+ * first, because a program can be attached only once. A copy of the filter on the clsact qdisc protects the
+ * interface between the two steps, even if the process is killed there. */
 static int attach_at_front(struct gate_worker *g, struct gate_worker_link *link,
                            enum gate_direction direction, const struct tcx_list *list)
 {
@@ -84,7 +87,7 @@ static int attach_at_front(struct gate_worker *g, struct gate_worker_link *link,
         return r;
 }
 
-/* Checks one direction of an interface, and attaches the filter at the front if necessary. Returns 0 or a
+/* Makes the lease filter the first TCX program on the ingress or egress of an interface. Returns 0 or a
  * negative errno. If another program stays in front, writes a message to `text`. */
 static int ensure_first_in_chain(struct gate_worker *g, struct gate_worker_link *link,
                                  enum gate_direction direction, char text[static GATE_WORKER_TEXT_SIZE])
@@ -115,7 +118,9 @@ static void attach_to_interface(struct gate_worker *g, struct gate_worker_link *
 
         r = r < 0 ? r : out;
         if (g->tcx_only && r < 0 && r != -ENODEV) {
-                link->cleaned_up = true; /* Keep the clsact filter. */
+                /* Keep detach_unneeded() from removing the clsact filter, which is needed because TCX
+                 * failed. */
+                link->cleaned_up = true;
                 r = gate_hook_attach_clsact(&g->requests, link->ifindex, g->instance, g->program);
         }
         if (r == -ENODEV)
@@ -129,7 +134,8 @@ static void attach_to_interface(struct gate_worker *g, struct gate_worker_link *
         }
 }
 
-/* Detaches what is not needed on the interface. Errors are ignored, because a surplus filter is harmless. */
+/* Detaches the lease filter's clsact copy once TCX has replaced it, or the whole filter if the interface
+ * should not have one. Errors are ignored, because a surplus filter is harmless. */
 static void detach_unneeded(struct gate_worker *g, struct gate_worker_link *link)
 {
         uint32_t id;
@@ -145,7 +151,8 @@ static void detach_unneeded(struct gate_worker *g, struct gate_worker_link *link
         pause_after_change(g);
 }
 
-/* Returns true if the pass over the list should be abandoned. A new list can have more urgent interfaces. */
+/* Returns true if the thread should abandon its pass over the interfaces, because it must stop or a new list
+ * has arrived. The new list may contain more urgent interfaces. */
 static bool is_interrupted(struct gate_worker *g)
 {
         return atomic_load(&g->stop) || (g->made_change && atomic_load(&g->next_list));

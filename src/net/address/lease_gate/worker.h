@@ -1,18 +1,18 @@
 /* The thread that does the slow work of attaching the lease filter, which the event loop must not wait for.
  *
- * The thread attaches the filter through TCX (tcx.h), and then removes the filter's clsact form, so that the
- * qdiscs of the interface are left to other software. It also keeps the filter ahead of the TCX programs of
- * other software, which could accept packets that the filter must drop. The kernel sends no notification when
- * a TCX program is attached or detached, so the thread polls. */
+ * The thread attaches the filter through TCX (tcx.h), and then removes the copy of the filter that was
+ * attached to the clsact qdisc, so that the qdiscs of the interface are left to other software. It also keeps
+ * the filter ahead of the TCX programs of other software, which could accept packets that the filter must
+ * drop. The kernel sends no notification when a TCX program is attached or detached, so the thread polls. */
 #pragma once
 
 #include "net/address/lease_gate/hook.h"
 
 struct gate_worker;
 
-/* Starts the thread. The descriptors in `program` are duplicated; they may be -1 if the thread is only to
- * detach the filter. Without `tcx_only`, the filter stays in clsact, and is added to TCX only where other
- * software uses TCX. Returns 0 or a negative errno. */
+/* Starts the thread that attaches the lease filter. The descriptors in `program` are duplicated; they may be
+ * -1 if the thread is only to detach the filter. Without `tcx_only`, the filter stays in clsact, and is added
+ * to TCX only where other software uses TCX. Returns 0 or a negative errno. */
 int gate_worker_new(uint32_t instance, const int program[static GATE_DIRECTIONS], bool tcx_only,
                     struct gate_worker **ret_ahead);
 /* Stops the thread, and waits until it has finished with its current interface. Attached programs stay in the
@@ -23,15 +23,18 @@ void gate_worker_free(struct gate_worker *g);
 #define GATE_WORKER_TEXT_SIZE 128
 
 struct gate_worker_list {
-        /* An interface on which another program still runs first, or 0, and an explanation. */
+        /* An interface on which another eBPF program runs before the lease filter and could bypass it, or 0.
+         * `text` describes the problem. */
         unsigned bypassed_ifindex;
         char text[GATE_WORKER_TEXT_SIZE];
         size_t count;
         struct gate_worker_link {
                 unsigned ifindex;
-                bool wanted;     /* If false, the thread detaches the filter. */
-                int result;      /* GATE_WORKER_PENDING, 0, or the negative errno of attaching the filter. */
-                bool cleaned_up; /* The thread has nothing to detach. */
+                bool wanted; /* If false, the thread detaches the filter. */
+                int result;  /* GATE_WORKER_PENDING, 0, or the negative errno of attaching the filter. */
+                /* The thread need not look for a redundant copy of the filter to detach from this
+                 * interface. */
+                bool cleaned_up;
         } link[];
 };
 

@@ -1,5 +1,6 @@
-/* Decides whether a received ARP or neighbor discovery packet is a claim, a probe or a verification for a
- * virtual IP. */
+/* Decides what a received ARP or neighbor discovery packet means for a virtual IP: another host claims the
+ * address, another host is checking whether it is free, or a neighbor confirms that it sends the traffic to
+ * this node. */
 #include "net/address/neighbor/classify.h"
 
 #include <string.h>
@@ -26,8 +27,9 @@ struct neighbor_event neighbor_classify_arp(const struct arp_packet *arp, bool t
         else if (is_unspecified(&arp->sender_ip))
                 heard.type = NEIGHBOR_EVENT_PROBE;
         else if (to_us)
-                heard.type =
-                        NEIGHBOR_EVENT_CONFIRMATION; /* The neighbor has this node's MAC address in its cache. */
+                /* The frame was unicast, so the neighbor has this node's MAC address cached for the virtual
+                 * IP. */
+                heard.type = NEIGHBOR_EVENT_CONFIRMATION;
         return heard;
 }
 
@@ -45,9 +47,9 @@ struct neighbor_event neighbor_classify_ndp(const struct ndp_message *ndp, const
                 if (ndp->has_nonce && memcmp(ndp->nonce, own.bytes, sizeof(ndp->nonce)) == 0)
                         return (struct neighbor_event){0};
                 heard.type = NEIGHBOR_EVENT_PROBE;
-                /* An IPv6 probe has no MAC address option, so use its nonce to decide which of two probing
-                 * hosts wins. haven sends its MAC address as the nonce. The random nonce of other software
-                 * breaks the tie just as well. */
+                /* If two hosts probe for an address at once, the lower MAC address wins. An IPv6 probe has no
+                 * MAC address option, so its nonce is compared instead. haven sends its MAC address as the
+                 * nonce. The random nonce of other software breaks the tie just as well. */
                 heard.has_mac = ndp->has_nonce;
                 memcpy(heard.mac.bytes, ndp->nonce, sizeof(ndp->nonce));
         } else if (ip_equal(destination, ip) && !is_unspecified(source)) {

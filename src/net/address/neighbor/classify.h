@@ -29,8 +29,8 @@ struct neighbor_event {
  * means that the frame was sent to that MAC address, not broadcast. */
 struct neighbor_event neighbor_classify_arp(const struct arp_packet *arp, bool to_us, const struct ip *ip,
                                             struct mac own);
-/* Classifies a neighbor discovery message in the same way. `source` and `destination` are the addresses in
- * the IPv6 header. */
+/* Classifies an IPv6 neighbor discovery message with respect to the virtual IP `ip`. `source` and
+ * `destination` are the addresses in the IPv6 header. */
 struct neighbor_event neighbor_classify_ndp(const struct ndp_message *ndp, const struct ip *source,
                                             const struct ip *destination, const struct ip *ip,
                                             struct mac own);

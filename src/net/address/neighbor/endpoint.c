@@ -51,7 +51,7 @@ static void on_packet(void *user, const struct neighbor_packet *packet)
                         : neighbor_classify_ndp(&packet->ndp, &packet->source, &packet->to, &w->ip, w->own);
 
         if (heard.type != NEIGHBOR_EVENT_NONE)
-                w->on_event(w->user, &heard); /* The callback might free the wire. */
+                w->on_event(w->user, &heard); /* The callback might free the endpoint. */
 }
 
 void neighbor_receive_pending(struct neighbor_endpoint *w)

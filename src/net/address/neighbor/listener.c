@@ -20,8 +20,9 @@
  * share a solicited-node group, and a socket can join a group only once, so each such address needs a
  * different socket. */
 #define MULTICAST_SOCKETS_MAX 4
-/* The maximum number of multicast groups that early probes may join. Many memberships would slow down adding
- * the addresses, because Linux then compares every group with every group that was left in the last few
+/* The maximum number of multicast groups joined for duplicate address probes that run ahead of
+ * address_acquire(). These groups are left again just before the addresses are added. Many of them would slow
+ * the adding down, because Linux compares every group with every group that was left in the last few
  * seconds. */
 #define EARLY_PROBE_MEMBERSHIPS_MAX 32
 #define BUCKET_BITS                 8
@@ -33,12 +34,13 @@ struct neighbor_listener {
         int fd;
         unsigned ifindex;
         sa_family_t family;
-        /* These sockets only hold group memberships, and receive nothing. */
+        /* These sockets only hold multicast group memberships, and receive nothing. */
         int multicast_fd[MULTICAST_SOCKETS_MAX];
         size_t multicast_fd_count, joined;
-        /* Hashed by address, because a packet concerns at most two addresses. */
+        /* The subscriptions, hashed by IP address. A packet concerns at most two addresses, so at most two
+         * buckets are searched. */
         struct neighbor_subscription *bucket[BUCKET_COUNT];
-        /* While a packet is being dispatched, the subscription whose turn is next.
+        /* While a packet is being dispatched, the subscription to be visited next.
          * neighbor_listener_unsubscribe() advances this pointer if it removes that subscription. */
         struct neighbor_subscription *cursor;
         bool dispatching;
@@ -55,8 +57,8 @@ static struct neighbor_subscription **hash_bucket(struct neighbor_listener *list
         return &listener->bucket[socket_filter_address_key(ip) * 2654435769U >> (32 - BUCKET_BITS)];
 }
 
-/* Updates the socket filter. Errors are ignored: a filter that is too narrow only loses a verification, and
- * one that is too wide only causes extra wakeups. */
+/* Makes the socket's BPF filter match the subscribed addresses. Errors are ignored. An outdated filter either
+ * drops replies, so that an address stays unverified, or passes too much, which only causes extra wakeups. */
 static void update_socket_filter(const struct neighbor_listener *listener)
 {
         struct filter_address_set claimed = {.lowest = listener->lowest, .highest = listener->highest},
@@ -216,8 +218,9 @@ static bool set_multicast_membership(const struct neighbor_subscription *e, int 
         return setsockopt(fd, IPPROTO_IPV6, option, &request, sizeof(request)) == 0;
 }
 
-/* A failure to join the group is ignored. A host that already has the address sends its reply to all nodes,
- * so that reply still arrives. Only a simultaneous probe by another host would be missed. */
+/* A failure to join the multicast group is ignored. A host that already has the address sends its reply to
+ * the all-nodes group, so that reply still arrives. Only a simultaneous probe by another host would be
+ * missed. */
 void neighbor_listener_join_multicast(struct neighbor_subscription *e, bool early)
 {
         struct neighbor_listener *listener = e->listener;

@@ -2,8 +2,9 @@
  * `struct neighbor_listener` is the socket for one interface and address family, and a
  * `struct neighbor_subscription` is the subscription of one address.
  *
- * The addresses share a socket for three reasons. The kernel runs every packet past every socket, closing a
- * packet socket takes some tens of milliseconds, and a process has only about a thousand descriptors. */
+ * The addresses share a socket for three reasons. The kernel tests every packet against the filter of every
+ * socket, closing a packet socket takes some tens of milliseconds, and a process has only about a thousand
+ * descriptors. */
 #pragma once
 
 #include "net/address/neighbor/endpoint.h"
@@ -34,11 +35,11 @@ void neighbor_listener_unsubscribe(struct neighbor_subscription *e);
 void neighbor_listener_set_mode(struct neighbor_subscription *e, enum neighbor_listen_mode attention);
 /* For IPv6, joins the solicited-node multicast group of the address, so that this node receives the probes of
  * another host that wants the same address (RFC 4862 5.4.2). The membership ends when
- * neighbor_listener_set_mode() changes the subscription's attention.
+ * neighbor_listener_set_mode() changes the subscription's listen mode.
  *
- * `early` means that the probe runs in advance of a start. Only a limited number of early probes join their
- * groups. That is sufficient, because if two nodes compete for a resource group, a conflict on one of its
- * addresses makes one node back off. */
+ * `early` means that the probe runs before address_acquire() is called. Only a limited number of early probes
+ * join their multicast groups. That is sufficient, because if two nodes compete for a resource group, a
+ * conflict on one of its addresses makes one node back off. */
 void neighbor_listener_join_multicast(struct neighbor_subscription *e, bool early);
 /* Processes the packets that have already arrived. */
 void neighbor_listener_drain(struct neighbor_listener *listener);

@@ -73,7 +73,7 @@ static void encode_packet(const struct packet_fields *f, uint8_t packet[static N
         writer_put_bytes(&w, f->source.bytes, 16);
         writer_put_bytes(&w, f->destination.bytes, 16);
         writer_put_u8(&w, (uint8_t)f->type);
-        writer_put_u8(&w, 0);  /* The code. */
+        writer_put_u8(&w, 0);  /* The ICMPv6 code, which is always 0. */
         writer_put_u16(&w, 0); /* The checksum, which put_checksum() fills in. */
         writer_put_u8(&w, f->flags);
         writer_put_bytes(&w, (const uint8_t[3]){0}, 3);

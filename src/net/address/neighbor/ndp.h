@@ -26,7 +26,9 @@ struct ndp_message {
         enum ndp_type type;
         uint8_t flags; /* For an advertisement, a mask of enum ndp_flag. */
         struct ip target;
-        bool has_mac; /* The message has the link-layer address option for its type. */
+        /* The message has a link-layer address option: the source's in a solicitation, or the target's in an
+         * advertisement. */
+        bool has_mac;
         struct mac mac;
         bool has_nonce; /* The nonce identifies a host's own probe if it is looped back (RFC 7527). */
         uint8_t nonce[6];

@@ -85,7 +85,8 @@ static const struct local_address *select_source_address(const struct network_se
         return other;
 }
 
-/* Sends one request. A request that cannot be queued counts as lost, like one that the network drops. */
+/* Sends the ARP or NDP request for one query. Send errors are ignored, so the request counts as unanswered,
+ * as if the network had dropped it. */
 static void send_query(const struct network_segment *s, struct vip_manager *t, struct mac own,
                        const struct neighbor_query *q)
 {

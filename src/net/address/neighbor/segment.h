@@ -1,5 +1,5 @@
-/* Sends ARP requests or neighbor solicitations on one interface in rounds, and collects the replies. A
- * "segment" is the state for one interface and address family.
+/* Sends ARP requests or neighbor solicitations on one interface in periodic batches ("rounds"), and collects
+ * the replies. A "segment" is the state for one interface and address family.
  *
  * The requests carry the node's own address, so they do not change what a neighbor has cached for a virtual
  * IP. The event loop does not poll the socket. The replies wait in the socket buffer until
@@ -30,7 +30,7 @@ struct network_segment {
         unsigned ifindex;
         sa_family_t family;
         int fd;    /* -1 if the socket is not open. */
-        int error; /* The error that kept this round's requests from being sent, or 0. */
+        int error; /* The error that kept the current batch of requests from being sent, or 0. */
         bool listening, used;
         struct ip gateway; /* The gateway of the default route; the family is 0 if there is none. */
         instant gateway_due;
@@ -38,15 +38,15 @@ struct network_segment {
         struct neighbor_query query[FILTER_ADDRESSES_MAX];
 };
 
-/* Finds or creates the segment. Returns NULL if memory runs out. */
+/* Finds or creates the query state for one interface and address family. Returns NULL if memory runs out. */
 struct network_segment *segment_find_or_add(struct network_segment **list, unsigned ifindex,
                                             sa_family_t family);
-/* Frees the segments that are not marked as used, and clears the mark of the others. */
+/* Frees the segments whose `used` flag is false, and resets the flag of the others for the next call. */
 void segment_free_unused(struct network_segment **list);
-/* Adds a request for `ip` to the round that segment_send_queries() sends next. The caller begins a new round
- * by setting `count` to 0. Returns false if the round is full. */
+/* Adds an ARP or NDP request for `ip` to the batch that segment_send_queries() sends next. The caller begins
+ * a new batch by setting `count` to 0. Returns false if the batch is full. */
 bool segment_add_query(struct network_segment *s, const struct ip *ip, bool anonymous);
 void segment_send_queries(struct network_segment *s, struct vip_manager *t);
 void segment_receive_replies(struct network_segment *s, const struct vip_manager *t);
-/* Returns this round's request for the address, or NULL. */
+/* Returns the request for `ip` in the current batch, or NULL. */
 struct neighbor_query *segment_find_query(struct network_segment *s, const struct ip *ip);

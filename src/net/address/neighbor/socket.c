@@ -23,8 +23,8 @@ static int bind_arp(int fd, unsigned ifindex)
                 .sll_family = AF_PACKET, .sll_protocol = htons(ETH_P_ARP), .sll_ifindex = (int)ifindex};
         const int on = 1;
 
-        /* This node's own packets for a thousand addresses would fill the buffer and crowd out the replies.
-         * On kernels without this option, receive_arp() skips them. */
+        /* Do not receive the packets that this node sends. With a thousand addresses, they would fill the
+         * buffer and crowd out the replies. On kernels without this option, receive_arp() skips them. */
         setsockopt(fd, SOL_PACKET, PACKET_IGNORE_OUTGOING, &on, sizeof(on));
         return bind(fd, (struct sockaddr *)&here, sizeof(here)) == -1 ? -errno : 0;
 }

@@ -17,8 +17,8 @@ struct neighbor_packet {
         struct ip source;
 };
 
-/* Returns a non-blocking socket, or a negative errno. The socket receives nothing until the caller attaches
- * another filter (socket_filter.h). */
+/* Returns a non-blocking socket for the interface's ARP or NDP packets, or a negative errno. The socket
+ * receives nothing until the caller replaces its initial drop-all filter (socket_filter.h). */
 int neighbor_socket_open(sa_family_t family, unsigned ifindex);
 /* Receives one packet. Returns 1 if it was stored in `*ret_said`, 0 if it is invalid or irrelevant, or a
  * negative errno. -EAGAIN means that no packet is waiting. */

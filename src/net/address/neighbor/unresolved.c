@@ -5,7 +5,8 @@
 #include <linux/rtnetlink.h>
 #include <string.h>
 
-/* Further neighbors are left to the kernel's timer, so that the event loop is not delayed. */
+/* The most neighbor lookups that are restarted per interface, so that the event loop is not delayed. The
+ * kernel retries any others on its own timer. */
 #define UNRESOLVED_MAX 128
 
 struct unresolved_neighbors {
@@ -50,7 +51,8 @@ static int update_neighbor_entry(struct netlink *n, unsigned ifindex, const stru
         return netlink_transact(n, request, NULL, NULL);
 }
 
-/* Errors are ignored, because the kernel's own timer still resolves the neighbors. */
+/* Restarts the kernel's unanswered neighbor lookups on one interface. Errors are ignored, because the kernel
+ * retries by itself a second later. */
 static void retry_on_interface(struct netlink *n, unsigned ifindex)
 {
         char buffer[NETLINK_REQUEST_SIZE];
@@ -60,8 +62,8 @@ static void retry_on_interface(struct netlink *n, unsigned ifindex)
         mnl_nlmsg_put_extra_header(request, sizeof(struct ndmsg));
         mnl_attr_put_u32(request, NDA_IFINDEX, ifindex);
         netlink_transact(n, request, collect_unresolved, &u);
-        /* Resetting an entry keeps the packets that wait for it, unlike deleting it. NTF_USE then makes the
-         * kernel send a request at once. */
+        /* Reset each neighbor entry instead of deleting it, which would discard the packets queued for that
+         * neighbor. NTF_USE then makes the kernel send a request at once. */
         for (size_t i = 0; i < u.count; i++)
                 if (update_neighbor_entry(n, ifindex, &u.ip[i], 0) == 0)
                         update_neighbor_entry(n, ifindex, &u.ip[i], NTF_USE);

@@ -8,5 +8,6 @@
 #include "net/address/netlink/interfaces.h"
 #include "net/address/netlink/netlink.h"
 
-/* Must be called after each change of `all`. */
+/* Restarts the pending neighbor lookups on each interface that has regained its carrier. Must be called after
+ * each change of the interface table `all`. */
 void neighbor_retry_unresolved(struct netlink *n, struct interfaces *all);

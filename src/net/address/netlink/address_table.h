@@ -19,7 +19,8 @@ struct local_address {
 struct address_table {
         struct local_address *list; /* The entries, in no particular order. */
         size_t count, capacity;
-        uint32_t *bucket;    /* Has `capacity` elements. */
+        /* For each of the `capacity` hash buckets, the index + 1 of its first entry, or 0. */
+        uint32_t *bucket;
         uint64_t insertions; /* The number of insertions so far. */
 };
 

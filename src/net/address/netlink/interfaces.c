@@ -184,7 +184,8 @@ static int apply_link(struct interfaces *all, const struct nlmsghdr *message)
         link->carrier = (head->ifi_flags & IFF_UP) && (head->ifi_flags & FLAG_LOWER_UP) &&
                         (link->operstate == OPERSTATE_UP || link->operstate == OPERSTATE_UNKNOWN);
         if (strcmp(before.name, link->name) != 0)
-                link->hook_tried = false; /* The name decides whether the interface is excluded. */
+                /* Reconsider the lease filter, because `gate-exclude` matches interfaces by name. */
+                link->hook_tried = false;
         all->changes += links_differ(&before, link);
         return 0;
 }

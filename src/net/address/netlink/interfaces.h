@@ -23,28 +23,31 @@ struct net_interface {
         struct mac mac;
         bool was_down;     /* neighbor_retry_unresolved() last saw the interface without a carrier. */
         uint8_t operstate; /* The RFC 2863 operational state, in Linux's numbering. */
-        bool uses_arp;     /* An Ethernet with neighbors, unlike lo, a dummy interface or a tunnel. */
-        bool infiniband;   /* IP over InfiniBand, which has neighbors that haven cannot announce to. */
+        bool uses_arp; /* The interface is Ethernet and uses ARP, unlike lo, a dummy interface or a tunnel. */
+        bool infiniband; /* IP over InfiniBand, which has neighbors that haven cannot announce to. */
         bool macvlan;
         bool in_vrf;
         unsigned parent; /* The underlying interface of a macvlan or VLAN; otherwise 0. */
         bool up;         /* The administrative state. */
         bool carrier;    /* The interface is up and has a link. */
-        /* Attaching the lease filter was attempted; cleared when any tc filter is removed. */
+        /* haven has tried to attach the eBPF lease filter. Cleared to force another attempt when a tc filter
+         * is removed from the interface. */
         bool hook_tried;
-        int hook_error; /* The error of that attempt, or 0. */
-        /* The filter is not attached yet, and the thread of lease_gate/worker.h will attach it. */
+        int hook_error; /* The error from the last attempt to attach the eBPF lease filter, or 0. */
+        /* The eBPF lease filter is not attached yet, and the thread of lease_gate/worker.h will attach it. */
         bool hook_pending;
-        bool hook_known;    /* The interface has been examined before. */
-        bool hook_excluded; /* The interface is not to have the filter. */
-        bool keeps_clsact;  /* An inherited clsact filter stays attached beside the TCX program. */
+        bool hook_known;    /* The code that attaches the eBPF lease filter has seen this interface before. */
+        bool hook_excluded; /* The interface matches `gate-exclude`, so it gets no eBPF lease filter. */
+        /* The lease filter that an earlier process attached through clsact stays there, in addition to the
+         * one in TCX. */
+        bool keeps_clsact;
 };
 
 struct interfaces {
         struct net_interface *links;
         size_t link_count, link_capacity;
         struct address_table addresses;
-        uint64_t changes;     /* Counts the changes to the tables. */
+        uint64_t changes;     /* Counts the changes to `links` and `addresses`. */
         uint64_t own_changes; /* Counts the changes of addresses that are not known to be virtual IPs. */
 };
 
@@ -57,8 +60,8 @@ int interfaces_apply_message(struct interfaces *all, const struct nlmsghdr *mess
  * MNL_CB_ERROR with errno set. */
 int interfaces_on_message(const struct nlmsghdr *message, void *all);
 
-/* Records an address that haven itself has added (`there`) or removed, before the kernel's notification
- * arrives. Returns 0 or -ENOMEM. */
+/* Records an address that haven itself has added (`there` is true) or removed (`there` is false), before the
+ * kernel's notification arrives. Returns 0 or -ENOMEM. */
 int interfaces_record_address(struct interfaces *all, const struct local_address *a, bool there);
 
 /* The following lookups return NULL if there is no match. The pointers are valid until the next
@@ -68,7 +71,7 @@ const struct net_interface *interfaces_by_index(const struct interfaces *all, un
 const struct net_interface *interfaces_by_name(const struct interfaces *all, const char *name);
 const struct net_interface *interfaces_by_address(const struct interfaces *all, const struct ip *ip);
 /* Returns true if the address is on an interface that does not use ARP, such as lo. A real server behind a
- * director has the virtual IP on such an interface. */
+ * load balancer has the virtual IP on such an interface. */
 bool interfaces_has_noarp_address(const struct interfaces *all, const struct ip *ip);
 /* Returns the entry of the address on that interface, or NULL. */
 const struct local_address *interfaces_find_address(const struct interfaces *all, unsigned ifindex,

@@ -10,20 +10,21 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* A link message has 1 to 2 KiB, or more with many virtual functions. The kernel truncates a message that
- * does not fit. */
+/* The buffer size for one netlink message. A link message takes 1 to 2 KiB, or more if the device has many
+ * SR-IOV virtual functions. The kernel truncates a message that does not fit. */
 #define MESSAGE_BUFFER_SIZE 32768
 /* The size of the socket buffer. It is large enough for the burst of notifications when a routing daemon or
  * container engine restarts. An overflow would force all tables to be read again. */
 #define SOCKET_BUFFER_SIZE (1024 * 1024)
 
-/* The delay before rereading a table whose dump failed or was inconsistent. */
+/* The delay before the kernel's interfaces and addresses are read again after a failed or inconsistent
+ * dump. */
 #define RESYNC_RETRY_MS 1000
 
 struct netlink_monitor {
         uv_poll_t poll;
         uv_timer_t retry_timer;
-        int handles; /* The number of handles that are not closed yet. */
+        int handles; /* The number of libuv handles that are not closed yet. */
         struct mnl_socket *socket;
         struct netlink *requests;
         struct interfaces *tables;
@@ -31,8 +32,9 @@ struct netlink_monitor {
         void *user;
 };
 
-/* Dumps one table into `fresh`. An inconsistent dump (-EAGAIN) is accepted for now and sets `*ret_again`; the
- * queued notifications will remove any stale entries. */
+/* Reads the kernel's interface or address table into `fresh`. If the table kept changing during the dump
+ * (-EAGAIN), the result is used anyway, and `*ret_again` asks the caller to read again later. The queued
+ * notifications will remove any stale entries. */
 static int read_table(struct netlink_monitor *w, uint16_t type, struct interfaces *fresh, bool *ret_again)
 {
         int r = netlink_dump(w->requests, type, interfaces_on_message, fresh);
@@ -85,8 +87,8 @@ static void on_retry_timer(uv_timer_t *timer)
         w->on_change(w->user);
 }
 
-/* Applies one message. Returns 1 on success, 0 if none is waiting, or a negative errno. -ENOBUFS means that
- * messages were lost. */
+/* Receives one rtnetlink notification and applies it to the cached interfaces and addresses. Returns 1 on
+ * success, 0 if none is waiting, or a negative errno. -ENOBUFS means that messages were lost. */
 static int receive_notification(struct netlink_monitor *w)
 {
         char buffer[MESSAGE_BUFFER_SIZE];

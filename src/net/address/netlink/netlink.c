@@ -31,8 +31,9 @@ int netlink_open(struct netlink *n)
                 netlink_close(n);
                 return error;
         }
-        /* Errors are ignored. Without these options, old kernels echo the whole request and filter dumps
-         * less. */
+        /* Both options are only optimizations, so errors on old kernels are ignored. The first keeps the
+         * request from being echoed in acknowledgments. The second makes the kernel apply the filters in dump
+         * requests. */
         mnl_socket_setsockopt(n->socket, NETLINK_CAP_ACK, &on, sizeof(on));
         mnl_socket_setsockopt(n->socket, NETLINK_GET_STRICT_CHK, &on, sizeof(on));
         n->port = mnl_socket_get_portid(n->socket);
@@ -237,7 +238,9 @@ int netlink_dump(struct netlink *n, uint16_t type, mnl_cb_t on_message, void *us
         }
         if (error == -EINTR) {
                 error = -EAGAIN;
-                from = 0; /* Use all attempts, because one can have an entry that another lacks. */
+                /* No dump was consistent. Use the messages of all attempts, because one attempt can have an
+                 * entry that another lacks. */
+                from = 0;
         }
         for (size_t at = from; (error == 0 || error == -EAGAIN) && at < kept.size;) {
                 const struct nlmsghdr *message = (const struct nlmsghdr *)(kept.bytes + at);

@@ -40,9 +40,10 @@ struct netlink_address {
 int netlink_open(struct netlink *n);
 void netlink_close(struct netlink *n);
 
-/* For custom requests. netlink_begin_request() starts a request in `buffer`, which has NETLINK_REQUEST_SIZE
- * bytes. netlink_transact() sends it, and reads until the acknowledgment (NLM_F_ACK) or the end of the dump.
- * It returns -EINTR if the table changed during the dump, so that entries might be missing. */
+/* These functions send requests for which this module has no wrapper. netlink_begin_request() starts a
+ * request in `buffer`, which has NETLINK_REQUEST_SIZE bytes. netlink_transact() sends it, and reads until the
+ * acknowledgment (NLM_F_ACK) or the end of the dump. It returns -EINTR if the table changed during the dump,
+ * so that entries might be missing. */
 #define NETLINK_REQUEST_SIZE 512
 struct nlmsghdr *netlink_begin_request(struct netlink *n, void *buffer, uint16_t type, uint16_t flags);
 int netlink_transact(struct netlink *n, const struct nlmsghdr *request, mnl_cb_t on_message, void *user);
@@ -68,7 +69,8 @@ int netlink_route_add(struct netlink *n, const struct netlink_route *r);
 int netlink_route_remove(struct netlink *n, const struct netlink_route *r);
 /* Removes all of haven's routes to the host `ip` from the main table, whatever their metric. */
 int netlink_route_flush(struct netlink *n, const struct ip *ip);
-/* Adds a rule that routes packets from `ip` by `table` first. Returns -EEXIST if the rule already exists. */
+/* Adds a policy rule so that packets from `ip` are looked up in the routing table `table` before the main
+ * table. Returns -EEXIST if the rule already exists. */
 int netlink_rule_add(struct netlink *n, const struct ip *ip, uint32_t table);
 /* Removes the rule. Returns -ENOENT if the rule does not exist. */
 int netlink_rule_remove(struct netlink *n, const struct ip *ip, uint32_t table);

@@ -55,8 +55,9 @@ static int change_route(struct netlink *n, const struct netlink_route *r, uint16
 
 int netlink_route_add(struct netlink *n, const struct netlink_route *r)
 {
-        /* An IPv6 route to its own source address outlives that address, but loses the source. Only replacing
-         * the route restores the source. */
+        /* Replace an IPv6 host route whose destination is also its preferred source. When that address is
+         * removed, the kernel keeps the route but clears its source. Adding the route again would not restore
+         * the source; only replacing it does. */
         bool replace = r->source.family == AF_INET6 && r->route.prefix_length == 128 &&
                        ip_equal(&r->route.destination, &r->source);
 

@@ -19,7 +19,7 @@ static bool find_own_interface(struct cloud_job *j)
         return find_interface_id(j, "interface-id", j->cache->self);
 }
 
-/* Calls an action whose response has no information. */
+/* Calls an EC2 API action and discards the response. Returns true on success. */
 static bool call_action(struct cloud_job *j, enum aws_mode mode, const char *action, const char *parameters)
 {
         json_t *xml = aws_call(j, mode, action, parameters);
@@ -53,7 +53,8 @@ static json_t *describe_own_interface(struct cloud_job *j)
 
 /* --- Secondary private addresses --- */
 
-/* An assignment is asynchronous, and is complete only when the metadata lists the address. */
+/* Reports the address as assigned to this node if the instance metadata lists it, and as pending otherwise.
+ * AWS assigns addresses asynchronously, and only the metadata shows that it has finished. */
 static bool confirm_in_metadata(struct cloud_job *j)
 {
         char list[4096], *rest = NULL;
@@ -91,7 +92,8 @@ static bool private_ip_read(struct cloud_job *j)
         return ok;
 }
 
-/* AssignPrivateIpAddresses has no dry run, so its permission is not tested. */
+/* Checks that the address is in the subnet of this node's interface. The IAM permission for
+ * AssignPrivateIpAddresses cannot be tested, because that action has no dry run. */
 static bool private_ip_check(struct cloud_job *j)
 {
         char subnet[PROVIDER_ID_SIZE];
@@ -140,7 +142,8 @@ static bool elastic_ip_read(struct cloud_job *j)
         return ok;
 }
 
-/* The association would displace another Elastic IP of the interface's primary address. */
+/* Fails the job if the interface's primary address already has a different Elastic IP. Associating the
+ * virtual IP would displace that one. */
 static bool has_no_other_elastic_ip(struct cloud_job *j)
 {
         json_t *list = describe_own_interface(j);
@@ -184,7 +187,8 @@ static bool is_ipv6(const struct cloud_job *j)
         return j->vip->ip.family == AF_INET6;
 }
 
-/* The route is a host route, whatever the address's prefix length on its interface is. */
+/* Returns the route to the virtual IP in the route table `id`, or NULL. Only a host route (/32 or /128)
+ * matches, whatever prefix length the address has on its interface. */
 static const json_t *find_route(const struct cloud_job *j, const json_t *tables, const char *id)
 {
         const char *name = is_ipv6(j) ? "destinationIpv6CidrBlock" : "destinationCidrBlock";
@@ -201,7 +205,8 @@ static const json_t *find_route(const struct cloud_job *j, const json_t *tables,
         return NULL;
 }
 
-/* Finds the interface to which each table routes the address: "" if the route has no working one. */
+/* For each configured VPC route table, stores the ID of the network interface to which it routes the address,
+ * or "" if the route is not active. */
 static bool get_route_targets(struct cloud_job *j, char target[static PROVIDER_TABLES_MAX][PROVIDER_ID_SIZE])
 {
         const struct cloud_vip *s = j->vip;

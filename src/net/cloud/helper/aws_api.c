@@ -7,7 +7,8 @@
 #include "net/cloud/helper/xml.h"
 
 #define API_VERSION "2016-11-15"
-/* AWS publishes a role's next credentials at least five minutes before the current ones expire. */
+/* How often the IAM role's credentials are fetched again. This is always in time, because AWS publishes new
+ * credentials at least five minutes before the current ones expire. */
 #define CREDENTIALS_REFRESH_INTERVAL span_s(120)
 
 static struct {

@@ -7,15 +7,15 @@
 #define CREDENTIAL_VALUE_SIZE 4096
 
 struct credentials {
-        char text[CREDENTIALS_SIZE]; /* The contents of the file, or "" if none is configured. */
+        char text[CREDENTIALS_SIZE]; /* The contents of the credentials file, or "" if none is configured. */
         size_t size;
-        char *ca; /* NULL to use the system's trust store. */
+        char *ca; /* The contents of the CA file, or NULL to use the system's trust store. */
         size_t ca_size;
-        char error[CLOUD_ERROR_SIZE]; /* Why a file cannot be used, or "". */
+        char error[CLOUD_ERROR_SIZE]; /* Why the credentials file or the CA file cannot be used, or "". */
 };
 
-/* Reads the files, and registers the secrets in them with redact_add_secret(). A failure is recorded in
- * `error`. */
+/* Reads the credentials file and the CA file, and registers the secrets in them with redact_add_secret(). A
+ * failure is recorded in `error`. */
 void credentials_load(struct credentials *c, const struct cloud_account_settings *account);
 /* Finds the line NAME=VALUE. Ignores the case of the name, a leading "export", spaces and quotes, so that the
  * files of the providers' own tools can be used. Returns false if there is no such line. */

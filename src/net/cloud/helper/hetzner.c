@@ -10,10 +10,11 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#define PATH_SIZE      160
-#define PAGE_SIZE      50
-#define PAGES_MAX      100
-#define ACTION_TIMEOUT span_s(60) /* An action that runs longer is no longer waited for. */
+#define PATH_SIZE 160
+#define PAGE_SIZE 50
+#define PAGES_MAX 100
+/* How long haven waits for a background operation ("action") of the Hetzner API to finish. */
+#define ACTION_TIMEOUT span_s(60)
 
 /* Makes an API call, and returns the response or NULL. Takes over the reference to `body`. */
 static json_t *call_api(struct cloud_job *j, const char *method, const char *path, json_t *body)
@@ -43,7 +44,8 @@ static json_t *call_api(struct cloud_job *j, const char *method, const char *pat
                 return json;
         const json_t *error = json_object_get(json, "error");
         const char *code = json_get_string(error, "code");
-        /* The previous server might still have an alias IP, although a read has said otherwise. */
+        /* Treat an invalid response and "ip_not_available" as temporary failures. The previous server can
+         * still hold an alias IP for a while after the API has shown it as free. */
         if (result == CLOUD_OK || strcmp(code, "ip_not_available") == 0)
                 result = CLOUD_FAILED;
         cloud_job_fail(j, result, "Hetzner Cloud answered %s %s with status %ld: %s: %s",
@@ -88,7 +90,8 @@ static bool set_holder_server(struct cloud_job *j, const char *server)
         return true;
 }
 
-/* Remembers the action of a response until it has finished. Takes over the reference to `json`. */
+/* Reads the status of the background operation ("action") in an API response. Caches the action's ID while it
+ * is running, and fails the job if the action has failed. Releases `json`. */
 static bool track_action(struct cloud_job *j, json_t *json)
 {
         const json_t *action = json_object_get(json, "action"), *error = json_object_get(action, "error");
@@ -111,7 +114,8 @@ static bool begin_action(struct cloud_job *j, const char *path, json_t *body)
         return track_action(j, call_api(j, "POST", path, body));
 }
 
-/* Polls the action that this process has begun, if any. The memory keeps its ID while it is running. */
+/* Polls the background operation ("action") that this process has started at Hetzner, if any.
+ * `j->cache->action` keeps its ID for as long as it is running. */
 static bool poll_action(struct cloud_job *j)
 {
         char path[PATH_SIZE];
@@ -128,7 +132,8 @@ static bool poll_action(struct cloud_job *j)
 /* Returns true if this entry of a collection matches the search. */
 typedef bool match_fn(struct cloud_job *j, const json_t *entry);
 
-/* Searches all pages of a collection. Sets `*ret_entry` to a new reference, or to NULL if nothing matches. */
+/* Searches all pages of an API listing, such as "servers". Sets `*ret_entry` to a new reference, or to NULL
+ * if nothing matches. */
 static bool search_collection(struct cloud_job *j, const char *collection, match_fn *matches,
                               json_t **ret_entry)
 {
@@ -160,7 +165,8 @@ static bool search_collection(struct cloud_job *j, const char *collection, match
 
 /* --- Floating IPs --- */
 
-/* An IPv6 floating IP is a whole network. */
+/* Returns true if the floating IP `entry` covers the job's address. Prefixes are compared, because an IPv6
+ * floating IP is a whole network. */
 static bool is_floating_ip(struct cloud_job *j, const json_t *entry)
 {
         struct ip ip;
@@ -209,7 +215,7 @@ static bool floating_ip_read(struct cloud_job *j)
                cloud_job_fail(j, CLOUD_REFUSED, "Hetzner Cloud has blocked the floating IP %s", j->ip);
 }
 
-/* Tests that the token can write, with an update that changes no attribute. */
+/* Tests that the API token has write access, by sending an empty update of the floating IP. */
 static bool floating_ip_check(struct cloud_job *j)
 {
         char path[PATH_SIZE];
@@ -260,7 +266,8 @@ static bool has_alias(struct cloud_job *j, const json_t *server)
         return false;
 }
 
-/* Returns this server's description or NULL, and finds the network of the address's interface. */
+/* Returns this server's API object, or NULL on failure. Also caches the ID of the private network to which
+ * the address's interface belongs. */
 static json_t *get_own_server(struct cloud_job *j)
 {
         char path[PATH_SIZE], mac[JOB_MAC_SIZE];
@@ -322,7 +329,8 @@ static bool is_in_subnet(const struct cloud_job *j, const json_t *network)
         return false;
 }
 
-/* The update changes no attribute. It tests that the token can write, and returns the subnets. */
+/* Tests that the API token has write access, by sending an empty update of the network. Then checks that the
+ * address is in one of the subnets that the response lists. */
 static bool alias_check(struct cloud_job *j)
 {
         char path[PATH_SIZE];
@@ -335,8 +343,8 @@ static bool alias_check(struct cloud_job *j)
                                     j->ip, j->vip->device);
 }
 
-/* Removes the alias IP from the server if it has it, and otherwise adds it. The API replaces the whole
- * list. */
+/* Removes the alias IP from the server if it has it, and otherwise adds it. The server's other alias IPs are
+ * sent too, because the API replaces the whole list. */
 static bool toggle_alias(struct cloud_job *j, const json_t *server)
 {
         char path[PATH_SIZE], id[PROVIDER_ID_SIZE];

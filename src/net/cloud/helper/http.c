@@ -162,7 +162,8 @@ enum cloud_result cloud_http_classify_status(long status)
                 return CLOUD_OK;
         if (status == 429)
                 return CLOUD_THROTTLED;
-        /* Request Timeout, Conflict, Precondition Failed and Locked describe a passing state. */
+        /* Request Timeout, Conflict, Precondition Failed and Locked are temporary conditions, so the request
+         * can be retried. */
         if (status >= 500 || status == 408 || status == 409 || status == 412 || status == 423)
                 return CLOUD_FAILED;
         return CLOUD_REFUSED;

@@ -16,11 +16,14 @@ struct http_request {
         const char *header, *header_value; /* One more header, or NULL. */
         /* For AWS: the value of CURLOPT_AWS_SIGV4 and the access key, or NULL. */
         const char *signature, *key_id, *key;
-        bool is_metadata; /* The request does not count against the API's rate limit. */
-        bool assigns;     /* The request changes an assignment, and needs haven-core's permission. */
+        /* The request goes to the instance metadata service, so it does not count against the API's rate
+         * limit. */
+        bool is_metadata;
+        /* The request moves the address, so haven-core must first confirm that this node has a lease. */
+        bool assigns;
 };
 
-/* Valid until the next request. */
+/* An HTTP response. Its strings are valid until the next request. */
 struct http_response {
         long status;
         const char *body; /* NUL-terminated. */
@@ -31,10 +34,10 @@ struct http_response {
 /* Initializes libcurl. Returns false if memory runs out. */
 bool cloud_http_init(void);
 void cloud_http_cleanup(void);
-/* Returns true if the server has responded, with any status. */
+/* Performs the HTTP request. Returns true if the server has responded, with any status. */
 bool cloud_http_call(struct cloud_job *j, const struct http_request *request,
                      struct http_response *ret_response);
-/* Returns the usual meaning of an HTTP status. */
+/* Classifies an HTTP status as success, throttling, a temporary failure or a refusal. */
 enum cloud_result cloud_http_classify_status(long status);
 /* Makes a request to a metadata service, and stores the response without its final newline. `what` names the
  * value in the error. */

@@ -1,4 +1,5 @@
-/* Records the result of a request, and provides the services that all providers need. */
+/* Helper functions for the provider modules of haven-cloud. They record a request's result, ask haven-core
+ * for permission to assign an address, validate IDs and read MAC addresses. */
 #include "net/cloud/helper/job.h"
 
 #include "base/redact.h"

@@ -8,12 +8,13 @@
 
 #define JOB_MAC_SIZE 18
 
-/* What the process remembers about one address between requests. */
+/* The provider's IDs for one virtual IP, which haven-cloud caches between requests. */
 struct cloud_id_cache {
-        char self[PROVIDER_ID_SIZE];    /* The provider's ID of this machine or of its interface. */
-        char network[PROVIDER_ID_SIZE]; /* The ID of the interface's network, or its own address there. */
-        char object[PROVIDER_ID_SIZE];  /* The ID of the address. */
-        char action[PROVIDER_ID_SIZE];  /* The ID of an assignment that has not finished. */
+        char self[PROVIDER_ID_SIZE]; /* The provider's ID of this machine or of its interface. */
+        /* The ID of the interface's network. For OpenStack, the port's fixed IP address instead. */
+        char network[PROVIDER_ID_SIZE];
+        char object[PROVIDER_ID_SIZE]; /* The provider's ID of the floating or Elastic IP. */
+        char action[PROVIDER_ID_SIZE]; /* The ID of an assignment that has not finished. */
         instant action_began;
 };
 
@@ -27,25 +28,27 @@ struct cloud_job {
         struct cloud_reply reply;
 };
 
-/* A provider. None of the operations waits for an assignment to take effect, and none retries: haven-core
- * does both (reconcile.h). */
+/* The operations that each cloud provider implements. None of the operations waits for an assignment to take
+ * effect, and none retries: haven-core does both (reconcile.h). */
 struct cloud_provider_ops {
         /* Finds out where the address is, and records that with cloud_job_set_location(). */
         bool (*read)(struct cloud_job *j);
         /* Called after read(). Tests as far as possible that assign() would work, without changing
          * anything. */
         bool (*check)(struct cloud_job *j);
-        /* Asks the provider to move the address to this node, from any state. */
+        /* Asks the provider to move the address to this node, wherever it is currently assigned. */
         bool (*assign)(struct cloud_job *j);
 };
 
 extern const struct cloud_provider_ops hetzner_floating_ip_ops, hetzner_alias_ip_ops, aws_private_ip_ops,
         aws_elastic_ip_ops, aws_route_ops, openstack_floating_ip_ops, script_provider_ops;
 
-/* Records the first failure of the job. Returns false. */
+/* Stores the result and the error message in the job's reply, unless the job has already failed. Always
+ * returns false. */
 bool cloud_job_fail(struct cloud_job *j, enum cloud_result result, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
-/* Records where the address is. `holder` may be "". Returns true. */
+/* Stores in the job's reply where the address is assigned. `holder` names the machine that has it, and may be
+ * "". Always returns true. */
 bool cloud_job_set_location(struct cloud_job *j, enum cloud_location place, const char *holder);
 /* Records that the machine `holder` has the address, or none if `holder` is "". Returns true. */
 bool cloud_job_set_holder(struct cloud_job *j, const char *holder);

@@ -21,7 +21,7 @@ static const struct cloud_provider_ops *const providers[PROVIDER_TYPE_COUNT] = {
         [PROVIDER_SCRIPT] = &script_provider_ops,
 };
 
-/* One of the addresses that this process has served. */
+/* The cached provider IDs of one virtual IP for which this process has handled a request. */
 struct cached_address {
         struct cached_address *next;
         enum provider_type type;
@@ -64,8 +64,8 @@ static void run_operation(struct cloud_job *j, enum cloud_operation operation)
         }
 }
 
-/* Reads the files, and gives up root. After a failure, `credentials` has an error, and no request is
- * served. */
+/* Reads the credentials and CA files, and then drops root privileges. If either step fails,
+ * `credentials->error` is set, and every request is refused with that error. */
 static void load_files_and_drop_root(struct credentials *credentials,
                                      const struct cloud_account_settings *account)
 {
@@ -81,7 +81,8 @@ static void load_files_and_drop_root(struct credentials *credentials,
         prctl(PR_SET_DUMPABLE, 0, 0, 0, 0);
 }
 
-/* Returns false at the end of the connection, or if haven-core is of another release. */
+/* Receives the next request from haven-core. Returns false if the connection has ended or haven-core uses a
+ * different message format. */
 static bool receive_request(struct cloud_request *request)
 {
         ssize_t n = recv(CLOUD_IPC_FD, request, sizeof(*request), MSG_TRUNC);
@@ -113,7 +114,9 @@ int main(int argc, char **argv)
                                       .deadline = instant_add(instant_now(), CLOUD_REQUEST_TIMEOUT)};
                 run_operation(&j, request.operation);
                 if (send(CLOUD_IPC_FD, &j.reply, sizeof(j.reply), MSG_NOSIGNAL) < 0 && j.reply.restart)
-                        kill(0, SIGKILL); /* haven-core has exited, and cannot kill the script anymore. */
+                        /* haven-core has exited and cannot kill the script, so kill this whole process
+                         * group. */
+                        kill(0, SIGKILL);
         } while (receive_request(&request));
         for (struct cached_address *next; known; known = next) {
                 next = known->next;

@@ -162,7 +162,8 @@ static const char *first_ipv4(const json_t *port)
         return NULL;
 }
 
-/* Finds the port of the address's interface, and the fixed address to which the floating IP is translated. */
+/* Caches the ID of the Neutron port that corresponds to the address's interface, and the port's fixed IP
+ * address, to which OpenStack translates the floating IP. */
 static bool find_own_port(struct cloud_job *j)
 {
         char mac[JOB_MAC_SIZE];
@@ -202,7 +203,8 @@ static bool floating_ip_read(struct cloud_job *j)
         return ok;
 }
 
-/* No update of a floating IP is known to change nothing, so the write permission is not fully tested. */
+/* Checks that the port has no other floating IP and that the credential is not read-only. Write access is not
+ * tested directly, because no update of a floating IP is known to be free of side effects. */
 static bool floating_ip_check(struct cloud_job *j)
 {
         json_t *entries = list_collection(j, "floatingips", "port_id", j->cache->self), *entry;

@@ -1,7 +1,8 @@
-/* Runs the operator's program for any other provider; haven-cloud(7) describes the interface.
+/* Runs the operator's program for a provider that haven has no built-in support for; haven-cloud(7) describes
+ * the interface.
  *
- * The program stays in this process's group. To end the program together with its children, this process asks
- * haven-core to kill that group. */
+ * The program stays in haven-cloud's process group. To end the program together with its children, this
+ * process asks haven-core to kill that group. */
 #include "base/child/environment.h"
 #include "base/text.h"
 #include "net/cloud/helper/job.h"
@@ -20,7 +21,8 @@
 #define OUTPUT_SIZE           1024
 #define PERMISSION_RECHECK_MS 250
 
-/* The program's standard input, output and error are files in memory, so it never blocks on them. */
+/* A running provider script. Its standard input, output and error are files in memory, so it never blocks on
+ * them. */
 struct script_process {
         int fd[3];
         pid_t pid;
@@ -58,7 +60,8 @@ static int spawn_script(const struct cloud_job *j, const char *action, struct sc
         return error;
 }
 
-/* Waits for the program. An assignment is abandoned as soon as this node may no longer assign. */
+/* Waits for the provider script to exit. If the script is assigning the address, it is aborted as soon as
+ * haven-core withdraws its permission, for example because the lease has expired. */
 static bool await_exit(struct cloud_job *j, const char *action, bool assigns, struct script_process *run)
 {
         struct pollfd events[] = {{.fd = CLOUD_IPC_FD},
@@ -67,7 +70,7 @@ static bool await_exit(struct cloud_job *j, const char *action, bool assigns, st
 
         while (ok && waitpid(run->pid, &run->status, WNOHANG) != run->pid) {
                 if (poll(events, ARRAY_SIZE(events), PERMISSION_RECHECK_MS) > 0 && events[0].revents)
-                        kill(0, SIGKILL); /* haven-core has exited. */
+                        kill(0, SIGKILL); /* haven-core has exited, so kill the script and this process. */
                 if (events[1].revents)
                         continue;
                 if (instant_reached(instant_now(), j->deadline))

@@ -63,7 +63,7 @@ static void on_element_end(void *user, const char *name)
                 abort_parsing(r);
 }
 
-/* A document type could define entities that expand without limit. */
+/* Rejects any XML with a DOCTYPE, because it could define entities that expand without limit. */
 static void on_doctype(void *user, const char *name, const char *system, const char *public, int subset)
 {
         abort_parsing(user);

@@ -9,9 +9,11 @@
 #include <string.h>
 #include <unistd.h>
 
-#define LOG_RECORD_SIZE_MAX       8192  /* Maximum size of a kernel log record. */
-#define LOG_RECORDS_PER_ITERATION 2000  /* Records read per loop iteration. */
-#define REFUSAL_EXPIRY_MS         60000 /* A refusal is forgotten unless it is repeated within this time. */
+#define LOG_RECORD_SIZE_MAX       8192 /* Maximum size of a kernel log record. */
+#define LOG_RECORDS_PER_ITERATION 2000 /* Records read per loop iteration. */
+/* haven stops reporting that DRBD refused a connection unless the kernel logs the refusal again within this
+ * time. */
+#define REFUSAL_EXPIRY_MS 60000
 
 static const struct {
         const char *logged, *cause, *remedy;

@@ -14,7 +14,7 @@
 #define CONNECT_RETRY_MS   2000  /* Interval between connection attempts. */
 #define REFUSED_RETRY_MS   10000 /* Interval between attempts after DRBD has refused the replica. */
 #define DEVICE_UP_RETRY_MS 5000
-#define PROBE_INTERVAL_MS  3000 /* Interval between probes of an unusable disk. */
+#define PROBE_INTERVAL_MS  3000 /* Interval between attempts to read the DRBD metadata of an unusable disk. */
 #define ATTEMPTS_MAX       5    /* Failures in a row before haven gives up on an action. */
 
 struct drbd_engine *drbd_get_engine(struct data_context *d)
@@ -46,7 +46,8 @@ static int engine_init(struct data_context *d)
         }
         d->wakeup_fd = m->handler.listen_fd;
         drbd_refusal_open_log(&m->refusal);
-        /* Assume that a primary is still the primary after a restart of haven-data. */
+        /* If the state file shows that this node was primary when haven-data restarted, report that role
+         * until the device has been inspected. */
         if (!epoch_is_none(d->persistent.led) && !d->persistent.left)
                 m->last_observed.role = DATA_ROLE_PRIMARY;
         return 0;
@@ -79,7 +80,8 @@ static enum data_step_result start_job(struct data_context *d, char *const argv[
         return DATA_STEP_FAILED;
 }
 
-/* Sets up everything except the network, which `adjust` adds later. DRBD 8.4 has no `--skip-net`. */
+/* Creates the DRBD device and attaches its disk without connecting to the peer; a later `drbdadm adjust`
+ * connects. DRBD 8.4 has no `adjust --skip-net`, so it needs three separate commands. */
 static enum data_step_result attach_disk(struct data_context *d, const struct drbd_engine *m)
 {
         char *adm = (char *)m->setup.drbdadm, *config = (char *)m->setup.config,
@@ -117,9 +119,9 @@ static const char *last_output_line(struct data_job *job)
         return line ? line + 1 : job->output_tail[0] ? job->output_tail : "no error output";
 }
 
-/* Sets m->has_existing_data if a disk that DRBD has never synchronized has older data on it. The check is
- * skipped if the device is already up and DRBD may have written to the disk. Returns false if the disk is
- * unreadable, so that it is not reported as empty. */
+/* Sets m->has_existing_data if a never synchronized disk contains data from before DRBD was set up. The check
+ * is skipped if DRBD itself may have written to the disk. Returns false if the disk is unreadable, so that
+ * the disk is not reported as empty. */
 static bool detect_existing_data(struct data_context *d, struct drbd_engine *m)
 {
         bool receives = drbd_is_peer_connected(m) && m->state.peer_disk > DRBD_DISK_INCONSISTENT;
@@ -167,7 +169,9 @@ static bool handle_probe_result(struct data_context *d, struct drbd_engine *m)
                         m->has_metadata = true;
                         return m->probed = detect_existing_data(d, m);
                 }
-        if (m->state.exists) /* The device came up or lost its disk meanwhile; handle_steady_state() probes again. */
+        /* The device came up or lost its disk while get-gi was running. handle_steady_state() runs get-gi
+         * again. */
+        if (m->state.exists)
                 return true;
         m->has_metadata = false;
         /* get-gi prints nothing if the disk has no metadata. */
@@ -186,7 +190,8 @@ static bool handle_job_result(struct data_context *d, struct drbd_engine *m)
         m->state_valid = false; /* The command may have changed the state. */
         if (strcmp(name, "get-gi") == 0)
                 return handle_probe_result(d, m);
-        if (strcmp(name, "check-resize") == 0) { /* The next get-gi shows the result. */
+        /* The next `drbdadm get-gi` shows whether check-resize has found the metadata. */
+        if (strcmp(name, "check-resize") == 0) {
                 m->resize_checked = true;
                 m->probe_next = 0;
                 return true;
@@ -274,8 +279,9 @@ static bool is_rate_limited(uint64_t *next, unsigned pause)
 static enum data_step_result promote_device(struct data_context *d, struct drbd_engine *m,
                                             enum drbd_action action)
 {
-        if (m->failed_promotions >=
-            ATTEMPTS_MAX) { /* End the epoch; the cluster must reassign the group (K5). */
+        /* Give up the promotion. The cluster must then assign the group again, in a new epoch (replication
+         * rule K5). */
+        if (m->failed_promotions >= ATTEMPTS_MAX) {
                 m->failed_promotions = 0;
                 data_end_primary_epoch(d);
                 return DATA_STEP_FAILED;
@@ -384,16 +390,18 @@ static enum data_step_result execute_plan(struct data_context *d, struct drbd_en
                         d,
                         "this node no longer runs the group; writes that are still waiting for an acknowledgment from %s fail with an I/O error",
                         drbd_peer_name(d));
-                m->detached = true; /* Set in advance, or the detach would look like a disk failure. */
+                /* Set the flag before the command runs. Otherwise inspect.c would mistake the detach for a
+                 * disk failure. */
+                m->detached = true;
                 break;
         default: break;
         }
         return start_drbdadm(d, action_commands[plan->action].word, action_commands[plan->action].option);
 }
 
-/* Records a new epoch on a device that stayed primary while haven was not running. If the peer is synchronous
- * in that epoch, DRBD must be connected to it or have suspended I/O. Otherwise DRBD is acknowledging writes
- * that the peer lacks, and the node gives up the primary role. */
+/* Records a new epoch for a device that stayed primary while haven was not running. If the cluster counts the
+ * peer as synchronous in that epoch, DRBD must be connected to the peer or have suspended I/O. If neither is
+ * true, DRBD is acknowledging writes that the peer lacks, so this node gives up the primary role instead. */
 static enum data_step_result enter_new_epoch(struct data_context *d, const struct drbd_engine *m,
                                              const struct drbd_desired_state *w)
 {

@@ -5,8 +5,8 @@
  * stored it. When DRBD loses its peer, it suspends all writes until it is told whether the peer's data is
  * outdated. To find out, DRBD runs the fence-peer handler haven-drbd (handler_main.c), which asks haven-data
  * (handler_socket.c). haven-data declares the peer outdated only after the cluster has committed the peer's
- * removal from the synchronous set (K2). DRBD runs the same handler before each promotion while the peer is
- * disconnected.
+ * removal from the synchronous set (replication rule K2). DRBD runs the same handler before each promotion
+ * while the peer is disconnected.
  *
  * plan.c chooses the next action, using only the observed state and the desired state. */
 #pragma once
@@ -62,17 +62,19 @@ bool drbd_generations_parse(const char *text, uint64_t ret_generation[static DRB
 /* The desired state of the device, as input to drbd_plan_next_action(). */
 struct drbd_desired_state {
         enum data_goal goal;
-        bool detach_overdue; /* Suspended writes must not wait any longer for the disk to be detached. */
+        /* Detaching the disk has timed out. Resume I/O anyway, so that the suspended writes fail. */
+        bool detach_overdue;
         /* The next five fields apply to the primary. */
         bool peer_removed; /* The cluster has committed the peer's removal from the synchronous set. */
-        /* The peer was removed because its node is unreachable, but DRBD still considers it connected. */
+        /* The cluster removed the peer from the synchronous set because its node is unreachable, but DRBD
+         * still considers it connected. */
         bool peer_unreachable;
         bool force_primary; /* Promote with the local data, even if DRBD does not consider it up to date. */
-        /* I/O is suspended, but no fence-peer request has been pending for some time. No handler will resume
-         * I/O, so haven-data has to. */
+        /* I/O is suspended, but no request from DRBD's fence-peer handler has been pending for some time.
+         * Normally the handler's reply resumes I/O; without one, haven-data must run `drbdadm resume-io`. */
         bool no_fence_request;
-        /* The group is being stopped on this node, so writes that wait for the peer may fail
-         * (`may_fail_writes` in struct data_desired_state). */
+        /* The group is being stopped on this node, so writes that wait for the peer may fail (copied from
+         * data_desired_state.lost). */
         bool may_fail_writes;
         /* The next two fields apply to a replica. */
         /* There is a split brain, and the peer runs the group, so this node must give up its own writes. */
@@ -151,7 +153,8 @@ struct drbd_setup {
         bool config_changed;
 };
 /* Finds DRBD's programs and writes its configuration files. Returns 0, or -1 with the error in the status
- * text. Changes d->settings.data from the device to the directory that holds the marker file. */
+ * text. On entry, d->settings.data is the path of the DRBD device. The function replaces it with the
+ * directory in which haven keeps the marker file that identifies the data. */
 int drbd_setup_init(struct data_context *d, struct drbd_setup *ret_setup);
 /* Size of the output buffer of drbd_run_program(). */
 #define DRBD_OUTPUT_SIZE 4096
@@ -217,9 +220,10 @@ struct drbd_snapshot {
         char name[DRBD_VOLUME_NAME_SIZE];
         bool failure_logged; /* The failure to create the snapshot has been logged. */
 };
-/* Takes one step toward creating the snapshot. Returns DATA_STEP_DONE when the disk may be overwritten. A
- * disk that is not a logical volume cannot have a snapshot, so it is left unchanged until an operator has
- * invalidated it (`invalidated`). */
+/* Takes one step toward creating the LVM snapshot that preserves this node's data after a split brain.
+ * Returns DATA_STEP_DONE when the peer's data may overwrite the disk. A disk that is not a logical volume
+ * cannot have a snapshot, so it may be overwritten only after an operator has invalidated it
+ * (`invalidated`). */
 enum data_step_result drbd_snapshot_create(struct data_context *d, struct drbd_snapshot *k, bool invalidated);
 /* Processes the result of a job that drbd_snapshot_create() started; the names of these jobs begin with "lv".
  * `differs` is the number of bytes that DRBD knows to be out of sync. */

@@ -10,19 +10,26 @@ struct drbd_engine {
         struct drbd_state state;
         bool state_valid; /* The last attempt to read `state` succeeded. */
         struct data_observed_state last_observed;
-        /* The last look had to wait for the peer; see also drbd_desired_state.peer_unreachable. */
+        /* `waited_for_peer`: at the last inspection, the cluster required this primary to wait for the peer's
+         * acknowledgments. `peer_unreachable`: the cluster has dropped that requirement, but DRBD still
+         * considers the peer connected. */
         bool waited_for_peer, peer_unreachable;
-        uint64_t suspended_since; /* Start of a needless I/O suspension without a handler request, or 0. */
+        /* Time since which I/O has stayed suspended although the peer is no longer synchronous and no
+         * fence-peer request is pending; otherwise 0. */
+        uint64_t suspended_since;
         uint64_t detach_deadline; /* End of the wait for the detach that is in progress, or 0. */
 
-        bool needs_adjust;              /* The kernel uses an outdated configuration. */
-        bool probed;                    /* get-gi has read the metadata, so the next four fields are valid. */
-        bool has_metadata;              /* The disk has DRBD metadata. */
-        bool never_synced;              /* The disk was never synchronized. */
-        bool has_existing_data;         /* The disk was never synchronized, but contains data. */
-        bool data_outdated;             /* The data is older than the generation in the state file. */
-        struct drbd_state probed_state; /* State at the time of the last probe. */
-        bool attached;                  /* The disk has been attached since the device was created. */
+        bool needs_adjust;      /* The kernel uses an outdated configuration. */
+        bool probed;            /* get-gi has read the metadata, so the next four fields are valid. */
+        bool has_metadata;      /* The disk has DRBD metadata. */
+        bool never_synced;      /* The disk was never synchronized. */
+        bool has_existing_data; /* The disk was never synchronized, but contains data. */
+        /* The disk holds older data than it once did: its metadata lacks the DRBD generation identifier that
+         * haven's state file records. */
+        bool data_outdated;
+        /* State of the device when `drbdadm get-gi` last read the metadata. */
+        struct drbd_state probed_state;
+        bool attached; /* The disk has been attached since the device was created. */
         uint64_t connect_next, up_next, probe_next;
         unsigned failure_count;     /* Consecutive failed commands. */
         unsigned failed_promotions; /* Consecutive failed promotions. */

@@ -5,7 +5,8 @@
 #include <string.h>
 
 #define FENCE_REQUEST_TIMEOUT_MS 2000
-#define DETACH_TIMEOUT_MS        30000 /* Longest wait for a detach, which never completes if the disk hangs. */
+/* Longest wait for a detach, which never completes if the disk hangs. */
+#define DETACH_TIMEOUT_MS 30000
 
 static uint64_t peer_bit(const struct drbd_engine *m)
 {
@@ -63,7 +64,7 @@ struct drbd_desired_state drbd_build_desired_state(const struct data_context *d,
 }
 
 /* Replies to fence-peer requests, in which DRBD asks whether it may continue without the peer. It may do so
- * only after the cluster has committed the peer's removal from the synchronous set (K2). */
+ * only after the cluster has committed the peer's removal from the synchronous set (replication rule K2). */
 static void reply_to_fence_requests(struct data_context *d, struct drbd_engine *m)
 {
         struct drbd_desired_state desired = drbd_build_desired_state(d, d->desired.goal);
@@ -90,9 +91,9 @@ static void reply_to_fence_requests(struct data_context *d, struct drbd_engine *
                 m->suspended_since = data_now_ms();
 }
 
-/* Returns whether a disk that DRBD has never synchronized has data. It does if it was written before DRBD was
- * set up, or if the first promotion was interrupted after haven had written its marker file but before it had
- * recorded DRBD's data generation. */
+/* Classifies a disk that DRBD has never synchronized as empty or as holding data. The disk holds data if it
+ * was written before DRBD was set up. It also does if the first promotion was interrupted: haven's state file
+ * then has a history of epochs, but no DRBD generation identifier. */
 static enum data_replica_state classify_unsynced_disk(const struct data_context *d,
                                                       const struct drbd_engine *m)
 {
@@ -111,7 +112,8 @@ static enum data_replica_state classify_local_data(const struct data_context *d,
         case DRBD_DISK_ATTACHING: return DATA_REPLICA_UNKNOWN;
         case DRBD_DISK_DETACHED:
                 return m->detached || !m->attached ? DATA_REPLICA_UNKNOWN : DATA_REPLICA_STALE;
-        case DRBD_DISK_INCONSISTENT: /* Incomplete data without a peer counts as no data. */
+        /* Incomplete data counts as no data unless a peer is connected that can complete it. */
+        case DRBD_DISK_INCONSISTENT:
                 return m->never_synced             ? classify_unsynced_disk(d, m)
                        : drbd_is_peer_connected(m) ? DATA_REPLICA_STALE
                                                    : DATA_REPLICA_EMPTY;
@@ -121,7 +123,8 @@ static enum data_replica_state classify_local_data(const struct data_context *d,
 }
 
 /* Returns true while `drbdadm resume-io` runs. The command lets writes continue without the peer and may take
- * effect late, so the peer must not become synchronous until the command has exited (K1). */
+ * effect late, so the peer must not become synchronous until the command has exited (replication rule K1: a
+ * synchronous replica has every acknowledged write). */
 static bool is_resuming_io(const struct data_context *d)
 {
         return data_job_is_running(d) && strcmp(d->job.name, "resume-io") == 0;
@@ -150,9 +153,9 @@ static void report_peer_state(struct data_context *d, const struct drbd_engine *
 }
 
 /* Handles a failed disk. The data is marked as invalid, because the disk could come back with its old
- * contents and look up to date (K7). A primary also gives up its role (K5), although DRBD could keep serving
- * from the peer's disk. Otherwise this node could later remove the peer, which has the only remaining copy,
- * from the synchronous set. */
+ * contents and look up to date (replication rule K7). A primary also gives up its role (rule K5), although
+ * DRBD could keep serving from the peer's disk. Otherwise this node could later remove the peer, which has
+ * the only remaining copy, from the synchronous set. */
 static void handle_disk_failure(struct data_context *d, const struct drbd_engine *m)
 {
         if (!d->persistent.unproven && data_state_has_history(&d->persistent))
@@ -191,8 +194,8 @@ void drbd_inspect_device(struct data_context *d)
                 d->observed = m->last_observed;
         }
         drbd_refusal_update(d, &m->refusal, m->setup.minor, drbd_peer_name(d), drbd_is_peer_connected(m));
-        /* If the data is usable, report the epoch even before the promotion, because DRBD may not be
-         * promotable until the cluster has removed the peer from the synchronous set. */
+        /* If the data is usable, report the new epoch to the cluster even before the promotion. DRBD may
+         * refuse the promotion until the cluster has removed the peer from the synchronous set. */
         if (d->observed.role != DATA_ROLE_PRIMARY && d->observed.data == DATA_REPLICA_UNVERIFIED &&
             has_valid_primary_epoch(d))
                 d->observed.epoch = d->desired.epoch;

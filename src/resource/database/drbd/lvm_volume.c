@@ -7,8 +7,8 @@
 #include <string.h>
 #include <sys/sysmacros.h>
 
-#define SNAPSHOT_OVERHEAD_BYTES                                                                              \
-        (16U << 20) /* Added to every snapshot for LVM's metadata and for rounding to extents. */
+/* Added to every snapshot for LVM's metadata and for rounding to extents. */
+#define SNAPSHOT_OVERHEAD_BYTES (16U << 20)
 
 /* A logical volume is a device mapper device whose UUID begins with "LVM-". */
 bool drbd_disk_is_lvm_volume(const char *disk, struct stat *ret_at)

@@ -94,10 +94,10 @@ static struct drbd_plan plan_demotion(const struct drbd_state *s, const struct d
                                                                   : plan_action(DRBD_ACTION_DEMOTE);
 }
 
-/* Returns true if the replica must not reconnect yet (K2). A replica that was down may lack writes that it
- * had confirmed but not yet stored. If it reconnected, DRBD would at once resume a primary that is waiting
- * for it, although the cluster still considers the replica synchronous. The replica therefore reconnects only
- * after it has been removed from the synchronous set. */
+/* Returns true if the replica must not reconnect yet (replication rule K2). A replica that was down may lack
+ * writes that it had confirmed but not yet stored. If it reconnected, DRBD would at once resume I/O on a
+ * primary that is waiting for it, although the cluster still considers the replica synchronous. The replica
+ * therefore reconnects only after it has been removed from the synchronous set. */
 static bool must_delay_reconnect(const struct drbd_state *s, const struct drbd_desired_state *w)
 {
         return w->in_sync_set && s->connection == DRBD_STANDALONE && s->disk != DRBD_DISK_UP_TO_DATE;
@@ -108,7 +108,8 @@ static struct drbd_plan plan_for_replica(const struct drbd_state *s, const struc
         if (s->primary)
                 return plan_demotion(s, w);
         if (s->disk ==
-            /* The next start attaches the disk again, which is the only way to undo DRBD_ACTION_DETACH. */
+            /* Take the device down. Bringing it up again attaches the disk, which is the only way to undo
+             * DRBD_ACTION_DETACH. */
             DRBD_DISK_DETACHED)
                 return plan_action(DRBD_ACTION_DOWN);
         if (must_delay_reconnect(s, w))

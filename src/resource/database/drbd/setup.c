@@ -68,9 +68,9 @@ static unsigned detect_module_version(void)
         return version;
 }
 
-/* Chooses the other named node with the highest index as the peer. A node that was removed from the group
- * stays named while the primary still waits for it. The choice assumes that its replacement has a higher
- * index. */
+/* Chooses the DRBD peer: of the other nodes in d->settings, the one with the highest index. There can be two
+ * other nodes, because a node that was removed from the group stays in the settings while the primary still
+ * waits for it. The node that replaces it is assumed to have a higher index. */
 static void find_peer(const struct data_context *d, struct drbd_setup *m)
 {
         m->peer = DATA_NO_NODE;
@@ -126,8 +126,9 @@ static int write_drbd_conf(struct data_context *d, struct drbd_setup *m)
         return r == 0 ? 0 : report_error(d, "cannot write %s: %s", m->config, data_error_text(-r));
 }
 
-/* Length in bytes of DRBD's shared secret. DRBD gets its own derived secret, because its programs pass the
- * secret on the command line, where all local users can see it. */
+/* Length in bytes of DRBD's shared secret. DRBD gets a value derived from haven's replication secret, never
+ * that secret itself, because DRBD's programs pass the value on the command line, where all local users can
+ * see it. */
 #define SECRET_SIZE 20
 static void derive_secret(const struct data_settings *s, char text[static 2 * SECRET_SIZE + 1])
 {
@@ -197,8 +198,9 @@ int drbd_setup_init(struct data_context *d, struct drbd_setup *m)
         text_copy(m->device, sizeof(m->device), d->settings.data);
         retain_active_device(d, m);
         m->minor = (unsigned)strtoul(m->device + strcspn(m->device, "0123456789"), NULL, 10);
-        /* A raw disk has no place for the marker file, so the marker is stored next to the state file. DRBD's
-         * generation identifiers identify the data itself. */
+        /* haven normally identifies the data by a marker file in the data directory. A raw disk has no such
+         * directory, so use the directory of the state file instead. DRBD's generation identifiers identify
+         * the data itself. */
         text_copy(d->settings.data, sizeof(d->settings.data), d->settings.memory);
         *strrchr(d->settings.data, '/') = '\0';
         text_format(m->socket, sizeof(m->socket), "%s/ask", d->settings.data);

@@ -21,9 +21,10 @@
 /* Keeps LVM from scanning DRBD devices, because a read can block for as long as DRBD waits for its peer. */
 #define LVM_DEVICE_FILTER "devices { filter=[\"r|/dev/drbd.*|\"] }"
 
-/* The note in the state file holds the data generation, followed by the name of its snapshot:
- * "f1c4d0b9a3e2c450 vg0/files.haven-7.1-20261224-040000". The separator is a question mark until the snapshot
- * is known to exist, because haven-data may be restarted while lvcreate is running. */
+/* The field `note` of the state file holds DRBD's generation identifier of the data, followed by the name of
+ * the LVM snapshot of that data: "f1c4d0b9a3e2c450 vg0/files.haven-7.1-20261224-040000". The separator is a
+ * question mark until the snapshot is known to exist, because haven-data may be restarted while lvcreate is
+ * running. */
 #define SEPARATOR_SNAPSHOT_DONE    ' '
 #define SEPARATOR_SNAPSHOT_STARTED '?'
 
@@ -32,8 +33,9 @@ bool drbd_snapshot_exists(const struct data_persistent_state *m)
         return strchr(m->note, SEPARATOR_SNAPSHOT_DONE) != NULL;
 }
 
-/* The snapshot must be forgotten explicitly. DRBD keeps the same data generation until the peer reconnects,
- * so comparing generations would not reveal that the device was written after the snapshot was taken. */
+/* The snapshot's name must be removed from the state file as soon as the device is writable. DRBD keeps the
+ * same data generation until the peer reconnects, so comparing generations would not reveal that the device
+ * was written after the snapshot was taken. */
 void drbd_snapshot_forget(struct data_context *d)
 {
         char *snapshot = strpbrk(d->persistent.note,
@@ -61,7 +63,8 @@ static void record_snapshot_created(struct data_context *d, struct drbd_snapshot
         char *snapshot = strchr(d->persistent.note, SEPARATOR_SNAPSHOT_STARTED);
 
         k->failure_logged = false;
-        /* The device was written in the meantime, so the snapshot is already outdated. */
+        /* drbd_snapshot_forget() has removed the name, because the device became writable meanwhile. The
+         * snapshot is already outdated. */
         if (snapshot == NULL)
                 return;
         *snapshot = SEPARATOR_SNAPSHOT_DONE;

@@ -15,8 +15,9 @@
 #include <string.h>
 
 #define CHECK_INTERVAL_MS 3000
-/* How long a node must be refused under a host name before that name is admitted. A refusal can also be
- * caused by an outdated password, but then it ends sooner. */
+/* If the server refuses a node that connects from an unexpected host name, haven waits this long before it
+ * lets the node's accounts log in from that name. The wait rules out an outdated password as the cause,
+ * because such a refusal ends sooner. */
 #define HOST_NAME_ADMIT_DELAY_MS 5000
 #define UNBLOCK_INTERVAL_MS      20000
 #define HOSTS_MAX                2
@@ -178,8 +179,9 @@ static bool is_account_needed(const struct data_context *d, MYSQL_ROW row)
         return false;
 }
 
-/* Drops the accounts of former nodes, and the accounts whose host is not in use. The latter include the
- * accounts for any host ('%') once the accounts are restricted. */
+/* Drops the accounts of nodes that have left the group, and accounts for a host from which the node is not
+ * expected to connect. Once the accounts are restricted to the nodes' addresses, this also drops those with
+ * the wildcard host '%'. */
 static bool drop_unneeded_accounts(struct repair_context *p)
 {
         char user[3 * MARIA_HOST_SIZE], host[3 * MARIA_HOST_SIZE];
@@ -278,9 +280,9 @@ bool maria_accounts_create(struct data_context *d)
                reconcile_accounts(d, false, &created);
 }
 
-/* A node of the current release holds its MARIA_RESTRICT_HOSTS_LOCK lock, and a node of an earlier release
- * holds only its MARIA_CLONE_LOCK_PREFIX lock. A node that holds neither has just disconnected, and must not
- * be mistaken for a node of an earlier release. */
+/* The user locks (GET_LOCK) that `node` holds on this server show which haven release it runs. The current
+ * release holds a MARIA_RESTRICT_HOSTS_LOCK lock; an earlier release holds only a MARIA_CLONE_LOCK_PREFIX
+ * lock. A node that holds neither has just disconnected, and must not be mistaken for an earlier release. */
 bool maria_accounts_prepare_clone(struct data_context *d, uint8_t node)
 {
         struct maria_engine *m = maria_get_engine(d);
@@ -390,8 +392,8 @@ bool maria_accounts_unlock_only(struct data_context *d, uint8_t node)
         return node == DATA_NO_NODE || set_account_lock(d, node, "unlock");
 }
 
-/* Extracts the client's host from an error message. In every language, the message contains 'USER'@'HOST' or
- * 'HOST'. The connecting server adds its own prefix. */
+/* Extracts the client's host from a replica's connection error. The replica adds a prefix that ends with
+ * "message: ". The text after that contains 'USER'@'HOST' or 'HOST', whatever the server's language is. */
 static bool parse_host(unsigned code, const char *message, char host[static MARIA_HOST_SIZE])
 {
         const char *at = strstr(message, "message: "), *before = code == ERROR_ACCESS_DENIED ? "'@'" : "'";
@@ -399,7 +401,7 @@ static bool parse_host(unsigned code, const char *message, char host[static MARI
         if (at == NULL || (at = strstr(at, before)) == NULL)
                 return false;
         at += strlen(before);
-        /* The character set excludes the wildcards % and _. */
+        /* The host becomes part of an account name, so do not accept the SQL wildcards % and _. */
         size_t n = strspn(at, "abcdefghijklmnopqrstuvwxyz0123456789.:-");
         return n > 0 && at[n] == '\'' && text_format(host, MARIA_HOST_SIZE, "%.*s", (int)n, at) == n;
 }

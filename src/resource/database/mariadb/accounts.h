@@ -12,11 +12,12 @@
 #define MARIA_RESTRICT_HOSTS_LOCK "haven:narrow:"
 
 struct maria_accounts {
-        uint64_t next_check;       /* Time of the next check, as data_now_ms(). */
-        uint64_t unblock_next;     /* Earliest time at which blocked hosts are unblocked again. */
+        uint64_t next_check; /* Time of the next check of the accounts, on the clock of data_now_ms(). */
+        /* Earliest time for the next FLUSH HOSTS, which unblocks hosts that exceeded max_connect_errors. */
+        uint64_t unblock_next;
         char aborted_connects[24]; /* Value of Aborted_connects when hosts were last unblocked. */
         unsigned error;            /* Error code of the last repair; 0 if it succeeded. */
-        bool any_host; /* The accounts have the host '%', which nodes of an earlier release require. */
+        bool any_host; /* The accounts have the host '%', which nodes of an earlier haven release require. */
         struct {
                 /* Address or host name from which the node's replication connection comes; "" if that is the
                  * node's configured address. */
@@ -27,11 +28,11 @@ struct maria_accounts {
         } source[DATA_NODES_MAX];
 };
 
-/* Creates or corrects the accounts, and drops those that are no longer needed. Returns false and sets
- * `sql_error` on failure. */
+/* Creates or corrects haven's replication accounts in the local server, and drops those that are no longer
+ * needed. Returns false and sets `sql_error` on failure. */
 bool maria_accounts_create(struct data_context *d);
-/* Checks and repairs the accounts every few seconds, because a restored dump or an administrator can remove
- * them. */
+/* Checks and repairs haven's database accounts every few seconds, because a restored dump or an administrator
+ * can remove them. */
 void maria_accounts_repair(struct data_context *d);
 /* Unlocks the account with which `node` acknowledges commits, and locks those of the other nodes. Returns
  * false and sets `sql_error` on failure. */

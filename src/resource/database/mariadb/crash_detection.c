@@ -13,7 +13,8 @@
  *   crashed       The server crashed while the data contained non-transactional tables.
  *   restored      `haven database adopt` has chosen this data; its promotion also records a new ID.
  *
- * The recovery ID is the comment of the empty table mysql.haven_recovery. Only a full copy transfers it. */
+ * The recovery ID is a random string, stored as the comment of the empty table mysql.haven_recovery. Only a
+ * full copy transfers it. */
 #include "resource/database/mariadb/directory.h"
 #include "resource/database/mariadb/mariadb.h"
 #include "resource/database/mariadb/replication/binlog.h"
@@ -82,9 +83,9 @@ static bool find_previous_boot_markers(const struct data_settings *s, bool remov
         return found;
 }
 
-/* Returns true if the server may have crashed, for the case that it has no binary log. New data and data from
- * outside the group need not have a binary log, but a server that has run for this group normally has one. If
- * that log is missing, only the "stopped" marker proves a clean shutdown. */
+/* Decides whether a server without a binary log may have crashed. A server that has run in this group
+ * normally has a binary log, so only the marker file "stopped" can then prove a clean shutdown. A fresh copy
+ * and data from outside the group need not have a binary log, so they do not count as crashed. */
 static bool may_have_crashed(const struct data_settings *s)
 {
         char path[MARIA_PATH_SIZE];
@@ -109,8 +110,8 @@ void maria_read_on_disk_state(struct data_context *d)
         m->unclean = end.unclean || find_previous_boot_markers(&d->settings, false);
 }
 
-/* Syncs the file system and records a clean shutdown. Even at a clean shutdown, the server syncs neither
- * MyISAM tables nor its replication state. */
+/* Flushes the file system to disk and records a clean shutdown. The flush is needed because the server does
+ * not fsync MyISAM tables or its replication state, even at a clean shutdown. */
 void maria_record_clean_stop(struct data_context *d)
 {
         char path[MARIA_PATH_SIZE], stopped[MARIA_PATH_SIZE], name[32];

@@ -139,9 +139,9 @@ bool maria_invalidate_data(struct data_context *d)
         return r == 0;
 }
 
-/* Each server needs its own directory, because a starting server deletes all temporary tables there,
- * including those of another running server. The directory is next to the state file instead of on the data
- * disk, so that haven's queries still work when the data disk is full. */
+/* Each server needs its own temporary directory, because a starting server deletes all temporary tables
+ * there, including those of another running server. The directory is next to the state file instead of on the
+ * data disk, so that haven's queries still work when the data disk is full. */
 char *maria_create_tmpdir(const struct data_settings *s, char text[static MARIA_TMPDIR_SIZE])
 {
         static const char name[] = "TMPDIR=";

@@ -30,7 +30,7 @@ static const char *excluded_name;
 static bool exclude_logs;
 
 /* Returns true for a binary log or relay log, whose extension is a number of at least six digits. Aria's logs
- * have such names too, but are part of a copy. */
+ * have such names too, but are not matched, because mariadb-backup copies them. */
 static bool is_replication_log(const char *name)
 {
         const char *dot = strrchr(name, '.');

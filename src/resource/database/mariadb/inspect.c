@@ -16,11 +16,14 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#define ACK_TIMEOUT_MS      1000 /* A replica that keeps a commit waiting for this long counts as unresponsive. */
+/* A replica that keeps a commit waiting for this long counts as unresponsive. */
+#define ACK_TIMEOUT_MS      1000
 #define RESPONSE_MAX_AGE_MS 3000
-#define JOIN_TIMEOUT_MS     5000 /* Time for a joining replica to reconnect with its confirm account. */
-/* A replica that misses the time limit above is passed over for this long, so that another replica can become
- * synchronous. */
+/* Time limit for a replica that is becoming synchronous to reconnect with the account that may acknowledge
+ * commits (haven:confirm:NODE). */
+#define JOIN_TIMEOUT_MS 5000
+/* A replica that exceeds JOIN_TIMEOUT_MS gets no new attempt to become synchronous for this long, so that
+ * another replica can try. */
 #define JOIN_BACKOFF_MS 15000
 
 /* Returns the process that holds the server's exclusive lock on its data files, or 0. Sets *ret_hidden if
@@ -143,8 +146,9 @@ static void record_connection_id(struct maria_peer *p, uint64_t id)
         p->connected_at = data_now_ms();
 }
 
-/* Determines which confirm accounts are unlocked, which replicas are connected with which account, and which
- * nodes request a copy. */
+/* Queries the primary about its replicas: which nodes may acknowledge commits (their account
+ * haven:confirm:NODE is unlocked), which are connected with which account, and which request a full copy of
+ * the data. */
 static bool query_replicas(struct data_context *d, uint32_t *ret_confirm_threads)
 {
         struct maria_engine *m = maria_get_engine(d);
@@ -250,9 +254,9 @@ static bool query_slave_status(struct maria_engine *m)
         return result != NULL;
 }
 
-/* Returns the replica that must acknowledge each commit, as a bit mask for is.waits, or 0 if there is none.
- * That is certain for a node only if its confirm account is the only unlocked one, and no other connection
- * can acknowledge commits. */
+/* Returns the replica that must acknowledge each commit, as a node mask for d->observed.waits, or 0 if there
+ * is none. MariaDB accepts an acknowledgment from any replica. A node therefore qualifies only if its account
+ * haven:confirm:NODE is the only unlocked one, and no other connection can acknowledge commits. */
 static uint64_t get_sync_replica_mask(const struct maria_server_state *now, uint32_t confirm_threads)
 {
         bool one = now->unlocked_nodes != 0 && (now->unlocked_nodes & (now->unlocked_nodes - 1)) == 0;
@@ -278,8 +282,8 @@ static void record_sync_start_position(struct maria_engine *m, uint64_t waits)
 }
 
 /* Returns true if a replica was invited to acknowledge commits but has not done so in time. Only one replica
- * can join at a time. A replica that is paused, or asynchronous according to its own configuration file,
- * keeps replicating without acknowledging, and would keep all others from becoming synchronous. */
+ * can be invited at a time. A replica that is paused, or asynchronous according to its own configuration
+ * file, keeps replicating without acknowledging, and would keep all others from becoming synchronous. */
 static bool has_join_timed_out(struct data_context *d, uint8_t node)
 {
         struct maria_engine *m = maria_get_engine(d);
@@ -335,7 +339,8 @@ static void report_primary_state(struct data_context *d, uint32_t confirm_thread
                         d,
                         "a KILL statement caused %llu commits to complete without the replica's acknowledgment; a failover could lose these commits until the replica has received them",
                         (unsigned long long)(m->state.unacked_commits - m->unacked_commits));
-        /* A replica that joins again may have lost its data, so it must reach the present position (K1). */
+        /* A replica that starts a new attempt to become synchronous may have lost its data. Forget its
+         * earlier progress, so that it must reach the primary's present position (replication rule K1). */
         m->sync_nodes &= ~(d->desired.may_join & ~m->joining);
         m->joining = d->desired.may_join;
         if (waits != m->sync_nodes || waits == 0 || bypassed)
@@ -490,7 +495,8 @@ static pid_t find_lingering_server(const struct data_context *d)
         return m->watched_pid > 0 && d->wakeup_fd != -1 && poll(&fd, 1, 0) == 0 ? m->watched_pid : 0;
 }
 
-/* Makes the exit of the server wake the loop, even if an earlier haven-data process started the server. */
+/* Makes the exit of the server wake haven-data's main loop, even if an earlier haven-data process started the
+ * server. */
 static void watch_server_exit(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);

@@ -13,8 +13,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Derives a 32-character password from the secret, because MariaDB silently truncates longer replication
- * passwords. */
+/* Derives a 32-character password from the replication secret that the nodes share, because MariaDB silently
+ * truncates longer replication passwords. */
 static void derive_password(const struct data_settings *s, char password[static 33])
 {
         static const char purpose[] = "haven mariadb";

@@ -9,7 +9,7 @@
  * to a binary log.
  *
  * A server gets a new random server_id each time that it is promoted or starts to replicate from another
- * primary. As a result, no server skips another server's transaction because it has its own ID, and equal
+ * primary. As a result, no server mistakes another server's transaction for its own and skips it, and equal
  * GTIDs always denote the same transaction, even if a node has been the primary twice. */
 #pragma once
 
@@ -22,7 +22,8 @@
 
 #include <mysql.h>
 
-#define MARIA_PRIVATE_DIR       ".haven" /* haven's subdirectory of the data directory, which the server ignores. */
+/* haven's subdirectory of the data directory, which the server ignores. */
+#define MARIA_PRIVATE_DIR       ".haven"
 #define MARIA_SYNC_USER_PREFIX  "haven:confirm:"
 #define MARIA_ASYNC_USER_PREFIX "haven:follow:"
 #define MARIA_CLONE_LOCK_PREFIX "haven:clone:"
@@ -62,19 +63,19 @@ struct maria_slave_status {
         char relay_file[256];
         uint64_t relay_offset;
         struct gtid_set received;
-        bool received_unknown; /* The received position has more domains than a gtid_set can hold. */
+        bool received_unknown; /* The received position has more GTID domains than a gtid_set can hold. */
         const char *filter;    /* Name of a replication filter that is in effect; NULL if there is none. */
         uint32_t behind_seconds;
         uint32_t delay; /* The value of MASTER_DELAY. */
 };
 
-/* The state of the local server, as found by the current look. */
+/* The state of the local server, as found by maria_inspect() in the current loop iteration. */
 struct maria_server_state {
         pid_t pid;               /* The process that has the data open; 0 if there is none. */
         bool in_other_namespace; /* The data is in use by a process in another PID namespace. */
         bool responsive;
         bool managed; /* The server was started with haven's options. */
-        /* A variable that does not have the value that haven requires; "" if there is none. */
+        /* Name of a server variable that does not have the value that haven requires; "" if there is none. */
         char changed_variable[32];
         bool read_only;
         bool is_primary; /* The server accepts writes, or its demotion is incomplete. */
@@ -85,16 +86,20 @@ struct maria_server_state {
         /* `semisync_enabled`: semi-synchronous replication is on. `semisync_enforced`: in addition, it has no
          * timeout, so a commit waits until it is acknowledged or an administrator intervenes. */
         bool semisync_enabled, semisync_enforced;
-        /* Enabled, but the server fell back to asynchronous replication after a timeout. */
+        /* Semi-synchronous replication is enabled, but the server fell back to asynchronous replication after
+         * a timeout. */
         bool semisync_timed_out;
-        uint32_t semisync_clients;  /* Number of semi-synchronous replicas, including external ones. */
-        bool has_external_semisync; /* One of the semi-synchronous replicas does not use a confirm account. */
-        uint32_t waiting_commits;   /* Commits that are waiting for an acknowledgment. */
+        uint32_t semisync_clients; /* Number of semi-synchronous replicas, including external ones. */
+        /* A semi-synchronous replica that haven does not manage is connected: it uses none of the accounts
+         * haven:confirm:NODE. */
+        bool has_external_semisync;
+        uint32_t waiting_commits; /* Commits that are waiting for an acknowledgment. */
         /* Commits with and without an acknowledgment since semi-synchronous replication was enabled. */
         uint64_t acked_commits, unacked_commits;
-        uint64_t unlocked_nodes; /* Nodes whose confirm account is unlocked. */
-        /* Nodes that are connected for replication: `semisync_nodes` with their confirm account, which
-         * acknowledges commits, and `async_nodes` with their follow account, which does not. */
+        /* Nodes that may acknowledge commits, because their account haven:confirm:NODE is unlocked. */
+        uint64_t unlocked_nodes;
+        /* Nodes that are connected for replication. `semisync_nodes` use the account haven:confirm:NODE and
+         * acknowledge commits. `async_nodes` use haven:follow:NODE and do not. */
         uint64_t semisync_nodes, async_nodes;
         uint64_t clone_requests;    /* Nodes that request a copy of the data. */
         uint32_t disk_full_threads; /* Threads that are waiting for disk space. */
@@ -141,7 +146,8 @@ struct maria_engine {
         char account[64];  /* Account used to query the servers of other nodes. */
         char password[33]; /* Password of all of haven's accounts. */
         MYSQL *sql;        /* Connection to the local server. */
-        MYSQL *spare_conn; /* Replaces `sql` when the primary refuses a new connection. */
+        /* Spare connection to the local primary. Replaces `sql` if the server refuses a new connection. */
+        MYSQL *spare_conn;
         uint64_t spare_due;
         char sql_error[DATA_TEXT_SIZE]; /* Error message of the last failed statement. */
         unsigned sql_code;
@@ -155,14 +161,15 @@ struct maria_engine {
         /* Connection whose global read lock blocks all writers, even privileged ones; NULL if there is
          * none. */
         MYSQL *lock_conn;
-        /* The primary holds `lock_conn` to pause writes, because an external replica acknowledges commits
-         * (`has_external_semisync`). */
+        /* The primary has paused writes with the read lock of `lock_conn`, because a replica that haven does
+         * not manage is acknowledging commits (`has_external_semisync`). */
         bool writes_paused;
-        /* replication/strict_mode.c has killed waiting commits since the previous look. */
+        /* Since the last maria_inspect(), replication/strict_mode.c has killed commits that were waiting for
+         * an acknowledgment. */
         bool killed_commits;
         /* Time of the first attempt to release `lock_conn`; 0 if there was none. */
         uint64_t unlock_started_at;
-        pid_t watched_pid;    /* The process whose exit wakes the loop. */
+        pid_t watched_pid;    /* The server process whose exit wakes haven-data's main loop. */
         pid_t prepared_pid;   /* The process for which maria_prepare_server() has completed. */
         bool account_missing; /* The server denies access, so the next start creates haven-data's account. */
         /* The next start keeps unacknowledged transactions instead of rolling them back. */
@@ -177,20 +184,24 @@ struct maria_engine {
         bool damaged;           /* The server's log reports that the data is corrupt. */
 
         /* State of a primary. */
-        uint64_t sync_nodes; /* observed.waits of the last look. */
+        /* Node mask of the replica that must acknowledge each commit, as last reported in
+         * d->observed.waits. */
+        uint64_t sync_nodes;
         /* Time at which each replica was asked to acknowledge commits, or 0. */
         uint64_t invited_at[DATA_NODES_MAX];
         /* The server's position when it began to wait for the replica in `sync_nodes`. */
         struct gtid_set sync_start_position;
-        uint64_t joining; /* want.may_join of the last look. */
-        /* `acked_commits`: count of acknowledged commits at the last look. `last_ack_at`: the last time at
-         * which that count had grown or no commit was waiting. */
+        /* Replicas that were allowed to become synchronous (d->desired.may_join) at the last
+         * maria_inspect(). */
+        uint64_t joining;
+        /* `acked_commits`: count of acknowledged commits at the last maria_inspect(). `last_ack_at`: the last
+         * time at which that count had grown or no commit was waiting. */
         uint64_t acked_commits, last_ack_at;
         uint64_t unacked_commits;
 
         /* State of a replica. */
-        /* The primary for which `use_semisync`, the choice between the confirm and the follow account, was
-         * made. */
+        /* Node index of the primary to which `use_semisync` applies. `use_semisync` is true if this replica
+         * connects to that primary with the account that acknowledges commits. */
         uint8_t owner;
         bool use_semisync;
         /* The primary had been promoted before the last attempt to replicate from it. */
@@ -210,16 +221,20 @@ struct maria_engine {
         char cloned_recovery_id[MARIA_RECOVERY_ID_SIZE];
         bool primary_recovered;            /* The primary's recovery ID differs from the local one. */
         char clone_reason[DATA_TEXT_SIZE]; /* Why the data must be replaced; "" if no reason is known. */
-        bool tables_differ;                /* The tables differ in a way that the binary log does not show. */
-        bool relay_pending;                /* The relay log has transactions that could not be applied. */
-        bool relay_lost;                   /* The relay log is unusable. */
-        bool idempotent;                   /* slave_exec_mode is temporarily IDEMPOTENT. */
-        struct gtid_set idempotent_until;  /* Position at which slave_exec_mode is reset. */
-        /* clone/preserve_data.c has saved the transactions that the primary lacks since the last crash. */
+        /* The local tables differ from the primary's in a way that the binary log does not show. */
+        bool tables_differ;
+        bool relay_pending;               /* The relay log has transactions that could not be applied. */
+        bool relay_lost;                  /* The relay log is unusable. */
+        bool idempotent;                  /* slave_exec_mode is temporarily IDEMPOTENT. */
+        struct gtid_set idempotent_until; /* Position at which slave_exec_mode is reset. */
+        /* Since the last crash, clone/preserve_data.c has saved the local transactions that the primary
+         * lacks. */
         bool divergence_saved;
-        bool redundant; /* The data that the current copy replaces also exists on the primary. */
-        /* An operator allows the next copy to delete data that is not redundant, if the copy needs the
-         * space. */
+        /* The local data that a full copy is replacing also exists on the primary, so deleting it loses
+         * nothing. */
+        bool redundant;
+        /* If the next full copy needs the disk space, an operator allows it to delete the old data, even data
+         * that exists nowhere else. */
         bool may_discard;
         bool needs_clone;
         /* The binary log position at which a received copy of the data ends. clone/clone.c has the primary
@@ -228,11 +243,13 @@ struct maria_engine {
                 uint8_t owner;
                 char file[256]; /* Binary log file of the primary; "" if not read yet. */
                 uint64_t at;
-                /* The position that mariabackup recorded, later merged with the primary's response. */
+                /* The GTID position that mariabackup recorded. It is later merged with the GTIDs that the
+                 * primary reports for `file` and `at`. */
                 struct gtid_set position;
                 bool answered, known;
         } clone_end;
-        struct { /* Describes a copy that the local MariaDB release is too old to read. */
+        /* Describes a full copy of the primary's data that the local MariaDB release is too old to read. */
+        struct {
                 char why[DATA_TEXT_SIZE]; /* Error message; "" if there was no such copy. */
                 uint8_t owner;
                 struct timespec program; /* Change time of the mariabackup executable that failed. */
@@ -244,7 +261,8 @@ struct maria_engine {
 
         struct gtid_set on_disk_position; /* End position of the binary log while the server is stopped. */
         bool on_disk_read, on_disk_known, unclean;
-        struct gtid_set next_recorded_position; /* The position that saved_state.c records next. */
+        /* The GTID position that saved_state.c writes to the state file at its next update. */
+        struct gtid_set next_recorded_position;
         uint64_t recorded_at;
 
         struct maria_table_counts tables; /* Counts of non-transactional tables. */
@@ -266,15 +284,16 @@ static inline bool maria_is_delayed_replica(struct data_context *d)
 }
 
 /* Connects to the local server if necessary (sql.c). Statements on this connection are written to neither the
- * binary log nor the general log. Strings that are inserted into statements without maria_quote() must be
- * unable to end a quote: names (text_is_valid_name()), numbers, addresses and positions. */
+ * binary log nor the general log. To prevent SQL injection, use maria_quote() for every string in a
+ * statement, except those that are known to contain no quote character: names (text_is_valid_name()),
+ * numbers, addresses and positions. */
 bool maria_connect(struct data_context *d);
 /* Opens an additional connection to the local server. Returns NULL and sets `sql_error` and `sql_code` on
  * failure. */
 MYSQL *maria_open_connection(struct data_context *d);
 void maria_disconnect(struct maria_engine *m);
 /* Keeps a second connection (`spare_conn`) open while the server is the primary, and closes it otherwise.
- * Called after each look. */
+ * Called by maria_inspect(). */
 void maria_maintain_spare_connection(struct data_context *d);
 /* Blocks all writers with a global read lock, waiting at most one second for running statements. The lock has
  * its own connection, so that closing the main connection after a timeout does not release it. */
@@ -312,16 +331,16 @@ bool maria_kill_after_disk_full(struct data_context *d);
  * the server has been killed so that it is restarted. */
 bool maria_handle_disk_full_start(struct data_context *d);
 /* Explains why the server that haven started has exited, using the first error in its log, and suggests a
- * fix. Also updates `damaged` and `keep_tail` (exit_reason.c). */
+ * fix. Also updates `damaged` and `keep_unacked` (exit_reason.c). */
 void maria_explain_exit(struct data_context *d, char why[static DATA_TEXT_SIZE]);
 
 /* Advances the nonblocking queries to the server of each node in the mask `peers`, and disconnects from the
  * other nodes (replication/peer.c). */
 void maria_poll_peers(struct data_context *d, uint64_t peers);
-/* Returns true if the next response of `node` is needed urgently, so that its server should be polled more
- * often. On the primary, this applies to a replica that is catching up to become synchronous. On a replica,
- * it applies to the primary until that is promoted and, unless the replica is asynchronous, accepts the
- * replica's acknowledgments. */
+/* Returns true if the server of `node` should be polled more often, because its next response is needed
+ * urgently. The primary does so for a replica that is catching up to become synchronous. A replica does so
+ * for its primary until the primary is promoted and accepts the replica's acknowledgments; an asynchronous
+ * replica waits only for the promotion. */
 bool maria_peer_needs_fast_poll(const struct data_context *d, uint8_t node);
 
 /* Starts the server (server.c). With `keep_tail`, crash recovery keeps unacknowledged transactions. */
@@ -378,11 +397,11 @@ enum data_step_result maria_apply_relay_log(struct data_context *d);
 /* Reads the binary log and the crash markers of the stopped server. Stores its last position in
  * `on_disk_position` and `on_disk_known`, and sets `unclean` if the server crashed. */
 void maria_read_on_disk_state(struct data_context *d);
-/* Scans the data directory for non-transactional tables and updates `tables`. A recent scan is repeated only
- * if `now` is set. */
+/* Scans the data directory for non-transactional tables and updates `tables`. Scans are rate-limited; the
+ * limit is ignored if `now` is set. */
 void maria_scan_tables(struct data_context *d, bool now);
-/* Updates the crash markers before a start. Returns 0, or a negative errno, in which case the server must not
- * be started. */
+/* Updates the marker files from which a crash is detected. Called before the server is started. Returns 0, or
+ * a negative errno, in which case the server must not be started. */
 int maria_record_server_start(struct data_context *d);
 void maria_record_clean_stop(struct data_context *d);
 /* Returns true if a crash may have damaged non-transactional tables. */
@@ -390,8 +409,9 @@ bool maria_has_crashed_tables(const struct data_settings *s);
 void maria_clear_crash_markers(const struct data_settings *s);
 /* Records that the data was restored from a backup. Returns 0 or a negative errno. */
 int maria_mark_restored(const struct data_settings *s);
-/* Makes all replicas take a new copy if tables may be damaged or the data was restored. Called before a
- * promotion. Returns false and sets `sql_error` on failure. */
+/* Gives the data a new recovery ID if a crash may have damaged tables or the data was restored from a backup.
+ * Each replica then sees that its own ID differs, and takes a full copy. Called before a promotion. Returns
+ * false and sets `sql_error` on failure. */
 bool maria_update_recovery_id(struct data_context *d);
 
 /* Preservation of data that may exist on no other node (clone/preserve_data.c). Functions that can fail and
@@ -402,7 +422,8 @@ bool maria_preserve_diverged_binlog(struct data_context *d);
 /* Returns true if the local data could be deleted without loss, because each change in it is on the primary
  * or was saved by maria_preserve_diverged_binlog(). The server must be stopped. */
 bool maria_data_is_redundant(struct data_context *d);
-/* Marks MARIA_PRIVATE_DIR/before as redundant, which allows the next copy to delete it. */
+/* Marks the replaced data in MARIA_PRIVATE_DIR/before as containing nothing unique, which allows the next
+ * full copy to delete it. */
 void maria_mark_old_data_redundant(const struct data_settings *s);
 /* Protects the data that an earlier full copy has moved to MARIA_PRIVATE_DIR/before, by renaming that
  * directory. A directory that is marked as redundant is left to be deleted. Called before a copy is
@@ -415,18 +436,18 @@ bool maria_preserve_relay_log(struct data_context *d);
 bool maria_is_relay_file(const char *file);
 
 /* Scheduled events (scheduled_events.c). */
-/* Copies the status of each event from the primary. Each row of `result` holds the database, name and
- * status. */
+/* Copies the status (enabled or disabled) of each scheduled event from the primary. Each row of `result`
+ * holds the database, name and status. */
 void maria_events_copy_status(struct data_context *d, MYSQL_RES *result);
-/* Enables the events and the scheduler after a promotion. */
+/* Enables MariaDB's scheduled events and its event scheduler after a promotion. */
 void maria_events_enable(struct data_context *d);
 
 /* Implements data_engine.step_as_primary() (replication/primary.c). */
 enum data_step_result maria_step_as_primary(struct data_context *d);
 /* Implements data_engine.step_as_replica() (replication/replica.c). */
 enum data_step_result maria_step_as_replica(struct data_context *d);
-/* Sets the status text while d->desired.owner has not been seen to accept writes. Returns
- * DATA_STEP_PENDING. */
+/* Sets the status text of a replica whose designated primary (d->desired.owner) is not yet known to accept
+ * writes. Returns DATA_STEP_PENDING. */
 enum data_step_result maria_wait_for_promotion(struct data_context *d);
 
 /* Contents of the data directory (data_directory.c):
@@ -446,7 +467,8 @@ enum maria_datadir_state {
  * MARIA_DATADIR_NOT_DATABASE and MARIA_DATADIR_UNREADABLE. */
 enum maria_datadir_state maria_classify_datadir(const struct data_settings *s,
                                                 char why[static DATA_TEXT_SIZE]);
-/* Returns true if the data was copied from this group's primary, or has been this group's primary. */
+/* Returns true if the data was copied from this group's primary, or if a server has used it as this group's
+ * primary. */
 bool maria_data_belongs_to_group(const struct data_settings *s);
 /* Records that the data belongs to this group. Returns 0 or a negative errno. */
 int maria_write_group_marker(const struct data_settings *s);
@@ -472,12 +494,13 @@ enum data_step_result maria_clone_from_primary(struct data_context *d, const cha
 /* Completes a replacement of the data that was interrupted. Called at startup. Returns 0 or a negative
  * errno. */
 int maria_clone_resume(struct data_context *d);
-/* Makes MARIA_PRIVATE_DIR/new the data, and moves the previous data to MARIA_PRIVATE_DIR/`name`. Returns 0,
- * or a negative errno with the status text set. */
+/* Moves the contents of MARIA_PRIVATE_DIR/new into the data directory, and the previous data to
+ * MARIA_PRIVATE_DIR/`name`. Returns 0, or a negative errno with the status text set. */
 int maria_install_new_data(struct data_context *d, const char *name);
 /* Returns true if the data is a new copy whose GTID position has not been set in the server yet. */
 bool maria_clone_needs_position(const struct data_settings *s);
-/* Reads the GTID position of a new copy. Returns false on failure. */
+/* Reads the GTID position at which a newly received copy of the primary's data ends. Returns false on
+ * failure. */
 bool maria_clone_read_position(const struct data_settings *s, struct gtid_set *ret_position);
 void maria_clone_remove_metadata(const struct data_settings *s);
 

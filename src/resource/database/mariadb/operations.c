@@ -64,7 +64,8 @@ static bool check_restart(struct data_context *d, bool *ret_lowers_limits)
         char why[DATA_TEXT_SIZE];
 
         *ret_lowers_limits = false;
-        if (maria_get_engine(d)->needs_clone) { /* A restart would discard the unfinished copy. */
+        /* A restart would discard the full copy that is being received from the primary. */
+        if (maria_get_engine(d)->needs_clone) {
                 data_set_status(d, DATA_RESYNC_MESSAGE);
                 return false;
         }
@@ -114,8 +115,8 @@ static enum data_step_result leave_sync_set(struct data_context *d)
         return DATA_STEP_PENDING;
 }
 
-/* Starts the rebuild, which clone/clone.c completes. The old data is deleted only if the disk has no space
- * for both copies. */
+/* Starts to replace this replica's data with a full copy, which clone/clone.c completes. The old data is
+ * deleted only if the disk has no space for both copies. */
 static enum data_step_result rebuild_prepare(struct data_context *d)
 {
         const struct maria_engine *m = maria_get_engine(d);
@@ -135,8 +136,8 @@ static bool rebuild_is_done(struct data_context *d)
         return rebuild_has_begun && !maria_get_engine(d)->needs_clone;
 }
 
-/* Cancels the rebuild and returns true if the old data is still intact. haven-data-copy deletes the file that
- * names the group before it deletes any data, so maria_data_belongs_to_group() is false for partly deleted
+/* Cancels the rebuild and returns true if the old data is still intact. maria_data_belongs_to_group() serves
+ * as the test, because haven-data-copy deletes the file that it reads (.haven/group) before deleting any
  * data. */
 static bool rebuild_cancel(struct data_context *d)
 {

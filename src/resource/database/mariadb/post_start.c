@@ -7,8 +7,8 @@
 
 #include <string.h>
 
-/* Sets the GTID position of a new copy. A copy includes no binary log, but an old one may remain in another
- * directory, so the binary log is reset. */
+/* If the data was just copied from the primary, sets the server's GTID position to the end of that copy. Also
+ * resets the binary log: the copy includes none, but an old one may remain in another directory. */
 static bool apply_clone_position(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);

@@ -1,4 +1,4 @@
-/* Reads and writes the MariaDB engine's note in the state file.
+/* Reads and writes the MariaDB engine's private string (`note`) in the state file.
  *
  * The format is "BOOT ROLE GTIDS". BOOT is the first part of the kernel's boot ID. ROLE is 'l' for a primary,
  * 'f' for a replica, and 's' for a replica that syncs each transaction to disk before it acknowledges it

@@ -156,10 +156,10 @@ static bool has_finished_starting(const struct maria_engine *m)
 enum data_step_result maria_wait_for_server(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
-        /* Choose the clock for the timeout. For a server that has never accepted connections or is
-         * unreachable, count the time in which the look got no response. Otherwise count the time for which
-         * the hang probe (hang_detection.h) has been blocked, so that a server that is merely slow is not
-         * killed. */
+        /* Choose which duration is compared with the timeout. If the server is unreachable or has never
+         * accepted connections, use the time for which haven's queries have failed. Otherwise use the time
+         * for which the hang probe (hang_detection.h) has been blocked, so that a server that is merely slow
+         * is not killed. */
         bool unreachable = m->sql_code == CR_CONNECTION_ERROR ||
                            (d->observed.role == DATA_ROLE_STARTING && !has_finished_starting(m));
         uint64_t waited = unreachable ? d->unresponsive_ms : d->stalled_ms;

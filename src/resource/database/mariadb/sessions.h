@@ -6,5 +6,6 @@
 /* Implement probe() and kill_blocking_sessions() of struct data_engine. */
 bool maria_probe_server(struct data_context *d);
 unsigned maria_kill_blocking_sessions(struct data_context *d);
-/* Fills in d->inspection from the results of the current look. */
+/* Copies the process ID, responsiveness and replication progress that maria_inspect() has just found to
+ * d->inspection. */
 void maria_report_inspection(struct data_context *d);

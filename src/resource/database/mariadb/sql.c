@@ -25,9 +25,9 @@ static void record_error(struct maria_engine *m, MYSQL *sql)
         text_sanitize(m->sql_error);
 }
 
-/* The server authenticates haven-data by the system user that both run as. The session must not inherit
- * global values that were chosen for applications, and must not be logged, because CHANGE MASTER contains a
- * password. */
+/* No password is needed, because the server authenticates haven-data by its system user (unix_socket). The
+ * session must not inherit global values that were chosen for applications, and must not be logged, because
+ * CHANGE MASTER contains a password. */
 MYSQL *maria_open_connection(struct data_context *d)
 {
         static const char settings[] = MARIA_SESSION_SETUP_SQL

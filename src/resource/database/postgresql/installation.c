@@ -1,5 +1,5 @@
-/* Locates the programs and files of the local PostgreSQL server, and reads its state from pg_control_data and
- * postmaster.pid. */
+/* Locates the programs and files of the local PostgreSQL server, and reads its state from global/pg_control
+ * and postmaster.pid. */
 #include "resource/database/postgresql/postgresql_internal.h"
 
 #include "base/child/run.h"
@@ -102,9 +102,9 @@ static bool resolve_bin_directory(const char *directory, char ret_path[static PA
         return true;
 }
 
-/* Finds the programs of `version`, or the newest ones if it is 0. The version of a package is taken from its
- * directory name, so that a server that is slow to report its version does not make haven choose other
- * programs. */
+/* Finds the PostgreSQL programs of the major version `version`, or the newest ones if `version` is 0. For a
+ * distribution package, the version is taken from the directory name instead of `postgres -V`. A timeout of
+ * that command could otherwise make haven choose the wrong programs. */
 static void find_programs(struct pg_installation *p, int version)
 {
         static const char *const single[] = {"/usr/bin", "/usr/local/pgsql/bin", "/usr/local/bin"};

@@ -25,9 +25,9 @@ static enum data_replay_state get_replay_state(struct data_context *d)
                                : DATA_REPLAY_OTHER;
         if (!pg->state.responsive)
                 return DATA_REPLAY_UNKNOWN;
-        /* A paused replica that has lost its connection is reported as cut off, which ends the pause. A
-         * delayed replica stays paused, because no commit waits for it, and its pause might be all that
-         * preserves data that was deleted on the primary. */
+        /* A paused replica that has lost its connection is reported as DATA_REPLAY_PAUSED_DISCONNECTED, which
+         * makes haven end the pause. A delayed replica stays paused: no commit waits for it, and its pause
+         * might be all that preserves data that was deleted on the primary. */
         if (pg->state.paused)
                 return pg->state.streaming || d->desired.delay != 0 ? DATA_REPLAY_PAUSED
                                                                     : DATA_REPLAY_PAUSED_DISCONNECTED;
@@ -88,7 +88,7 @@ static bool check_restart(struct data_context *d, bool *ret_lowers_limits)
                         d, "this node has no data yet; wait until it has copied the data from the primary");
                 return false;
         }
-        /* A restart would discard the unfinished copy. */
+        /* A restart would discard the unfinished copy or rewind that resynchronizes this replica. */
         if (pg->needs_clone || pg->diverged || pg->swapping) {
                 data_set_status(d, DATA_RESYNC_MESSAGE);
                 return false;

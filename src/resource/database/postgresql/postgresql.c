@@ -69,8 +69,8 @@ void pg_disconnect(struct data_context *d)
         pg->conn = pg->checkpoint_conn = pg->unlogged.reindex_conn = NULL;
 }
 
-/* Connects as the server's own user, whom haven_hba.conf admits without a password. The options replace the
- * user's defaults that would break haven's queries: a standby rejects serializable transactions, for
+/* Connects as the server's own user, whom haven_hba.conf admits without a password. The options override
+ * configured defaults that would break haven's queries: a standby rejects serializable transactions, for
  * example. */
 PGconn *pg_connect_local(const struct data_context *d, const char *database, char *why, size_t why_size)
 {
@@ -109,7 +109,7 @@ static bool ensure_local_connection(struct data_context *d)
         }
         pg->conn = pg_connect_local(d, "postgres", pg->query_error, sizeof(pg->query_error));
         if (pg->conn == NULL &&
-            strstr(pg->query_error, "\"postgres\"") != NULL) /* That database was dropped. */
+            strstr(pg->query_error, "\"postgres\"") != NULL) /* The database "postgres" has been dropped. */
                 pg->conn = pg_connect_local(d, "template1", pg->query_error, sizeof(pg->query_error));
         return pg->conn != NULL;
 }
@@ -157,8 +157,8 @@ static bool query_server_state(struct data_context *d)
                                       .delaying = pg_get_string(r, 0, 13)[0] == 't',
                                       .delay = (uint32_t)pg_get_number(r, 0, 14),
                                       .streaming = !PQgetisnull(r, 0, 9)};
-        /* Take the later position: after a start, the received one falls back to the beginning of a WAL
-         * segment. */
+        /* Use the later of the received and the replayed WAL position. After a server start, the received
+         * position falls back to the beginning of a WAL segment. */
         s->position = pg_get_number(r, 0, 6) > s->replayed ? pg_get_number(r, 0, 6) : s->replayed;
         text_copy(s->start_time, sizeof(s->start_time), pg_get_string(r, 0, 1));
         for (char *c = s->start_time; *c != '\0'; c++)
@@ -192,7 +192,8 @@ static void save_wal_position(struct data_context *d)
         }
 }
 
-/* Measures the lag with the local clock only: the time since this replica had all that the primary had. */
+/* Measures the replication lag as the time since this replica last had everything that the primary had. Only
+ * the local clock is used. */
 static void measure_lag(struct data_context *d)
 {
         struct pg_engine *pg = pg_get_engine(d);
@@ -235,8 +236,9 @@ bool pg_has_no_user_objects(struct data_context *d)
         return unused;
 }
 
-/* Detects restored data by comparing its WAL position with the recorded one (K7). The marker alone does not
- * reveal an old backup if the synchronous set has not changed since the backup was taken. */
+/* Detects a restored backup: its WAL position is behind the one recorded in the state file (replication rule
+ * K7). haven's marker file in the data directory is not enough for this, because the marker looks current if
+ * the set of synchronous replicas has not changed since the backup. */
 static enum data_replica_state classify_data_while_running(struct data_context *d)
 {
         struct pg_engine *pg = pg_get_engine(d);
@@ -289,7 +291,8 @@ static void inspect_stopped_server(struct data_context *d)
 {
         struct pg_engine *pg = pg_get_engine(d);
 
-        if (d->server.pid == 0) /* The next server may get the same process ID. */
+        /* Forget which process was told to stop, because the next server may get the same process ID. */
+        if (d->server.pid == 0)
                 pg->stopping_pid = 0;
         if (pg->state.position != 0)
                 pg->last_position = pg->state.position;
@@ -395,7 +398,7 @@ static void inspect_server(struct data_context *d)
                 return;
         }
         if (!query_server_state(d)) {
-                /* The server is starting or slow, so it keeps its previous state. */
+                /* The server is starting or slow, so keep reporting its previous state. */
                 bool was = d->previous.role == DATA_ROLE_PRIMARY ||
                            (d->previous.role == DATA_ROLE_REPLICA && pg->state.responsive);
 
@@ -427,9 +430,9 @@ static void inspect_server(struct data_context *d)
                 run_housekeeping(d);
 }
 
-/* Flags data that did not come from haven's replication as unique, so that it is never deleted. This must
- * happen before the state file records the data as invalid (`unproven`). After that, such data cannot be told
- * apart from a new copy or a rewind. */
+/* Creates the flag file PG_MARKER_UNIQUE_DATA for data that did not come from haven's replication, such as a
+ * restored backup, so that haven never deletes that data. This must happen before the state file records the
+ * data as invalid (`unproven`). After that, such data cannot be told apart from a new copy or a rewind. */
 static void mark_unreplicated_data(struct data_context *d)
 {
         enum data_replica_state copy = d->observed.data;

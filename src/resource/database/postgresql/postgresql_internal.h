@@ -13,9 +13,10 @@
 
 #include <libpq-fe.h>
 
-#define PG_VERSION_MIN           13
-#define PG_REPLICATION_USER      "haven_replica"
-#define PG_STANDBY_PREFIX        "haven-" /* Followed by the node name, this is a replica's application_name. */
+#define PG_VERSION_MIN      13
+#define PG_REPLICATION_USER "haven_replica"
+/* Followed by the node name, this is a replica's application_name. */
+#define PG_STANDBY_PREFIX        "haven-"
 #define PG_SLOT_PREFIX           "haven_"
 #define PG_HBA_FILE              "haven_hba.conf"
 #define PG_UNMANAGED_MARKER_FILE "haven.foreign"
@@ -24,10 +25,11 @@
 #define PG_PATH_SIZE            (DATA_PATH_SIZE + 512)
 #define PG_WAL_NAME_SIZE        64
 #define PG_WARNING_SIZE         300
-/* Flag file in a database's directory; see storage/unlogged_tables.c. */
+/* Flag file in a database's directory. It shows that the GiST indexes of the UNLOGGED tables must be rebuilt
+ * (storage/unlogged_tables.c). */
 #define PG_REINDEX_FILE "pgsql_tmp.haven-reindex"
 
-/* Cluster states in global/pg_control. */
+/* Values of PostgreSQL's "Database cluster state" in global/pg_control. */
 #define PG_STATE_SHUT_DOWN     1 /* Shut down cleanly as a primary. */
 #define PG_STATE_IN_PRODUCTION 6
 
@@ -63,7 +65,7 @@ struct pg_postmaster {
         char socket_dir[DATA_PATH_SIZE]; /* Directory of the Unix socket. */
 };
 
-/* The state of the server at the last look. */
+/* The state of the local server, as returned by the last status query (query_server_state()). */
 struct pg_server_state {
         bool responsive;      /* The server responded. */
         bool in_recovery;     /* The server is a standby, with or without a primary. */
@@ -74,7 +76,7 @@ struct pg_server_state {
         bool delaying;                /* Replay is waiting for recovery_min_apply_delay. */
         uint32_t delay;               /* recovery_min_apply_delay in seconds. */
         char sender_host[64];         /* Address of the server from which WAL is streamed. */
-        uint64_t last_message_age_ms; /* Time since the last message from that server. */
+        uint64_t last_message_age_ms; /* Time since the last message from `sender_host`. */
         uint64_t position, replayed;
         bool at_record_boundary; /* No WAL record is partly flushed. */
         char sync_names[4096], conninfo[2048], start_time[40];
@@ -85,8 +87,9 @@ struct pg_server_state {
 enum pg_warning {
         PG_WARN_PROMOTION,
         PG_WARN_CONFIG,
-        PG_WARN_RESTART,         /* Not shown in the status. */
-        PG_WARN_CONFIG_MISMATCH, /* Not shown in the status. */
+        PG_WARN_RESTART, /* A setting needs a restart. Not included in the status text. */
+        /* The configuration differs from the primary's. Not included in the status text. */
+        PG_WARN_CONFIG_MISMATCH,
         PG_WARN_COMMIT,
         PG_WARN_ARCHIVE,
         PG_WARN_ARCHIVE_GAP,
@@ -106,19 +109,22 @@ struct pg_archive_state {
          * primary, which may have unarchived WAL. 0 once that node has returned. */
         uint64_t former_primary;
         uint64_t gap_warning_due;
-        /* archive_mode in the user's files; assumed to be on until they are read. */
+        /* The value of archive_mode in the user's configuration files; assumed to be on until they are
+         * read. */
         enum pg_archive_mode mode;
         char name[PG_WAL_NAME_SIZE]; /* The file for which archive_command ran last. */
-        char error[160];             /* Error of that run; "" if it succeeded. */
-        uint64_t started_at, due;    /* Start times of the last and the next run. */
+        char error[160];             /* Error of the last run of archive_command; "" if it succeeded. */
+        uint64_t started_at, due;    /* Start times of the last and the next run of archive_command. */
         /* A timeline whose number the primary uses for different WAL; 0 if there is none. */
         uint32_t conflicting_timeline;
-        bool spooled; /* The spool had files at the last check. */
-        bool copying; /* More files must be copied to the spool. */
+        /* At the last check, the spool directory had WAL files that are waiting to be archived. */
+        bool spooled;
+        bool copying; /* More unarchived WAL files must be copied to the spool directory. */
 };
 
 struct pg_unlogged_state {
-        uint32_t digest; /* Digest of the init forks at the last scan. */
+        /* Digest of the file numbers of all UNLOGGED relations at the last scan, used to detect changes. */
+        uint32_t digest;
         uint64_t scan_due, names_due;
         PGconn *reindex_conn; /* Connection of the running REINDEX; NULL if there is none. */
         char reindex_file[PG_PATH_SIZE];
@@ -130,10 +136,12 @@ struct pg_config_files {
         bool validated; /* PostgreSQL has validated the files whose digest is `digest`. */
         uint32_t digest;
         char error[DATA_TEXT_SIZE]; /* "" if the files are valid. */
-        /* When to validate invalid files again. The cause can be elsewhere, such as a missing locale. */
+        /* When to validate invalid files again even if they are unchanged. The cause of the error can lie
+         * outside the files, such as a missing locale. */
         uint64_t revalidate_at;
-        bool blocks_reload; /* Because of this error, a reload applies nothing. */
-        bool generated;     /* haven's files have been generated from the current files. */
+        bool blocks_reload; /* `error` is of a kind that makes PostgreSQL reject a whole reload. */
+        /* haven's configuration files have been regenerated since the user's files last changed. */
+        bool generated;
         bool reload_due;
         int hba_error;            /* Result of the last pg_hba_write(); an error if negative. */
         uint32_t reported_digest; /* Digest of the list of overrides that was last logged as an event. */
@@ -141,7 +149,9 @@ struct pg_config_files {
 
 enum pg_limits_phase {
         PG_LIMITS_IDLE,
-        PG_LIMITS_PROMOTING, /* A restart will follow this promotion. */
+        /* The server is being promoted, and will then be restarted to lower max_connections or a similar
+         * limit. */
+        PG_LIMITS_PROMOTING,
         PG_LIMITS_STOPPING,
         PG_LIMITS_LAUNCHING, /* The new postmaster has not written its PID file yet. */
         PG_LIMITS_STARTING
@@ -153,7 +163,9 @@ struct pg_limits_state {
         /* Digest of the configuration files with which the last restart was attempted; 0 once a restart has
          * succeeded. */
         uint32_t attempted_digest;
-        uint64_t restart_not_before; /* Earliest time for the next restart of a replica with raised limits. */
+        /* Earliest time at which a replica is restarted again because it runs with max_connections or a
+         * similar limit above the configured value. */
+        uint64_t restart_not_before;
 };
 
 struct pg_readiness {
@@ -169,7 +181,8 @@ struct pg_engine {
         struct pg_limits_state limits;
         struct pg_readiness readiness;
         struct pg_installation install;
-        struct pg_control_data control; /* Invalidated by each look while the server is running. */
+        /* Cached output of pg_controldata. Invalidated in each loop iteration while the server is running. */
+        struct pg_control_data control;
         struct pg_postmaster postmaster;
         struct pg_server_state state;
         PGconn *conn;            /* Connection to the local server; NULL if there is none. */
@@ -179,7 +192,7 @@ struct pg_engine {
         uint8_t primary_at_start; /* The primary at the time that the server was started. */
         /* When haven started the server; 0 if it did not, or once the server has responded. */
         uint64_t started_at;
-        off_t log_start_offset; /* Size of the server's log at that time. */
+        off_t log_start_offset; /* Size of the server's log when haven started the server. */
         pid_t stopping_pid;     /* The process that was told to shut down. */
         /* When the shutdown and the checkpoint before it began; 0 if not yet. */
         uint64_t stop_started_at, checkpoint_started_at;
@@ -188,21 +201,25 @@ struct pg_engine {
         /* Synchronous replication (replication/synchronous.c). */
         /* Commits are known to honor synchronous_standby_names; see the top of replication/synchronous.c. */
         bool sync_enforced;
-        uint64_t requested_sync_nodes;  /* The nodes of the last pg_set_sync_replicas(). */
-        bool sync_requested;            /* `requested_sync_nodes` is valid. */
-        uint64_t sync_nodes;            /* The nodes that commits are known to wait for. */
-        uint64_t joining;               /* want.may_join of the previous look. */
-        char verified_sync_names[4096]; /* The last list that every WAL sender is known to have read. */
+        uint64_t requested_sync_nodes; /* The nodes of the last pg_set_sync_replicas(). */
+        bool sync_requested;           /* `requested_sync_nodes` is valid. */
+        uint64_t sync_nodes;           /* The nodes that commits are known to wait for. */
+        /* Replicas that were allowed to become synchronous (d->desired.may_join) in the previous loop
+         * iteration. */
+        uint64_t joining;
+        /* The last value of synchronous_standby_names that every WAL sender is known to have read. */
+        char verified_sync_names[4096];
         /* For each replica, the position at which commits began to wait for it. Once it has flushed that
          * position, it has every acknowledged commit. */
         uint64_t sync_start_lsn[DATA_NODES_MAX];
         uint64_t last_reply_at[DATA_NODES_MAX]; /* When each replica last sent a reply. */
         char reply_timestamp[DATA_NODES_MAX][48];
 
-        /* `position`, `replacing` and `sync_enforced_for` are stored in the note of the state file. */
+        /* A WAL position that the data is known to have reached, used to detect a restored backup. It is
+         * saved in the state file, together with `replacing` and `sync_enforced_for`. */
         uint64_t position;
         bool rewound;   /* The latest resynchronization was a rewind. */
-        bool replacing; /* A rewind or deletion is incomplete, so the data must not be started. */
+        bool replacing; /* A rewind or deletion is incomplete, so no server may be started on the data. */
         char sync_enforced_for[40];
 
         /* For measuring the lag: a WAL position that is not replayed yet, and the time at which it was
@@ -214,12 +231,16 @@ struct pg_engine {
         bool needs_restart;       /* The server must be stopped and started again. */
         char query_error[DATA_TEXT_SIZE]; /* Why the server cannot be queried. */
         uint64_t housekeeping_due, divergence_check_due, durability_check_due;
-        uint64_t slots_due;               /* Time of the next comparison with the primary's slots. */
+        uint64_t slots_due; /* Time at which the replication slots are next compared with the primary's. */
         uint64_t housekeeping_not_before; /* Nonurgent work is deferred until this time after a promotion. */
-        /* When to restore the user's wal_init_zero; UINT64_MAX once it is restored. */
+        /* haven turns wal_init_zero off when it starts the server. This is the time at which the user's value
+         * is restored; UINT64_MAX once that is done. */
         uint64_t wal_init_zero_due;
-        bool marked; /* The data had a valid marker when the server last ran. */
-        /* The rewound data had a valid marker, which is restored once the data is consistent. */
+        /* When the server last ran, haven's marker file proved that the data was a valid copy
+         * (DATA_REPLICA_VERIFIED). */
+        bool marked;
+        /* The data was a valid copy before pg_rewind ran, so it is marked as valid again once the server is
+         * consistent. */
         bool was_marked;
         bool diverged; /* The data must be rewound before it can replicate. */
         /* The data may be deleted: the primary has all of it, except the WAL after `divergence_lsn`. */
@@ -231,14 +252,14 @@ struct pg_engine {
                 dev_t device;
                 uint64_t bytes;
         } shortage[32];         /* The space that was missing on each disk in the last attempt at a copy. */
-        size_t shortage_count;  /* May exceed the size of the array. */
+        size_t shortage_count;  /* Number of disks that lacked space; may exceed the size of `shortage`. */
         uint64_t last_position; /* Position of the server when it last ran. */
         /* Position at which the local WAL diverges from the primary's; UINT64_MAX if it does not, 0 if
          * unknown. */
         uint64_t divergence_lsn;
         uint64_t stuck_lsn,
-                /* The position at which replay stands although more WAL has been received, and the time since
-                 * which it has stood there. */
+                /* The WAL position at which replay is stuck although more WAL has been received, and the time
+                 * at which it got stuck. */
                 stuck_since;
         /* The primary to which `divergence_lsn`, `diverged` and `redundant` refer. */
         uint8_t compared_primary;
@@ -268,8 +289,8 @@ static inline bool pg_has_primary(const struct data_context *d)
 struct pg_connect_option {
         const char *name, *value;
 };
-/* Makes all waits end at once while `fd` is readable; -1 turns this off. Used for queries to other nodes, so
- * that a message from haven-core is not delayed. */
+/* Makes pg_connect() and pg_query() fail at once instead of waiting while `fd` is readable; -1 turns this
+ * off. Used for queries to other nodes, so that a slow node does not delay a message from haven-core. */
 void pg_set_interrupt_fd(int fd);
 /* Connects to a server. `options` ends with a NULL name. Returns NULL with a message in `why` on failure. */
 PGconn *pg_connect(const struct pg_connect_option *options, uint32_t ms, char *why, size_t why_size);
@@ -302,7 +323,7 @@ bool pg_has_data(const struct data_context *d);
  * errno, which is ENOTEMPTY for other contents. */
 int pg_check_data_dir(const struct data_context *d);
 /* Returns true and sets the status text if the server is stopped and pg_check_data_dir() reports an error.
- * The step must then fail. */
+ * The caller must then return DATA_STEP_FAILED. */
 bool pg_report_unusable_data_dir(struct data_context *d);
 /* Returns true if the stopped database has never been used, meaning that no object was created after
  * initdb. */
@@ -312,7 +333,7 @@ bool pg_is_unused_database(const struct data_context *d);
 bool pg_run_and_capture(char *const argv[], char *to, size_t size, uint32_t ms);
 
 /* Parameters and configuration files (config/settings.c). */
-/* Reads the value with which the server would start, by running `postgres -C`. */
+/* Reads the value of the parameter `name` with which the server would start, by running `postgres -C`. */
 bool pg_read_startup_parameter(struct data_context *d, const char *name, char *to, size_t size);
 /* Returns the port of the server, even if it is not running. */
 uint16_t pg_port(const struct data_context *d);
@@ -333,18 +354,20 @@ enum data_step_result pg_stop_server(struct data_context *d);
  * replicas. Its process may still exist. */
 bool pg_is_shutdown_complete(const struct data_context *d);
 
-/* The restart after a promotion that applies lower limits (config/limits.c). */
-/* Decides whether the server is restarted after its promotion. Call this immediately before the promotion. */
+/* The restart after a promotion that applies a lowered value of max_connections or a similar limit
+ * (config/limits.c). */
+/* Decides whether the server is restarted after its promotion to apply a lowered limit, such as
+ * max_connections. Call this immediately before the promotion. */
 void pg_limits_plan_restart(struct data_context *d);
-/* Returns true while that restart is in progress. The engine then skips its look, and must call
- * pg_limits_restart() instead of its normal step. */
+/* Returns true while the new primary is being restarted to lower max_connections or a similar limit. The
+ * engine then does not query the server, and must call pg_limits_restart() instead of its normal step. */
 bool pg_limits_is_restarting(const struct data_context *d);
 void pg_limits_before_inspect(struct data_context *d);
 void pg_limits_after_inspect(struct data_context *d);
 enum data_step_result pg_limits_restart(struct data_context *d);
 
-/* Checks the server's configuration (config/readiness.c). Without `thorough`, only applies changes in the
- * user's files. */
+/* Applies changes in the user's configuration files to the running server. With `thorough`, also warns about
+ * anything that would fail at the next restart or promotion (config/readiness.c). */
 void pg_readiness_check(struct data_context *d, bool thorough);
 /* Returns true if the server would start with the user's current files. Otherwise stores the reason in
  * `why`. */
@@ -356,7 +379,8 @@ void pg_check_config(struct data_context *d);
 /* Synchronous replication (replication/synchronous.c). */
 /* Builds the value of synchronous_standby_names for `nodes`. Each node gets a different position than in the
  * current list. A WAL sender reports its position as its priority, which then shows whether it has read the
- * new list. For an empty set, the value is "", or PG_SYNC_NAMES_BLOCK_ALL in strict mode. */
+ * new list. For an empty set, the value is "", or PG_SYNC_NAMES_BLOCK_ALL with the setting
+ * synchronous-strict. */
 void pg_sync_names_build(const struct data_context *d, uint64_t nodes, char *to, size_t size);
 /* Returns the nodes that a value of synchronous_standby_names names. */
 uint64_t pg_sync_names_parse(const struct data_context *d, const char *list);
@@ -384,8 +408,7 @@ enum pg_compare_result {
         PG_COMPARE_NOT_READY,   /* The primary's promotion or the replay of the local WAL is not complete. */
         PG_COMPARE_CAN_STREAM,  /* The primary can send the WAL that the replica needs. */
         PG_COMPARE_DIVERGED,    /* The replica has WAL that the primary does not have. */
-        /* The primary uses the replica's timeline number for different WAL, which pg_run_rewind cannot
-         * detect. */
+        /* The primary uses the replica's timeline number for different WAL, which pg_rewind cannot detect. */
         PG_COMPARE_TIMELINE_CONFLICT,
         PG_COMPARE_WAL_REMOVED,       /* The primary no longer has the WAL that the replica needs. */
         PG_COMPARE_SYSTEM_ID_DIFFERS, /* The primary has a different system identifier. */
@@ -398,15 +421,17 @@ enum pg_compare_result pg_check_divergence(struct data_context *d);
 bool pg_repair_timeline_history(struct data_context *d);
 
 /* Resynchronization (replication/resync.c). */
-/* Takes one step toward a new copy, which is made next to the old data. The server is stopped only to move
- * the copy into place. Returns DATA_STEP_DONE when that is done. */
+/* Takes one step toward replacing the data with a full copy of the primary's, which is made next to the old
+ * data. The server is stopped only to move the copy into place. Returns DATA_STEP_DONE when that is done. */
 enum data_step_result pg_clone_from_primary(struct data_context *d);
 /* Takes one step toward rewinding the data to where the histories diverge. Returns DATA_STEP_DONE when the
  * server can replicate. If the rewind fails, requests a new copy. */
 enum data_step_result pg_run_rewind(struct data_context *d);
-/* Cancels a copy that is no longer needed. Returns false while the caller must wait for a job to exit. */
+/* Cancels a running pg_basebackup whose copy is no longer needed. Returns false while the caller must wait
+ * for a job to exit. */
 bool pg_clone_cancel(struct data_context *d);
-/* Removes the remains of an abandoned copy. Called periodically while the server runs. */
+/* Deletes the files left by an abandoned pg_basebackup or by replaced data. Called periodically while the
+ * server runs. */
 void pg_clone_cleanup(struct data_context *d);
 
 /* Replication slots for the other nodes (replication/slots.c). A replica has these slots too, so that they
@@ -416,8 +441,8 @@ void pg_slots_maintain(struct data_context *d);
 bool pg_slot_create(PGconn *conn, const char *name, bool reserve_wal);
 void pg_slot_drop(PGconn *conn, const char *name);
 
-/* Copies the primary's other physical slots to a replica, and reports stale and missing slots
- * (replication/user_slots.c). */
+/* Copies the user's physical replication slots from the primary to a replica, and reports stale and missing
+ * slots (replication/user_slots.c). */
 void pg_user_slots_maintain(struct data_context *d);
 
 /* Implements data_engine.step_as_primary() (replication/primary.c). */
@@ -446,9 +471,10 @@ const char *pg_name_list_format(const struct pg_name_list *names, char to[static
 
 /* File helpers (storage/files.c). Those that build a path return `to`; those that return int return 0 or a
  * negative errno. */
-/* DATA/file */
+/* Builds the path of `file` in the data directory. */
 char *pg_data_path(const struct data_context *d, const char *file, char to[static PG_PATH_SIZE]);
-/* DATA.suffix */
+/* Builds the path of a sibling of the data directory, by appending "." and `suffix` to the directory's
+ * path. */
 char *pg_sibling_path(const struct data_context *d, const char *suffix, char to[static PG_PATH_SIZE]);
 /* Like pg_sibling_path(), but uses the directory of the state file if nothing can be created next to the data
  * directory. */
@@ -461,7 +487,8 @@ int pg_fsync_parent(const char *path);
 int pg_touch_file(const char *path);
 int pg_make_directory(const char *path);
 int pg_copy_file(const char *from, const char *to);
-/* Reads the cluster state and the position of the last checkpoint from global/pg_control. */
+/* Reads the server's shutdown state (PG_STATE_*) and the position of the last checkpoint from
+ * global/pg_control. */
 int pg_read_cluster_state(const struct data_context *d, uint32_t *ret_state, uint64_t *ret_checkpoint);
 
 /* A WAL segment file (storage/wal.c). */
@@ -492,7 +519,9 @@ enum pg_marker {
         /* The server has been promoted, and other nodes may not know its timeline. Before it replicates
          * again, its history must be compared with the primary's. */
         PG_MARKER_PROMOTED,
-        PG_MARKER_PROMOTING, /* standby.signal may be missing because haven has promoted the server. */
+        /* haven is promoting the server. A missing standby.signal therefore does not mean that the server ran
+         * outside haven's control. */
+        PG_MARKER_PROMOTING,
         PG_MARKER_COUNT
 };
 bool pg_has_marker(const struct data_context *d, enum pg_marker mark);
@@ -511,13 +540,15 @@ bool pg_save_config_and_wal(struct data_context *d, uint64_t fork);
 
 /* Preservation of UNLOGGED tables (storage/unlogged_stash.c). The functions return false and set the status
  * text on failure. */
-/* Saves the tables' files; call before a start. */
+/* Saves the files of the UNLOGGED tables, which a start as a standby would delete. Call this before a
+ * start. */
 bool pg_unlogged_stash(struct data_context *d, uint32_t state, uint64_t checkpoint);
-/* Puts the files back; call immediately before the promotion. */
+/* Puts the saved files of the UNLOGGED tables back. Call this immediately before the promotion. */
 bool pg_unlogged_restore(struct data_context *d);
-/* Removes the saved files; call when recovery has ended. */
+/* Removes the saved files of the UNLOGGED tables. Call this when recovery has ended. */
 bool pg_unlogged_remove_stash(struct data_context *d);
-/* Discards the saved files once they are outdated; call on a running standby. */
+/* Discards the saved files of the UNLOGGED tables once replication has made them outdated. Call this on a
+ * running standby. */
 void pg_unlogged_expire_stash(struct data_context *d);
 /* pg_for_each_database() calls `visit` for the directory of each database in each tablespace. It stops at the
  * first nonzero result, and returns that result. */
@@ -529,18 +560,21 @@ int pg_unlogged_list(const char *directory, unsigned long **ret_numbers, size_t 
 
 /* Updates the warning that lists the UNLOGGED tables (storage/unlogged_tables.c). */
 void pg_unlogged_report(struct data_context *d);
-/* Continues a REINDEX. With `search`, also looks for a database that needs one. */
+/* Continues the background REINDEX of the GiST indexes of UNLOGGED tables. With `search`, also looks for a
+ * database that needs such a REINDEX. */
 void pg_unlogged_reindex(struct data_context *d, bool search);
 
 /* WAL that a former primary has not archived (storage/wal_archive.c). */
-/* Sets the unarchived WAL files aside in a spool directory, before a start. `state` is the cluster state from
- * pg_control_data. If *ret_any is set, the spool has files, which can be hard links to segments, so the
- * server must not recycle segments. Returns false and sets the status text on failure. */
+/* Saves the unarchived WAL files in a spool directory before the server is started. `state` is the PG_STATE_*
+ * value from global/pg_control. Sets *ret_any if the spool has files. These can be hard links to WAL
+ * segments, so the server must then not recycle segments. Returns false and sets the status text on
+ * failure. */
 bool pg_archive_spool_pending(struct data_context *d, uint32_t state, bool *ret_any);
-/* Returns the spooled files to the server's own archiver. Call this before the promotion. */
+/* Hands the unarchived WAL files in the spool directory back to the server's own archiver. Call this before
+ * the promotion. */
 void pg_archive_requeue_spooled(const struct data_context *d);
-/* Takes one step toward moving the spool out of the data directory. Call this before pg_wal is overwritten or
- * replaced. */
+/* Takes one step toward moving the spool directory, which holds unarchived WAL files, out of the data
+ * directory. Call this before pg_wal is overwritten or replaced. */
 enum data_step_result pg_archive_move_spool_out(struct data_context *d);
 /* Clears the .ready files that a rewind has copied from its source, which archives those segments itself.
  * Does nothing with archive_mode = always. */
@@ -551,14 +585,15 @@ void pg_archive_maintain(struct data_context *d, bool thorough);
 /* Replaces %p, %f and %% in an archive_command. */
 void pg_archive_expand_command(const char *command, const char *name, char *to, size_t size);
 
-/* Saves the engine's note in the state file (postgresql.c). */
+/* Saves pg->position, pg->replacing and pg->sync_enforced_for in the state file (postgresql.c). */
 void pg_save_engine_state(struct data_context *d);
 void pg_disconnect(struct data_context *d);
 /* Opens a session in a database of the local server. Its commits do not wait for any replica. Returns NULL
  * with a message in `why` on failure. */
 PGconn *pg_connect_local(const struct data_context *d, const char *database, char *why, size_t why_size);
-/* Returns true if the running server has no user objects, as after installing the package. For a standby, the
- * next OID of the last checkpoint also shows whether any database ever had one. */
+/* Returns true if the running server has no user objects, as after installing the package. On a standby, the
+ * function also requires that no user object was ever created, as shown by the next OID of the last
+ * checkpoint. */
 bool pg_has_no_user_objects(struct data_context *d);
 
 /* Implements data_engine.step_as_replica() (replication/replica.c). */

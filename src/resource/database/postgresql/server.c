@@ -26,12 +26,13 @@
 #define STOP_TIMEOUT_MS          60000
 #define WAL_INIT_ZERO_RESTORE_MS 5000
 #define CHECKPOINT_TIMEOUT_MS    10000
-#define EXTERNAL_SENDER_GRACE_MS                                                                             \
-        2000 /* Time for replication clients outside the cluster to confirm the last WAL. */
-#define STALE_LOCK_AGE_S 2
-#define LOG_SIZE_MAX     (64 * 1024 * 1024)
-#define LOG_TAIL_BYTES   16384
-#define FREEBIND_LIBRARY "haven-freebind.so"
+/* During a shutdown, replication clients outside the cluster have this long to confirm the last WAL before
+ * haven disconnects them. */
+#define EXTERNAL_SENDER_GRACE_MS 2000
+#define STALE_LOCK_AGE_S         2
+#define LOG_SIZE_MAX             (64 * 1024 * 1024)
+#define LOG_TAIL_BYTES           16384
+#define FREEBIND_LIBRARY         "haven-freebind.so"
 
 static off_t get_file_size(const char *path)
 {
@@ -156,8 +157,8 @@ static void rotate_log(const struct pg_engine *pg)
 }
 
 /* Prepares the data directory for a start as a standby. Such a start would destroy the contents of UNLOGGED
- * tables and recycle unarchived WAL, so both are saved first. It would also hide that the server was a
- * primary outside haven, so that is recorded in a flag file. */
+ * tables and recycle unarchived WAL, so both are saved first. Creating standby.signal would also erase the
+ * evidence that the server ran as a primary outside haven's control, so a flag file records that fact. */
 static bool prepare_data_directory(struct data_context *d, bool *ret_spooled)
 {
         char path[PG_PATH_SIZE];
@@ -206,10 +207,10 @@ static bool read_settings(struct data_context *d)
         return false;
 }
 
-/* Lets a server start whose data was last used with wal_level = minimal, which a standby refuses. If the
- * server was a primary outside haven and was shut down cleanly, the function runs it once in single-user mode
- * with a higher wal_level. That records the new level, and no client can connect. Returns false and sets the
- * status text if the level is still minimal. */
+/* A standby refuses to start if the data was last used with wal_level = minimal, so this function raises the
+ * recorded level. If the server was a primary outside haven and was shut down cleanly, the function runs it
+ * once in single-user mode with a higher wal_level. That records the new level, and no client can connect.
+ * Returns false and sets the status text if the level is still minimal. */
 static bool raise_wal_level(struct data_context *d)
 {
         const struct pg_engine *pg = pg_get_engine(d);
@@ -260,8 +261,8 @@ static int run_postmaster(struct data_context *d, char *const argv[])
         return r;
 }
 
-/* Starts the server with haven's overrides. `control` is NULL for a start as a primary. With `spooled`, the
- * server must not recycle WAL segments. */
+/* Starts the server with haven's overrides. `control` is NULL for a start as a primary. `spooled` means that
+ * haven holds hard links to unarchived WAL segments, so the server must not recycle segments. */
 static enum data_step_result launch_server(struct data_context *d, const struct pg_control_data *control,
                                            bool spooled)
 {
@@ -329,7 +330,8 @@ static enum data_step_result prepare_and_launch(struct data_context *d)
         return launch_server(d, &pg->control, spooled);
 }
 
-/* The list of synchronous replicas is still in haven's files, so it is in effect from the first commit on. */
+/* synchronous_standby_names need not be set here. haven's configuration files still have the value from the
+ * promotion, so it is in effect from the first commit on. */
 enum data_step_result pg_start_as_primary(struct data_context *d)
 {
         char path[PG_PATH_SIZE];
@@ -399,8 +401,8 @@ static bool checkpoint_before_stop(struct data_context *d)
                data_now_ms() < pg->checkpoint_started_at + CHECKPOINT_TIMEOUT_MS;
 }
 
-/* Once pg_control_data shows a clean shutdown, the remaining processes only reject clients. The final WAL has
- * reached the replicas when no WAL sender is left. */
+/* Once global/pg_control shows a clean shutdown, the remaining processes only reject clients. The final WAL
+ * has reached the replicas when no WAL sender is left. */
 bool pg_is_shutdown_complete(const struct data_context *d)
 {
         char path[64], children[4096] = "", title[8192], *at = children, *child;
@@ -422,8 +424,8 @@ bool pg_is_shutdown_complete(const struct data_context *d)
         return true;
 }
 
-/* Waits briefly for the shutdown, so that the next look can report it at once to the nodes that are waiting
- * for it. */
+/* Waits briefly for the shutdown, so that the next loop iteration can report it at once to the nodes that are
+ * waiting for it. */
 static void wait_for_shutdown(const struct data_context *d)
 {
         uint64_t until = data_now_ms() + DATA_TIMEOUT_MS / 2;

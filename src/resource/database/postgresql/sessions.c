@@ -30,7 +30,8 @@ static bool read_process_title(pid_t pid, char title[static PROCESS_TITLE_MAX])
         return n > 0;
 }
 
-/* Returns the server's child processes for next_child(). The list is valid until the next call. */
+/* Returns the space-separated process IDs of the postmaster's children, to be read with next_child(). The
+ * string is valid until the next call. */
 static char *list_children(struct data_context *d)
 {
         static char children[1 << 17];
@@ -87,8 +88,9 @@ bool pg_probe_server(struct data_context *d)
 
         pg_set_interrupt_fd(-1);
         text_format(port, sizeof(port), "%u", pg->postmaster.port);
-        if (are_new_sessions_locked_out(
-                    d)) /* Each attempt would occupy a connection slot until the lock is released. */
+        /* Do not connect, because each attempt would occupy a connection slot until the catalog lock is
+         * released. A locked server does not count as hung. */
+        if (are_new_sessions_locked_out(d))
                 return true;
         PGconn *conn = pg_connect(options, FIRST_CONNECT_TIMEOUT_MS, why, sizeof(why));
         if (conn == NULL && data_now_ms() >= began + FIRST_CONNECT_TIMEOUT_MS) {

@@ -31,8 +31,9 @@ static void on_change_rejected(void *user, const struct lb_change *c, int error)
                          lb_change_format(c, what), ipvs_explain_error(c, error, why));
 }
 
-/* Records the plan's services as owned by this director. Services that the director set up earlier remain its
- * own until they are removed. */
+/* Adds the configured virtual services to the saved list of services that this director owns and may
+ * therefore remove from the kernel. Services that the director set up earlier stay on the list until they are
+ * removed. */
 static int claim_planned_services(struct director *d)
 {
         const struct virtual_service *twin;
@@ -62,8 +63,9 @@ static void release_all_services(struct director *d)
         director_save_services(director_state_path(d, "services", path), &d->ipvs.owned);
 }
 
-/* Gives up ownership of the services that are not in the plan, or of all services if the director keeps no
- * table. Called once the kernel's table is up to date. */
+/* Drops the virtual services that are no longer configured from the list of services that this director owns.
+ * Drops all of them if the director is neither active nor eligible to take over. Called once the kernel's
+ * table is up to date. */
 static void release_unused_services(struct director *d)
 {
         if (!d->active && !d->eligible) {
@@ -128,7 +130,9 @@ static void complete_task(struct director *d)
         char text[sizeof(d->error_text)];
 
         if (d->ipvs.rejected_count && d->ipvs.uses_cache) {
-                director_begin_task(d, d->task); /* The cached table was stale, so read the real one. */
+                /* The kernel rejected changes that were computed from the cached table, so the cache was
+                 * stale. Begin again by reading the kernel's table. */
+                director_begin_task(d, d->task);
                 return;
         }
         if (d->ipvs.rejected_count) {
@@ -257,7 +261,9 @@ static void read_services(struct director *d)
         else if (d->task == TASK_PROBE)
                 finish_probe(d);
         else if (d->task == TASK_STOP && !d->eligible)
-                d->ipvs.phase = PHASE_COMPARE; /* Removing a service also removes its servers. */
+                /* All services will be removed, and their servers with them, so the servers need not be
+                 * read. */
+                d->ipvs.phase = PHASE_COMPARE;
 }
 
 static void read_servers(struct director *d)
@@ -473,8 +479,9 @@ bool director_ipvs_is_available(struct director *d)
         return d->ipvs.kernel.socket || ipvs_open(&d->ipvs.kernel) != -ENOENT;
 }
 
-/* Prepares a standby node by starting the backup sync daemon. A kernel without IPVS is not reported here.
- * IPVS is opened again when the table is set up, and the error is reported then. */
+/* Prepares a standby node by starting the IPVS sync daemon that receives connection state from the active
+ * director. A kernel without IPVS is not reported here. IPVS is opened again when the table is set up, and
+ * the error is reported then. */
 static void prepare_standby(struct director *d)
 {
         struct lb_table kept;

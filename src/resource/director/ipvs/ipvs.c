@@ -207,8 +207,8 @@ static void put_change(struct nlmsghdr *request, const struct lb_change *c)
  * acknowledgment tells execute_batch() that the batch is complete.
  *
  * Asking the last real request for an acknowledgment would not be enough. The kernel sends no reply to a
- * request that fails with EINTR (netlink_rcv_skb()), so the caller could wait forever. Stopping a sync daemon
- * that has not run yet fails in that way. */
+ * request that fails with EINTR (netlink_rcv_skb()), so the caller could wait forever. A request to stop a
+ * sync daemon whose kernel thread has not run yet fails in that way. */
 static void put_batch_terminator(struct ipvs_client *k, void *buffer)
 {
         struct nlmsghdr *end = mnl_nlmsg_put_header(buffer);

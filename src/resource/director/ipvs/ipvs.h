@@ -48,21 +48,24 @@ enum sync_role { SYNC_MASTER, SYNC_BACKUP };
 struct sync_daemon {
         bool running;
         char interface[IPVS_IFNAME_SIZE];
-        uint8_t id;      /* sync ID that a master sends or a backup accepts; a backup with 0 accepts all */
+        /* The IPVS sync ID. The master daemon sends it with each message, and the backup daemon accepts only
+         * messages with this ID, or all messages if it is 0. */
+        uint8_t id;
         uint16_t size;   /* message size in bytes; 0 for the kernel's default */
         struct ip group; /* multicast group; family 0 for the kernel's default, 224.0.0.81 */
         uint16_t port;   /* 0 for the kernel's default, 8848 */
         uint8_t hops;    /* multicast TTL; 0 for the kernel's default, 1 */
 };
 
-int ipvs_sync_read(struct ipvs_client *k, struct sync_daemon ret_daemon[static 2]); /* indexed by role */
+/* Reads the state of both sync daemons into `ret_daemon`, which is indexed by enum sync_role. */
+int ipvs_sync_read(struct ipvs_client *k, struct sync_daemon ret_daemon[static 2]);
 /* Starts a sync daemon. Returns -EEXIST if it is already running. */
 int ipvs_sync_start(struct ipvs_client *k, enum sync_role role, const struct sync_daemon *d);
 /* Stops a sync daemon. Returns -ESRCH if it is not running. */
 int ipvs_sync_stop(struct ipvs_client *k, enum sync_role role);
 
 struct ipvs_info {
-        unsigned version; /* 0x010201 is 1.2.1 */
+        unsigned version; /* IPVS version; 0x010201 means 1.2.1. */
         unsigned connection_table_size;
 };
 int ipvs_get_info(struct ipvs_client *k, struct ipvs_info *ret_info);

@@ -11,9 +11,9 @@
 
 /* Configures when the kernel sends a connection's state to the standby node (ip_vs_sync_conn_needed()). By
  * default, the kernel does so at exactly the 3rd packet and then every 50 packets. One retransmission can
- * make it miss the 3rd packet, which leaves the connection unprotected until the 53rd. With these settings,
- * the state is sent when the connection is established, and then every ten seconds while it is in use. It is
- * also repeated once, because multicast packets can be lost. */
+ * make it miss the 3rd packet, and a failover would then break the connection until the 53rd. With these
+ * settings, the state is sent when the connection is established, and then every ten seconds while it is in
+ * use. It is also repeated once, because multicast packets can be lost. */
 static void set_sync_sysctls(void)
 {
         const char *consequence = "a failover can break recently opened connections";

@@ -244,7 +244,8 @@ static int build_simpletcp_check(const struct check_builder *m, struct config_ch
 
         if (error || !get_expected_response(m)[0])
                 return error ? error : replace_string(&c->tcp.expect, "^");
-        /* Ldirectord matches each line separately. */
+        /* Use multi-line mode (?m), because ldirectord matches the expression against each line of the
+         * response separately. */
         return set_pattern(m, &c->tcp.expect, "(?m:%s)", get_expected_response(m));
 }
 
@@ -320,8 +321,8 @@ static char *find_program(const char *name)
         return path;
 }
 
-/* Builds the command line CMD VADDR VPORT RADDR RPORT. For a firewall mark, VADDR is the mark and VPORT is
- * 0. */
+/* Builds the command line of an external check. The arguments are the virtual service's address and port, and
+ * then the real server's address and port. For a firewall mark service, the first two are the mark and 0. */
 static int build_external_check(const struct check_builder *m, struct config_check *c)
 {
         const struct ldirectord_service *f = m->service;
@@ -480,8 +481,8 @@ int ldirectord_build_checks(const struct ldirectord_service *f, const struct ldi
                 if (known)
                         error = build_negotiate_check(&m, interval, &to[(*ret_count)++]);
                 break;
-        /* A numeric `checktype` N: a connect check at every interval, and a negotiate check at every
-         * (N+1)th. */
+        /* A numeric `checktype` N: a connect check at every interval, and a full request and response check
+         * ("negotiate") at every (N+1)th. */
         case LD_CHECK_COMBINED:
                 build_connect_check(&m, interval, &to[(*ret_count)++]);
                 if (known)

@@ -5,7 +5,9 @@
 #include "resource/director/ldirectord/parser.h"
 #include "resource/director/plan.h"
 
-#define LDIRECTORD_CHECKS_MAX 2 /* maximum per server: a connect check and a negotiate check */
+/* Maximum number of health checks per real server: one that only connects, and one that sends a request
+ * (ldirectord's "negotiate"). */
+#define LDIRECTORD_CHECKS_MAX 2
 
 /* Remembers which of a service's checks have already been validated. Most servers of a service differ only in
  * their addresses, so the validation need not be repeated. Must be zeroed before the first server of each
@@ -23,5 +25,6 @@ int ldirectord_build_checks(const struct ldirectord_service *f, const struct ldi
                             struct ldirectord_validation_cache *tried,
                             struct config_check to[static LDIRECTORD_CHECKS_MAX], size_t *ret_count,
                             struct ldirectord_error *ret_error);
-/* Returns a description of the part of the service's check that haven cannot perform, or "". */
+/* If haven can only partly perform the health check that ldirectord.cf specifies for the service, returns a
+ * message that explains the limitation. Otherwise returns "". */
 const char *ldirectord_check_limitation(const struct ldirectord_service *f);

@@ -16,8 +16,9 @@ struct plan_builder {
         const struct ldirectord_service *from; /* the service being converted */
         const struct ldirectord_callbacks *lookup;
         struct director_plan *to;
-        struct plan_service *service;                  /* the corresponding service in the plan */
-        struct ldirectord_validation_cache *validated; /* validation state of that service's checks */
+        struct plan_service *service; /* the corresponding service in the plan */
+        /* Records which health checks of the current service have already been validated. */
+        struct ldirectord_validation_cache *validated;
         struct ldirectord_error *error;
 };
 
@@ -136,7 +137,8 @@ static int convert_server(const struct plan_builder *m, const struct ldirectord_
         struct plan_server *to;
 
         if (real.lower > real.upper) {
-                real.lower = 0; /* The kernel would reject the server. */
+                /* The kernel would reject a server whose lower threshold is above its upper one. */
+                real.lower = 0;
                 report_warning(
                         m, s->line,
                         "the real server's lower connection threshold (l:) is ignored, because it is above the upper threshold (u:)");

@@ -211,7 +211,7 @@ static int parse_number(struct ldirectord_parser *r, const struct ldirectord_key
         unsigned long number = digits ? strtoul(digits, NULL, 10) : 0;
 
         if (strcmp(w->name, "emailalertfreq") == 0 && digits != value)
-                digits = NULL; /* This value must begin with its digits. */
+                digits = NULL; /* Unlike other numeric values, `emailalertfreq` must begin with a digit. */
         if (!digits || number > INT32_MAX || (w->syntax == SYNTAX_POSITIVE_NUMBER && number == 0))
                 return ldirectord_set_error(r, "%s must be a number%s", w->name,
                                             w->syntax == SYNTAX_POSITIVE_NUMBER ? " greater than 0" : "");

@@ -63,7 +63,9 @@ static int resolve_host(const struct ldirectord_address_context *at, const char 
                                          at,
                                          "%s has the wrong IP version; use virtual6=, real6= and fallback6= for IPv6, and virtual=, real= and fallback= for IPv4",
                                          host);
-        if (host[strspn(host, "0123456789.")] == '\0') /* libc would read 011 as 9, and 10.1 as 10.0.0.1. */
+        /* Reject a malformed numeric address instead of resolving it, because libc would read 011 as octal 9,
+         * and 10.1 as 10.0.0.1. */
+        if (host[strspn(host, "0123456789.")] == '\0')
                 return set_error(
                         at,
                         "%s is not a valid IPv4 address; use four numbers from 0 to 255 without leading "

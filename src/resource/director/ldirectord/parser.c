@@ -132,8 +132,8 @@ static void set_default_service_type(struct ldirectord_service *s)
                 text_copy(s->service, sizeof(s->service), service);
 }
 
-/* Ends the open section. Resolves the settings that depend on the protocol, and rejects a duplicate
- * service. */
+/* Ends the `virtual` section that is being parsed. Resolves the settings that depend on the protocol, and
+ * rejects a duplicate service. */
 static int close_service_section(struct ldirectord_parser *r)
 {
         struct ldirectord_service *s = r->service;
@@ -205,8 +205,8 @@ static bool trim_trailing_space(char *line)
         return end < n;
 }
 
-/* Strips the comment and the indentation from the line. Returns false if the line does not belong to the open
- * section. */
+/* Strips the comment and the indentation from the line. Returns false if the line does not belong to the
+ * `virtual` section that is being parsed. */
 static bool extract_section_line(struct ldirectord_parser *r, char *line, const char **ret_text)
 {
         size_t indent = 0, i = 0;
@@ -274,8 +274,8 @@ static int inherit_global_settings(struct ldirectord_file *f, struct ldirectord_
         bool six = s->family == AF_INET6;
         if (!s->common.has_fallback && !s->mark && (six ? f->has_fallback6 : f->common.has_fallback)) {
                 s->common.fallback = six ? f->fallback6 : f->common.fallback;
-                /* In ldirectord, a firewall mark does not inherit the global fallback, so marks are excluded
-                 * above. */
+                /* The condition above excludes firewall mark services, because in ldirectord they do not
+                 * inherit the global fallback server. */
                 s->common.has_fallback = true;
         }
         return 0;
@@ -312,8 +312,8 @@ static int finalize_services(struct ldirectord_parser *r)
                         f->service[i].common.given &= ~(1U << CHECKINTERVAL_INDEX);
                 }
                 apply_default_timeouts(&f->common, &f->service[i].common);
-                /* Mark both timeouts (keywords 0 and 1) as set, so that inherit_global_settings() does not
-                 * overwrite them. */
+                /* Mark both timeouts (entries 0 and 1 of ldirectord_keywords) as set, so that
+                 * inherit_global_settings() does not overwrite them. */
                 f->service[i].common.given |= 3;
                 error = inherit_global_settings(f, &f->service[i]);
         }

@@ -28,12 +28,16 @@ enum ldirectord_checktype {
         LD_CHECK_EXTERNAL_PERL,
         LD_CHECK_ON,
         LD_CHECK_OFF,
-        LD_CHECK_COMBINED /* A numeric `checktype`: `connects` connect checks, and then one negotiate check. */
+        /* `checktype` is a number N (ldirectord_service.connects): N checks that only connect are followed by
+         * one that sends a request. */
+        LD_CHECK_COMBINED
 };
 
 /* Settings that can appear both globally and in a service's section. */
 struct ldirectord_common {
-        unsigned given; /* bit mask of the keywords set at this level, by index in ldirectord_keywords */
+        /* Bit mask of the keywords that are set explicitly in this section (or globally). Bit N stands for
+         * ldirectord_keywords[N]. */
+        unsigned given;
         /* The two timeouts and `checkinterval` are in seconds. `checkcount` is the number of pings per check,
          * and `failurecount` is the number of failed checks before a server is down. */
         unsigned checktimeout, negotiatetimeout, checkinterval, checkcount, failurecount;
@@ -56,7 +60,7 @@ struct ldirectord_server {
 
 struct ldirectord_service {
         int line;
-        struct ip ip; /* family 0 for a firewall mark */
+        struct ip ip; /* Virtual IP; its family is 0 if the service is identified by a firewall mark. */
         sa_family_t family;
         uint16_t port;
         uint32_t mark;
@@ -85,9 +89,11 @@ struct ldirectord_file {
         bool autoreload, fork, supervised, readdquiescent;
         char *callback, *logfile, *maintenancedir, *emailalertfrom;
         size_t execute_count;
-        char **execute; /* without duplicates */
+        char **execute; /* The values of the `execute` lines, without duplicates. */
         struct ldirectord_common common;
-        bool has_fallback6; /* global fallback for virtual6; `common` has the one for virtual */
+        /* `fallback6` is set. It is the global fallback server for IPv6 services (`virtual6`); the one for
+         * IPv4 is in `common`. */
+        bool has_fallback6;
         struct config_real_server fallback6;
         size_t service_count;
         struct ldirectord_service *service;

@@ -42,10 +42,14 @@ struct ldirectord_parser {
         size_t *slot;      /* hash table of services by key; holds index + 1, or 0 if empty */
         size_t slot_count; /* size of `slot`, a power of two */
         const struct ldirectord_callbacks *lookup;
-        struct ldirectord_service *service; /* the open section, or NULL */
-        /* The open section's port as written. A port name can be resolved only once the protocol is known. */
+        /* The service whose `virtual` section is being parsed, or NULL outside a section. */
+        struct ldirectord_service *service;
+        /* The port of the current `virtual` section, still unparsed. A port name can be resolved only once
+         * the protocol is known. */
         char port[32];
-        char *fallback; /* the open section's fallback as written, for the same reason */
+        /* The `fallback` value of the current `virtual` section, still unparsed, because a port name in it
+         * can be resolved only once the protocol is known. */
+        char *fallback;
         int fallback_line;
         int line;
         bool trailing_space; /* the current line had trailing whitespace */
@@ -58,17 +62,17 @@ int ldirectord_set_error(struct ldirectord_parser *r, const char *format, ...)
         __attribute__((format(printf, 2, 3)));
 void ldirectord_warn(const struct ldirectord_parser *r, const char *format, ...)
         __attribute__((format(printf, 2, 3)));
-/* Parses the fallback of the open section, once the section's protocol is known. Returns 0, or -EINVAL with
- * `r->error` set. */
+/* Parses the `fallback` value of the current `virtual` section, once the section's protocol is known. Returns
+ * 0, or -EINVAL with `r->error` set. */
 int ldirectord_resolve_fallback(struct ldirectord_parser *r);
-/* Parses the value of keyword `w` into the open section, or into the global settings if no section is open.
- * Returns 0, -EINVAL with `r->error` set, or -ENOMEM. */
+/* Parses the value of keyword `w` into the current `virtual` section, or into the global settings if no
+ * section is open. Returns 0, -EINVAL with `r->error` set, or -ENOMEM. */
 int ldirectord_parse_value(struct ldirectord_parser *r, const struct ldirectord_keyword *w,
                            const char *value);
 int ldirectord_parse_service_value(struct ldirectord_parser *r, const struct ldirectord_keyword *w,
                                    const char *value);
-/* Checks that the keyword ends in "6" in a virtual6 section, and does not in a virtual section. Returns 0, or
- * -EINVAL with `r->error` set. */
+/* Checks that the keyword matches the section's IP version: `real6` and `fallback6` belong in a `virtual6`
+ * section, `real` and `fallback` in a `virtual` section. Returns 0, or -EINVAL with `r->error` set. */
 int ldirectord_validate_family(struct ldirectord_parser *r, const struct ldirectord_keyword *w);
 /* If `value` starts with '"', finds the text between that quote and the last '"'. Returns false if the value
  * is not quoted. */

@@ -1,6 +1,7 @@
 /* The director's nftables backend (backend.h). The helper program haven-nft reads and changes the table, one
- * call at a time. A command that arrives during a call is carried out afterwards. Changes by other programs
- * are detected by comparing a digest of the kernel's table, periodically and after a notification. */
+ * call at a time. A request to start or stop the director that arrives during a call is carried out
+ * afterwards. Changes by other programs are detected by comparing a digest of the kernel's table,
+ * periodically and whenever the kernel reports an nftables change. */
 #include "resource/director/director_internal.h"
 
 #include "base/file.h"
@@ -20,12 +21,12 @@
 #include <unistd.h>
 
 #define HELPER_PROGRAM "haven-nft"
-/* Counters are read only while someone is interested in them: every COUNTER_REFRESH_INTERVAL, for the time
- * COUNTER_REFRESH_DURATION after the most recent request. */
+/* Traffic counters are read from nftables only on demand. After a call of director_read_table(), they are
+ * refreshed every COUNTER_REFRESH_INTERVAL until COUNTER_REFRESH_DURATION has passed. */
 #define COUNTER_REFRESH_INTERVAL span_s(1)
 #define COUNTER_REFRESH_DURATION span_s(5)
-/* The minimum interval between comparisons that notifications cause. It limits the load if another program
- * keeps changing the table. */
+/* When the kernel reports an nftables change, the director verifies its table, but at most once in this
+ * interval. This limits the load if another program keeps making changes. */
 #define VERIFY_MIN_INTERVAL span_ms(200)
 
 /* State that is saved for a restarted daemon: the digest of the kernel's table after the last change, and a
@@ -221,12 +222,15 @@ static void on_notification(void *user)
         director_reschedule(d);
 }
 
-/* Errors are ignored, because the periodic comparison still finds changes. */
+/* Subscribes to the kernel's notifications of nftables changes. Errors are ignored, because the periodic
+ * verification of the table still finds changes. */
 static void listen_for_changes(struct director *d)
 {
         if (!d->nft.events &&
             nft_events_new(d->setup.loop, d->nft.table, on_notification, d, &d->nft.events) == 0)
-                d->nft.notified = true; /* A change might have come before the socket was open. */
+                /* Act as if notified, because the table might have changed before the notification socket was
+                 * open. */
+                d->nft.notified = true;
 }
 
 static void stop_listening(struct director *d)
@@ -428,8 +432,8 @@ static void on_job_finished(void *user, int error, const char *text)
                 else
                         d->counters_read_at = instant_now();
         } else if (late) {
-                /* Another task began during the call, so the result is discarded. If the call might have
-                 * changed the table, the cached copy is invalid. */
+                /* The director began another task while haven-nft was running, so the result of this call is
+                 * discarded. If the call might have changed the table, the cached copy is invalid. */
                 d->nft.cache_valid = d->nft.cache_valid && d->nft.job_type == NFT_JOB_PROBE;
         } else if (error) {
                 d->nft.cache_valid = false;
@@ -488,8 +492,9 @@ static instant next_deadline(const struct director *d)
         return instant_min(counter_refresh_deadline(d), notification_deadline(d));
 }
 
-/* Makes the comparison due, unless the notification was about the director's own change. After a failure the
- * table is unknown, and the comparison is already scheduled. */
+/* Schedules a verification of the nftables table after the kernel has reported a change, unless the director
+ * made that change itself. If the cached table is invalid, an update has failed, and a verification is
+ * already scheduled. */
 static void handle_change_notification(struct director *d, instant now)
 {
         d->nft.notified = false;

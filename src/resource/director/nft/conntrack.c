@@ -148,7 +148,10 @@ static int on_connection(const struct nlmsghdr *message, void *user)
                 key.ip = asked.to;
                 key.port = asked.to_port;
                 nft_server_name(&key, &answered.from, answered.from_port, name);
-        } else { /* After a failover, conntrack first saw a packet from the server, so the directions are reversed. */
+        } else {
+                /* Only the source is translated. This happens after a failover, if the first packet that
+                 * conntrack saw came from the real server. The original and reply directions are then
+                 * swapped. */
                 key.ip = answered.to;
                 key.port = answered.to_port;
                 nft_server_name(&key, &asked.from, asked.from_port, name);

@@ -14,7 +14,7 @@
 #define ATTEMPTS_MAX        5
 #define REPLY_SIZE          (1 << 16)
 #define SET_ARRAY_INCREMENT 64
-#define ATTRIBUTES_MAX      32 /* higher attribute types of chains, rules and sets are not needed */
+#define ATTRIBUTES_MAX      32 /* limit for netlink attribute type numbers; the digest needs none above it */
 
 struct set_entry {
         char name[256]; /* NFT_SET_MAXNAMELEN */
@@ -24,10 +24,10 @@ struct digest_context {
         struct mnl_socket *socket;
         const char *table;
         uint32_t sequence;
-        uint64_t sum;        /* sum of all hashes; independent of order, because set elements are unordered */
-        uint64_t chain_hash; /* hash of the chain of the previous rule */
-        uint64_t rule_position; /* position of that rule in its chain */
-        bool found;             /* the table exists */
+        uint64_t sum; /* sum of the hashes of all objects; a sum, because set elements arrive in any order */
+        uint64_t chain_hash;    /* hash of the name of the chain that contains the last rule read */
+        uint64_t rule_position; /* position of the last rule read within its chain */
+        bool found;             /* the nftables table exists */
         struct set_entry *set;
         size_t set_count, set_capacity;
         uint64_t set_name_hash; /* hash of the name of the set whose elements are being read */
@@ -131,7 +131,7 @@ static int on_set_reply(const struct nlmsghdr *message, void *user)
                 digest = hash_attribute(digest, by[counts[i]]);
         w->sum += finalize_hash(digest);
         if (by[NFTA_SET_FLAGS] && ntohl(mnl_attr_get_u32(by[NFTA_SET_FLAGS])) & NFT_SET_EVAL)
-                return MNL_CB_OK; /* Traffic fills a dynamic set, so skip its elements. */
+                return MNL_CB_OK; /* Skip the elements of a dynamic set, because traffic changes them. */
         if (w->set_count == w->set_capacity) {
                 size_t capacity = 2 * w->set_capacity + SET_ARRAY_INCREMENT;
                 struct set_entry *grown = reallocarray(w->set, capacity, sizeof(*grown));
@@ -302,7 +302,8 @@ int nft_read_generation(uint32_t *ret_generation)
         return error;
 }
 
-/* Reads the table once. Returns -EAGAIN if the ruleset changed during the read. */
+/* Makes one attempt to read and hash the nftables table. Returns -EAGAIN if the ruleset changed during the
+ * read. */
 static int try_compute_digest(struct digest_context *w, uint32_t *ret_generation)
 {
         uint32_t after = 0;

@@ -13,7 +13,8 @@
 #include <unistd.h>
 
 #define MESSAGE_SIZE 8192
-/* The limit for one loop iteration, because loading a large firewall causes thousands of messages. */
+/* The maximum number of netlink reads in one event loop iteration. Loading a large firewall causes thousands
+ * of messages, which must not block the loop. */
 #define READS_MAX 64
 
 struct nft_events {
@@ -24,8 +25,9 @@ struct nft_events {
         void *user;
 };
 
-/* Every notification of a table, or of an object in it, contains the name of the table. A false match only
- * causes a needless comparison, so the messages are not parsed. Lost messages count as a change. */
+/* Reads nftables change notifications, and calls `on_change` if one contains the name of our table. Every
+ * notification about a table or its objects contains that name. The messages are not parsed, because a false
+ * match only causes a needless check of the table. Lost messages count as a change. */
 static void on_readable(uv_poll_t *poll, int status, int events)
 {
         const struct nft_events *e = poll->data;

@@ -6,9 +6,9 @@
 
 struct nft_events;
 
-/* Calls `on_change` from the loop whenever the table might have changed, also by haven's own doing. `table`
- * must outlive the result. Returns 0 or a negative errno. */
+/* Calls `on_change` from the event loop whenever the nftables table named `table` might have changed, even if
+ * haven made the change. `table` must remain valid until nft_events_free(). Returns 0 or a negative errno. */
 int nft_events_new(uv_loop_t *loop, const char *table, void (*on_change)(void *user), void *user,
                    struct nft_events **ret_events);
-/* Accepts NULL. */
+/* Stops listening for nftables changes and frees `e`, which may be NULL. */
 void nft_events_free(struct nft_events *e);

@@ -12,8 +12,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* Timeout of a job. A thousand services take less than ten seconds if they select servers by a hash, and less
- * than two seconds otherwise. */
+/* The timeout for one run of haven-nft. For comparison, loading a thousand virtual services takes less than
+ * ten seconds if they select real servers by a hash, and less than two seconds otherwise. */
 #define JOB_TIMEOUT_MS 60000
 #define OUTPUT_MAX     (8 << 20)
 

@@ -114,8 +114,8 @@ static char *build_commands_from_stdin(const char *table)
         return NULL;
 }
 
-/* Moves the "forget NAME" lines, which are not nftables commands, from `text` into `f`. Returns false if out
- * of memory. */
+/* Removes the "forget NAME" lines from `text` and adds their names to `f`. Such a line is not an nftables
+ * command; it names a real server whose connections must be deleted. Returns false if out of memory. */
 static bool extract_flush_list(char *text, struct flush_list *f)
 {
         char *to = text;

@@ -9,7 +9,8 @@
 
 #define NFT_PROTOCOL_END_MARKER "end"
 
-/* Writes the fields of the table that ruleset.h needs. */
+/* Serializes the load balancer table `t` for haven-nft. Only the fields that are needed to generate nftables
+ * rules (ruleset.h) are written. */
 void nft_protocol_write_table(const struct lb_table *t, FILE *to);
 /* Reads one table, up to the line NFT_PROTOCOL_END_MARKER, and sorts it. Returns 0, -ENOMEM or -EBADMSG. On
  * failure, the table is empty. */

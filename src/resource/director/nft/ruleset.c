@@ -168,8 +168,9 @@ static void emit_delete_server(const struct nft_ruleset_options *style, const st
         fprintf(to, "delete counter inet %s %s\n", style->table, name);
 }
 
-/* Writes a "forget" line for each server of `actual` that is being removed. Changing the rules alone would
- * leave the server's existing connections intact. */
+/* Writes a "forget NAME" line for each real server of `actual` that is missing from `wanted`. The line makes
+ * haven-nft delete the server's conntrack entries. Changing the rules alone would leave existing connections
+ * intact. */
 static void emit_connection_flushes(const struct lb_table *wanted, const struct virtual_service *actual,
                                     FILE *to)
 {
@@ -202,7 +203,8 @@ static size_t assign_slots(const struct virtual_service *s, uint16_t slot[static
         return count;
 }
 
-/* Writes the expression that yields a slot number: a hash of the client, or a round-robin counter. */
+/* Writes the nftables expression that picks a slot in the service's map of real servers. The expression is a
+ * hash of the client's address, or a round-robin counter. */
 static void emit_slot_expression(const struct virtual_service *s, size_t count, FILE *to)
 {
         if (uses_hash_scheduler(s))

@@ -22,7 +22,8 @@ struct nft_ruleset_options {
 bool nft_supports_service(const struct virtual_service *s, char why[static NFT_ERROR_SIZE]);
 
 /* Writes a transaction that replaces the whole table. This takes 20 ms for a hundred services that select by
- * hash, so haven-core must not call the nft_put_ functions itself. */
+ * hash, so haven-core must not call the nft_emit_*() functions itself, and leaves that to the helper
+ * haven-nft. */
 void nft_emit_replace_table(const struct nft_ruleset_options *style, const struct lb_table *wanted, FILE *to);
 /* Writes a transaction that deletes the table if it exists. */
 void nft_emit_delete_table(const struct nft_ruleset_options *style, FILE *to);

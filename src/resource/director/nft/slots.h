@@ -8,8 +8,9 @@
 #include <stdint.h>
 
 #define SLOTS_MAX 1024
-#define HASH_SLOT_COUNT                                                                                      \
-        509 /* Number of slots for hashing. It is a prime, so that any step size visits all slots. Twice as many slots would double the time that nftables needs to load the table. */
+/* Number of slots for hashing. It is a prime, so that any step size visits all slots. Twice as many slots
+ * would double the time that nftables needs to load the table. */
+#define HASH_SLOT_COUNT 509
 
 /* In both functions below, `count` is the number of servers. It must be less than SLOTS_MAX for
  * nft_slots_fill_round_robin(), and less than HASH_SLOT_COUNT for nft_slots_fill_by_hash(). */

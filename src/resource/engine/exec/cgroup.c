@@ -16,8 +16,8 @@
 #include <unistd.h>
 
 #define EVENTS_SIZE 256
-/* How often to kill the processes of a cgroup one by one on kernels before Linux 5.14, which lack
- * cgroup.kill. One round is not enough, because a process can fork in the meantime. */
+/* Kernels before Linux 5.14 lack cgroup.kill, so a cgroup's processes are killed one by one, in at most this
+ * many passes. One pass is not enough, because a process can fork in the meantime. */
 #define KILL_ROUNDS 10
 
 static void append_path_component(char *path, const char *name)
@@ -152,7 +152,8 @@ const char *resource_cgroup_freeze_blocker(const char *root)
                        : "the kernel has no cgroup freezer, which requires Linux 5.2 or later";
 }
 
-/* In the legacy and hybrid hierarchies, systemd confirms a request to freeze a unit but does nothing. */
+/* Freezing a systemd unit requires pure cgroup version 2. In the legacy and hybrid cgroup hierarchies,
+ * systemd confirms a request to freeze a unit but does nothing. */
 const char *resource_unit_freeze_blocker(const char *root)
 {
         struct statfs fs;
@@ -212,7 +213,8 @@ struct resource_cgroup_waiter *resource_cgroup_waiter_new(uv_loop_t *loop, const
         snprintf(file, sizeof(file), "%s/cgroup.events", path);
         w->fd = path[0] ? open(file, O_RDONLY | O_CLOEXEC) : -1;
         bool unreadable = path[0] && w->fd == -1 && errno != ENOENT && errno != ENODEV;
-        /* Read the file first, so that the kernel reports every change after this read. */
+        /* Read cgroup.events before polling it, because the kernel signals the changes that occur after the
+         * last read. */
         bool populated = w->fd != -1 && read_populated_flag(w->fd);
         if (populated)
                 w->watch = loop_watch_new(loop, w->fd, UV_PRIORITIZED, on_cgroup_events, w);

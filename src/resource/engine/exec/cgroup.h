@@ -31,7 +31,8 @@ int resource_cgroup_kill(const char *path);
 /* Freezes or thaws all processes in the cgroup. A process that is inside the kernel is frozen before it
  * returns to user space. Returns 0, -ENOTSUP if cgroups are unavailable, or another negative errno. */
 int resource_cgroup_freeze(const char *path, bool frozen);
-/* Return why processes below haven's cgroup `root`, or systemd's units, cannot be frozen; or NULL. */
+/* These two functions return the reason why freezing is impossible on this machine, or NULL if it is
+ * possible. The first applies to processes below haven's cgroup `root`, the second to systemd units. */
 const char *resource_cgroup_freeze_blocker(const char *root);
 const char *resource_unit_freeze_blocker(const char *root);
 

@@ -6,7 +6,8 @@
 
 #include <uv.h>
 
-/* A program that was found this recently is not checked again before its start. */
+/* How long a successful check remains valid. Within this time, the program is started without checking again
+ * that it is executable. */
 #define EXECUTABLE_CHECK_TTL span_s(2)
 
 struct executable_check;

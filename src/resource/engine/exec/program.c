@@ -10,11 +10,12 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define STOP_RETRY_DELAY        span_s(1) /* The delay between stop attempts. */
-#define DRAIN_TIMEOUT           span_s(2) /* The time for daemons to exit after a successful stop. */
-#define POST_KILL_PROBES_MAX    10
-#define POST_KILL_PROBE_DELAY   span_ms(200)
-#define KILL_GRACE              span_s(5) /* A process that survives SIGKILL this long is stuck in the kernel. */
+#define STOP_RETRY_DELAY      span_s(1) /* The delay between stop attempts. */
+#define DRAIN_TIMEOUT         span_s(2) /* The time for daemons to exit after a successful stop. */
+#define POST_KILL_PROBES_MAX  10
+#define POST_KILL_PROBE_DELAY span_ms(200)
+/* A process that survives SIGKILL this long is stuck in the kernel. */
+#define KILL_GRACE              span_s(5)
 #define INCONCLUSIVE_CHECKS_MAX 2 /* This many inconclusive health checks in a row count as a failure. */
 
 static struct program_resource *as_program_resource(struct resource *r)
@@ -86,8 +87,8 @@ int program_run_action(struct program_resource *p, enum program_step step, enum 
         /* Start and stop actions get no timeout of their own, because the resource's timer
          * (resource_set_timeout()) already limits them. */
         bool ends = step == PROGRAM_STARTING || step == PROGRAM_STOPPING;
-        /* The final probe runs outside the cgroup, which has just been killed. A probe starts no daemons that
-         * would need tracking. */
+        /* The probe that follows the killing of the resource's cgroup runs outside that cgroup. A probe
+         * starts no daemons that would need tracking. */
         struct action_request want = {.cgroup = step == PROGRAM_POST_KILL_PROBING ? "" : p->cgroup,
                                       .timeout = ends ? SPAN_ZERO : p->ops->timeout(p, action)};
 
@@ -108,8 +109,8 @@ static void cancel_exit_waiter(struct program_resource *p)
         p->exit_waiter = NULL;
 }
 
-/* Called when all processes of the resource have exited. Only the program can tell whether that is a failure,
- * so run the health check immediately. */
+/* Called when all processes of the resource have exited. Only the resource's script or agent can tell whether
+ * that is a failure, so run the health check immediately. */
 static void on_all_processes_exited(void *user)
 {
         struct program_resource *p = user;

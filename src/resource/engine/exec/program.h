@@ -30,14 +30,15 @@ enum program_step {
         PROGRAM_STOP_RETRY_WAIT,
         PROGRAM_DRAINING,          /* The stop has succeeded; waiting for the daemons to exit. */
         PROGRAM_POST_KILL_PROBING, /* A probe after the cgroup was killed. */
-        PROGRAM_POST_KILL_WAIT,    /* The delay between two such probes. */
+        PROGRAM_POST_KILL_WAIT, /* Waiting between two of the probes that follow the killing of the cgroup. */
 };
 
 enum program_status { PROGRAM_RUNNING, PROGRAM_NOT_RUNNING, PROGRAM_FAILED, PROGRAM_STATUS_UNKNOWN };
 
 struct program_resource;
 
-/* The behavior that differs between the resource types. */
+/* The operations that differ between the resource types that call an external program, such as `script` and
+ * `ocf`. */
 struct program_ops {
         int stop_tries;
         /* Fills in the arguments and the environment, and passes `want` to program_spawn_action(). Returns 0
@@ -48,28 +49,30 @@ struct program_ops {
         span (*interval)(const struct program_resource *p); /* The health check interval; 0 for no checks. */
         enum program_status (*evaluate_status)(const struct program_resource *p,
                                                const struct action_result *look);
-        /* True if a retry would not help. */
+        /* Returns true if the wait status of a failed action means that a retry would not help. */
         bool (*is_permanent_failure)(const struct program_resource *p, int status);
         /* Describes the result for operators. Returns `text`. */
         const char *(*describe_result)(const struct program_resource *p, enum program_action action,
                                        const struct action_result *result,
                                        char text[static PROGRAM_TEXT_SIZE]);
-        /* Called when an action has finished in one of the steps PREPARING, STARTING, RELOADING, LOOKING or
+        /* Called when an action has finished in one of the steps PREPARING, STARTING, RELOADING, PROBING or
          * STOPPING. */
         void (*on_action_done)(struct program_resource *p, enum program_step step,
                                const struct action_result *result);
-        void (*begin_stop)(struct program_resource *p); /* Called once no other action is running. */
+        /* Begins the stop sequence; called once no other action is running. */
+        void (*begin_stop)(struct program_resource *p);
         /* Called after a successful health check; may be NULL. */
         void (*on_check_passed)(struct program_resource *p, const struct action_result *result);
         /* Receives the result of a probe that precedes a stop. May be NULL. */
         void (*on_stop_probe_done)(struct program_resource *p, const struct action_result *result);
-        /* Called when a health check is due. Returns true if the step RELOADING runs instead of the check.
-         * May be NULL. */
+        /* Called when a health check is due. Returns true if it has started a reload action
+         * (PROGRAM_RELOADING), which then replaces this check. May be NULL. */
         bool (*reload)(struct program_resource *p);
         void (*on_stopped)(struct program_resource *p); /* Called after a successful stop; may be NULL. */
 };
 
-/* The common state, which must be the first member of the type's own struct. */
+/* The state shared by all resources that call an external script or agent. It must be the first member of the
+ * resource type's own struct. */
 struct program_resource {
         struct resource r;
         const struct program_ops *ops;
@@ -86,8 +89,8 @@ struct program_resource {
         /* The next or running health check was triggered ahead of schedule, instead of by the interval. */
         bool unscheduled_check;
         bool unusable; /* The probe before this stop failed because the program cannot work on this node. */
-        bool start_timed_out; /* The start has timed out. */
-        bool killed;          /* This stop has escalated to SIGKILL. */
+        bool start_timed_out;
+        bool killed; /* This stop has escalated to SIGKILL. */
         char cgroup[CGROUP_PATH_SIZE];
 };
 
@@ -96,8 +99,8 @@ struct program_resource {
 bool program_find_helper(const struct engine_setup *setup, const char *name,
                          char path[static PROGRAM_PATH_SIZE]);
 
-/* Builds the path RUN_DIR/KIND.GROUP.NAME, in which an agent-like helper keeps its state for this
- * resource. */
+/* Builds the path RUN_DIR/KIND.GROUP.NAME. A helper program that haven calls like an OCF agent keeps its
+ * state for this resource in that file. */
 void program_state_file_path(const struct program_resource *p, const char *kind,
                              char path[static PROGRAM_PATH_SIZE]);
 

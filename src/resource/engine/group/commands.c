@@ -41,8 +41,9 @@ void resource_group_start(struct resource_group *g, struct engine_epoch epoch, e
         case GROUP_ADOPTING:
         case GROUP_STARTING:
         case GROUP_RECOVERING:
-        case GROUP_RESTART_BACKOFF: break; /* The start in progress continues with the new `part`. */
-        case GROUP_STOP_FAILED:            /* The failed stop must succeed before the group may start. */
+        /* The start in progress continues, with the `start_scope` that was just set. */
+        case GROUP_RESTART_BACKOFF: break;
+        case GROUP_STOP_FAILED: /* The failed stop must succeed before the group may start. */
                 g->released = false;
                 group_set_state(g, GROUP_STOPPING);
                 g->start_after_stop = true;

@@ -3,7 +3,8 @@
 
 static void renew_resource_lease(struct resource *r)
 {
-        /* An address is already on its interface while its start waits for a cloud provider. */
+        /* The lease must also be renewed for a starting virtual IP that waits for its cloud provider, because
+         * that address is already on the interface. */
         bool holds = r->state == RESOURCE_STARTED ||
                      (r->state == RESOURCE_STARTING &&
                       config_as_address(&r->config)->provider.type != PROVIDER_NONE);
@@ -59,7 +60,7 @@ void resource_group_announce_vips(struct resource_group *g)
                         g->resource[i]->ops->announce(g->resource[i]);
 }
 
-/* Calls the `ready` operation of each resource that has one. This function runs at every heartbeat, and a
+/* Calls the `set_ready` operation of each resource that has one. This function runs at every heartbeat, and a
  * group can have a thousand addresses. If no resource has the operation, `has_no_ready_op` records that fact
  * so that later calls skip the loop. */
 void resource_group_set_ready(struct resource_group *g, bool ready, bool held)
@@ -99,8 +100,8 @@ bool group_delays_switchover(struct resource_group *g)
         return any;
 }
 
-/* Returns true if a resource other than the replicated data, and thus a user of that data, is being
- * stopped. */
+/* Returns true if a resource that uses the group's replicated data is being stopped. Every resource except
+ * the replicated data itself counts as such a user. */
 static bool are_data_users_stopping(const struct resource_group *g)
 {
         for (size_t i = 0; i < g->count; i++)

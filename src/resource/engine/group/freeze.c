@@ -48,7 +48,8 @@ static bool can_freeze(const struct resource *r)
 {
         enum freeze_method method = resource_type_of(&r->config)->freeze;
 
-        /* An address is removed as soon as the lease has expired, so it may be stopped already. */
+        /* A resource that is frozen by stopping it need not be running. A virtual IP, for example, is already
+         * removed as soon as the node's lease expires. */
         return method == FREEZE_BY_STOP || (method != FREEZE_IMPOSSIBLE && r->state == RESOURCE_STARTED);
 }
 
@@ -62,7 +63,8 @@ void resource_group_freeze(struct resource_group *g)
                 group_send_report(g, ENGINE_FREEZE_FAILED, "some resources are not running");
                 return;
         }
-        /* Block the addresses at once. Their stop then also leaves the clients' connections open. */
+        /* Block the group's virtual IPs at once in the eBPF lease filter, as if the lease had expired.
+         * Removing the addresses then also leaves the clients' connections open. */
         resource_group_on_lease_expired(g);
         group_set_state(g, GROUP_FREEZING);
         group_step(g);

@@ -79,9 +79,9 @@ bool group_resource_needs_stop(const struct resource *r, bool unknown)
 /* Each step function returns true if it has made progress, so that another step should follow immediately. */
 
 /* Returns true if the start or stop of `r` must wait for a later loop iteration, and schedules that step.
- * This happens if `r` is an address and src/net/address has used up its time slice for this iteration.
- * Without the limit, moving many groups at once could block the event loop for longer than the node's
- * lease. */
+ * This happens if `r` is a virtual IP and address changes have already used up the time allowed for one
+ * iteration. Without the limit, moving many groups at once could block the event loop for longer than the
+ * node's lease. */
 static bool defer_if_time_slice_used(struct resource_group *g, const struct resource *r)
 {
         if (r->ops != &resource_ops_address || !vip_should_yield(g->context->setup.vip_manager))
@@ -115,7 +115,7 @@ bool group_stop_resource(struct resource_group *g, struct resource *r)
 
 /* Returns true if `r` is an address that must be stopped after the other resources, because the group has a
  * database. While the database shuts down, its clients then get an immediate error instead of waiting for a
- * reply. If the node's lease is about to expire, the address is not held back. */
+ * reply. If the node's lease is about to expire, the address is stopped in the normal order instead. */
 static bool must_stop_last(const struct resource_group *g, const struct resource *r)
 {
         return r->ops == &resource_ops_address && g->resource[0]->ops->set_replication &&
@@ -123,8 +123,8 @@ static bool must_stop_last(const struct resource_group *g, const struct resource
 }
 
 /* Returns the next resource to stop among those from index `from` on, or NULL if none is left. With
- * `exclusive`, warm resources are skipped. With `unknown`, resources that have not been probed yet are
- * included. */
+ * `exclusive`, the resources that stop only after ENGINE_RELEASED (such as those with `warm = yes`) are
+ * skipped. With `unknown`, resources that have not been probed yet are included. */
 static struct resource *next_resource_to_stop(const struct resource_group *g, size_t from, bool unknown,
                                               bool exclusive)
 {
@@ -154,9 +154,9 @@ static void enter_up_state(struct resource_group *g)
 }
 
 /* Returns true if a probe has found `r` not running, and the resources after `r` must therefore be restarted
- * with it, as after any other failure. Addresses, real servers and directors are simply started again. So is
- * a script without health checks, because its status is not reliable enough to justify stopping other
- * resources. */
+ * with it, as after any other failure. Returns false for addresses, real servers and directors, which are
+ * restarted alone. Also returns false for a script without health checks, because its status is not reliable
+ * enough to justify stopping other resources. */
 static bool needs_recovery(const struct resource *r)
 {
         enum resource_type_id kind = r->config.kind;
@@ -270,7 +270,8 @@ static bool step_starting(struct resource_group *g)
                 return true;
         }
         if (g->start_scope == ENGINE_START_WARM && group_waits_for_other_node(g, NULL)) {
-                /* The old owner keeps serving until this node reports that it is ready. */
+                /* Waiting causes no outage, because the old owner keeps serving until this node reports that
+                 * its warm resources have started. */
                 group_schedule_poll(g);
                 return false;
         }

@@ -2,10 +2,10 @@
  * resources. engine.c is the main caller. A function without a comment implements the engine function of the
  * same name (engine.h) for one group.
  *
- * Resources start in the order of the configuration file. They stop in reverse order, the exclusive ones
- * first and then the warm part. After a failure, the failed resource and those after it are stopped and
- * started again, as often as the `restart` setting allows. A resource that cannot be stopped blocks the group
- * until a later stop succeeds. */
+ * Resources start in the order of the configuration file. They stop in reverse order, except that those with
+ * `warm = yes` stop last. After a failure, the failed resource and those after it are stopped and started
+ * again, as often as the `restart` setting allows. A resource that cannot be stopped blocks the group until a
+ * later stop succeeds. */
 #pragma once
 
 #include "resource/engine/resource_ops.h"
@@ -37,7 +37,8 @@ void resource_group_cancel_prepare(struct resource_group *g);
 /* Applies the maintenance settings that are now in effect. Returns true if they have changed. */
 bool resource_group_set_maintenance(struct resource_group *g, struct engine_maintenance now);
 bool resource_group_has_maintenance(const struct resource_group *g);
-/* Marks the resources that are in maintenance. This must be repeated after a reload. */
+/* Sets the `maintenance` flag of each resource from the group's maintenance settings. Must be called again
+ * after a reload, which can create new resources. */
 void resource_group_mark_maintenance(struct resource_group *g);
 /* Returns true if a reload must not change the resources of the group because of maintenance. */
 bool group_maintenance_blocks_reload(const struct resource_group *g);
@@ -74,9 +75,9 @@ const char *resource_group_restart_resource(struct resource_group *g, size_t ind
 /* Returns true if a reload from `a` to `b` would start or stop a resource. */
 bool group_resources_differ(const struct config_group *a, const struct config_group *b);
 /* Returns true if a reload must not change this group's resources, and writes the reason to `text`. That is
- * the case if the group runs on this node, and another node reports a stray instance of one of its resources.
- * The reload would stop the changed resources, and the stray instance would then prevent them from starting
- * again. */
+ * the case if the group runs on this node, and another node reports that one of the group's resources was
+ * started there outside haven. The reload would stop the changed resources, and the instance on the other
+ * node would then prevent them from starting again. */
 bool resource_group_refuses_reload(const struct resource_group *g, char *text, size_t size);
 
 bool resource_group_is_stopping(const struct resource_group *g);

@@ -21,10 +21,10 @@ enum group_state {
         /* The group is not assigned to this node, which is looking for manually started resources and
          * stopping them. */
         GROUP_PROBING,
-        GROUP_ADOPTING,        /* Probing which resources are running, to adopt them. */
-        GROUP_STARTING,        /* Starting the resources in order. */
-        GROUP_UP,              /* All resources of `start_scope` are running. */
-        GROUP_RECOVERING,      /* Stopping the failed resource and those after it, to restart them. */
+        GROUP_ADOPTING,   /* Probing which resources are already running, to manage them without a restart. */
+        GROUP_STARTING,   /* Starting the resources in order. */
+        GROUP_UP,         /* All resources of `start_scope` are running. */
+        GROUP_RECOVERING, /* Stopping the failed resource and those after it, to restart them. */
         GROUP_RESTART_BACKOFF, /* Waiting before the restart. */
         GROUP_ROLLING_BACK,    /* Stopping all resources after a failed start. */
         GROUP_STOPPING,        /* Stopping all resources on command. */
@@ -34,7 +34,7 @@ enum group_state {
         GROUP_FROZEN, /* Waiting to be resumed or stopped. */
 };
 
-/* A resource that a reload stops. */
+/* An entry in the queue of resources that must be stopped to apply a configuration reload. */
 struct queued_stop {
         struct resource *resource;
         bool will_restart; /* The resource stays in the group and will be restarted; otherwise it is freed. */
@@ -46,7 +46,9 @@ struct resource_group {
         char name[NAME_SIZE];
         size_t count;
         struct resource *resource[RESOURCES_MAX];
-        bool has_no_ready_op; /* No resource has a `set_ready` operation, as of the last check. */
+        /* Caches that no resource has a `set_ready` operation, so that resource_group_set_ready() can skip
+         * its loop. */
+        bool has_no_ready_op;
         /* The resources that a reload must stop, in reverse order, before anything else is stopped or
          * started. */
         size_t stop_queue_count;
@@ -72,11 +74,12 @@ struct resource_group {
         bool routine_probe;
         bool note_published; /* Other nodes have been told that the group might be running here. */
         bool wait_reported;
-        /* For each node, the time at which its note (see stray_resources.c) was first seen to be outdated,
-         * meaning that it was written before that node's haven-core restarted. Zero if the note is current or
-         * there is none. */
+        /* For each node, when this node first noticed that the node's replicated note about resources started
+         * outside haven (stray_resources.c) is outdated. A note is outdated if it was written before that
+         * node's haven-core restarted. Zero if the note is current or does not exist. */
         instant outdated_since[NODES_MAX];
-        /* Since when the group has waited for another node to stop its instance, or 0. */
+        /* When the group began to wait for another node to stop a resource that was started there outside
+         * haven; 0 if the group is not waiting. */
         instant waiting_since;
 
         enum group_state state;
@@ -89,13 +92,16 @@ struct resource_group {
         bool was_fully_started;
         enum engine_report_type pending_report; /* The report to send once the group is up. */
         bool released;                          /* The current stop has reported ENGINE_RELEASED. */
-        bool release_early;                     /* See engine_release_early(). */
-        bool start_after_stop;                  /* Start the group again once it has stopped. */
-        /* The last run ended with ENGINE_PRIMARY_LOST, so the next start keeps the restart count. */
+        /* The next stop reports ENGINE_RELEASED without waiting for services and processes; see
+         * engine_release_early(). */
+        bool release_early;
+        bool start_after_stop; /* Start the group again once it has stopped. */
+        /* The group was last stopped because its database lost the primary role (ENGINE_PRIMARY_LOST). The
+         * next start therefore does not reset `restart_count`. */
         bool lost_primary;
         bool exclusive_data; /* The group has `exclusive = data`: no resource may run on two nodes. */
-        /* How many times in a row a stray resource had to be stopped. `stray_stopped_at` is the time of the
-         * last stop. */
+        /* How many times in a row a resource that was started outside haven had to be stopped.
+         * `stray_stopped_at` is the time of the last stop. */
         unsigned stray_stop_count;
         instant stray_stopped_at;
         size_t recover_from; /* A recovery stops the resource at this index and those after it. */
@@ -117,11 +123,13 @@ struct resource_group {
         struct prerequisites *prerequisites;
 
         struct group_migration *migration;
-        bool start_forbidden; /* See engine_forbid_start(). */
+        /* No resource may be started, because of a live migration; see engine_forbid_start(). */
+        bool start_forbidden;
 
         bool freeze_invalid; /* A reload has changed the frozen group, and this has not been reported yet. */
 
-        unsigned nonlocal_bind; /* The address families for which the group needs nonlocal_bind.h. */
+        /* A bit mask of the address families for which the group needs the sysctl ip_nonlocal_bind. */
+        unsigned nonlocal_bind;
 
         bool stepping, step_again;
         group_report_fn *on_report;
@@ -135,8 +143,8 @@ void group_step(struct resource_group *g);
 /* Returns true if stopping the group requires stopping `r`. With `unknown`, this includes a resource that has
  * not been probed yet. */
 bool group_resource_needs_stop(const struct resource *r, bool unknown);
-/* Applies the restart limit and the settings `on-failure` and `exclusive` from `config`. Restarts that were
- * already used stay counted. Returns 0, or -ENOMEM without changing anything. */
+/* Applies the restart limit and the settings `on-failure` and `exclusive` from `config`. Earlier restarts
+ * still count against the new limit. Returns 0, or -ENOMEM without changing anything. */
 int group_apply_restart_policy(struct resource_group *g, const struct config_group *config);
 void group_send_report(struct resource_group *g, enum engine_report_type kind, const char *text);
 void group_report_info(struct resource_group *g, enum resource_type_id resource, const char *text);
@@ -162,24 +170,28 @@ bool group_step_stop_queue(struct resource_group *g, bool *ret_more);
 bool group_waits_for_dependents(struct resource_group *g);
 /* Returns true if a reload is restarting a group on which this one depends. */
 bool group_waits_for_prerequisite(const struct resource_group *g);
-/* Ends the reload, because the group is up again or will not come up. */
+/* Clears the group's `reloading` state. Called when the group is up again after a configuration reload, or
+ * will not come up. */
 void group_end_reloading(struct resource_group *g);
 
 /* Prepares the stop of `r` if `r` runs inside another resource, its host (runs_in.c). Returns false if `r`
  * can be stopped now. Returns true if the host has to be probed or stopped first; `*ret_more` then says
  * whether another step should follow immediately. */
 bool group_prepare_hosted_stop(struct resource_group *g, struct resource *r, bool *ret_more);
-/* Returns true if the failed stop of `r` is not final, because its host has failed and is stopped next. */
+/* Returns true if `r` runs inside another resource (setting `runs-in`) that has failed and is stopped next. A
+ * failed stop of `r` is then not final. */
 bool group_has_host_failed(const struct resource_group *g, const struct resource *r);
 
-/* Defined in freeze.c. */
+/* Performs one step of freezing the group (freeze.c). Returns true if another step should follow
+ * immediately. */
 bool group_step_freezing(struct resource_group *g);
 /* Returns true if a stop reports ENGINE_RELEASED without waiting for `r`. */
 bool group_stops_after_release(const struct resource_group *g, const struct resource *r);
-/* Reports that a group that is frozen or is being frozen must be stopped. */
+/* Reports ENGINE_FREEZE_FAILED: the group cannot be frozen or resumed, and must be stopped instead. */
 void group_report_freeze_failure(struct resource_group *g, const char *why);
-/* Like group_report_freeze_failure(), for a reload. The report must wait until haven-core has finished the
- * reload, so group_report_invalid_freeze() sends it in the next iteration of the event loop. */
+/* Records that a frozen group cannot be resumed, because a reload has changed its resources. The report
+ * ENGINE_FREEZE_FAILED must wait until haven-core has finished the reload, so group_report_invalid_freeze()
+ * sends it in the next iteration of the event loop. */
 void group_freeze_invalidate(struct resource_group *g);
 void group_report_invalid_freeze(struct resource_group *g);
 /* Thaws all resources before any is stopped, because a resource may need the earlier ones in order to
@@ -213,7 +225,7 @@ bool group_migration_delays_shutdown(const struct resource_group *g);
 void group_probe_for_strays(struct resource_group *g);
 bool group_step_probing(struct resource_group *g);
 void group_on_stray_resource(struct resource_group *g, struct resource *r);
-/* Handles a stray resource that could not be stopped. */
+/* Handles the failed stop of a resource that was started outside haven. */
 void group_on_stray_stop_failed(struct resource_group *g);
 void group_publish_stray_note(struct resource_group *g);
 /* Returns true if `r` must not start yet, because it might be running on another node. If `r` is NULL, the
@@ -222,10 +234,11 @@ bool group_waits_for_other_node(struct resource_group *g, struct resource *r);
 
 /* Carries out a queued reload, once the current reload has no more resources to stop. */
 void group_apply_queued_reload(struct resource_group *g);
-/* Rolls back a group that was never fully started. Otherwise marks the recovery as failed and reports
- * `g->reason` (resource_events.c). */
+/* Gives up starting or recovering the group (resource_events.c). If the group was never fully started, its
+ * resources are stopped again. Otherwise the recovery is marked as failed, and `g->reason` is reported. */
 void group_abandon_start_or_recovery(struct resource_group *g);
 /* The event callback for resource_new(). `user` is the group. */
 void group_on_resource_event(void *user, struct resource *r, enum resource_event event, const char *text);
-/* Returns true if a resource has to catch up before the old owner may stop. */
+/* Returns true if this node is the target of a switchover, and a resource still has to catch up on its data
+ * before the old owner may stop. */
 bool group_delays_switchover(struct resource_group *g);

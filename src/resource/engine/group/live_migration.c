@@ -20,17 +20,19 @@
 
 enum migration_stage {
         STAGE_IDLE,
-        STAGE_QUEUED,  /* The step waits for a health check to finish. */
+        STAGE_QUEUED,  /* The migration step waits for the resource's running health check to finish. */
         STAGE_RUNNING, /* The agent is running. */
         STAGE_KILLING, /* migrate_to has failed, and its remaining processes are being killed. */
-        STAGE_PROBING, /* After the kill, the agent checks whether the resource is still here. */
+        /* A failed migrate_to has been killed, and the agent checks whether the resource still runs on this
+         * node. */
+        STAGE_PROBING,
 };
 
 struct group_migration {
         struct resource_group *group;
         enum engine_migration_step step;
         enum migration_stage stage;
-        bool active;  /* The resource is in transit. */
+        bool active;  /* A migration is in progress, so the resource might be on either node. */
         bool arrived; /* migrate_from has succeeded. */
         bool aborted;
         struct action *action;
@@ -176,7 +178,8 @@ static void begin_step(struct group_migration *m, struct program_resource *p)
                 text_copy(m->failure, sizeof(m->failure), "haven-core was restarted during the migration");
                 if (p->cgroup[0])
                         kill_migrate_to_action(m);
-                /* Without a cgroup, the agent cannot be found, and might still complete the migration. */
+                /* Without a cgroup, the migrate_to process that the previous haven-core started cannot be
+                 * found and killed. That process might still complete the migration. */
                 else
                         finish_step(m, ENGINE_MIGRATION_LOST);
                 return;
@@ -292,8 +295,8 @@ bool group_migration_complete(struct resource_group *g)
                 resource_group_adopt(g, g->epoch);
                 return true;
         }
-        /* Stop the resource before starting it, because an incomplete instance might answer the agent's probe
-         * like a working one. */
+        /* The migration did not finish. Stop the resource before starting it here, because a partly migrated
+         * instance might answer the agent's probe like a working one. */
         for (size_t i = 0; i < g->count; i++)
                 g->resource[i]->probe_failed = true;
         g->was_fully_started = false;

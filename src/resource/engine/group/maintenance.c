@@ -50,9 +50,9 @@ bool resource_group_has_maintenance(const struct resource_group *g)
         return group_defers_recovery(g, 0);
 }
 
-/* Maintenance forbids a change only if the group is active on this node, because otherwise the reload starts
- * and stops nothing here. A group also counts as active if it has a database, mirror or promotable agent,
- * because these keep a replica running on every node. */
+/* Maintenance forbids a reload that changes the group's resources only if the group is active on this node,
+ * because otherwise the reload starts and stops nothing here. A group also counts as active if it has a
+ * database, mirror or promotable agent, because these keep a replica running on every node. */
 bool group_maintenance_blocks_reload(const struct resource_group *g)
 {
         bool active = g->state != GROUP_IDLE;

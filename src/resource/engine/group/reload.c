@@ -163,8 +163,8 @@ bool group_step_stop_queue(struct resource_group *g, bool *ret_more)
         g->stop_queue_blocked = false;
         if (!last.will_restart)
                 resource_teardown_and_free(last.resource);
-        /* If another reload is queued, run it from a timer instead of here. That reload can free a resource
-         * whose event handler is among the callers of this function. */
+        /* If another reload is queued, run it from a timer instead of here. This function may have been
+         * called from a resource's event handler, and the reload could free that resource. */
         if (g->reload_queued)
                 loop_timer_set_soon(g->step_timer);
         *ret_more = true;

@@ -31,7 +31,8 @@ static bool is_less_preferred(const struct resource_group *g)
         return false;
 }
 
-/* Uses up one restart of the `restart` limit. Returns false if none is left. */
+/* Counts one restart against the limit of the group's `restart` setting. Returns false if the limit has
+ * already been reached within its time window. */
 static bool consume_restart_attempt(struct resource_group *g)
 {
         instant now = instant_now();
@@ -120,8 +121,9 @@ static void on_resource_failed(struct resource_group *g, struct resource *r, boo
         }
 }
 
-/* Handles a database that has stopped being the primary, or has failed to become it. A restart in place is
- * impossible, because its epoch has ended (K5). */
+/* Handles a database that has stopped being the primary, or has failed to become it. The database cannot
+ * simply be restarted on this node, because it may become the primary again only in a new epoch (replication
+ * rule K5). */
 static void on_primary_lost(struct resource_group *g)
 {
         char message[sizeof(g->reason) + 64];
@@ -178,7 +180,8 @@ static void on_stop_failed(struct resource_group *g, const struct resource *r, c
         group_send_report(g, ENGINE_STOP_FAILED, message);
 }
 
-/* Returns true if the text continues a sentence whose subject is the resource. */
+/* Returns true if `text` begins with a verb such as "failed", so that a message can put it directly after the
+ * name of the resource. */
 static bool starts_with_verb(const char *text)
 {
         static const char *const verbs[] = {"applied ",       "becomes ",      "can ", "cannot be ",
@@ -257,8 +260,8 @@ void group_on_resource_event(void *user, struct resource *r, enum resource_event
         case RESOURCE_EV_REPLICA_STATUS:
                 group_send_report(g, ENGINE_REPLICA_STATUS, "");
                 if (g->start_scope != ENGINE_START_WARM ||
-                    /* A group that is starting its warm part might be waiting for the replica to catch up, so
-                     * only such a group needs another step. */
+                    /* A new replica status matters only while the group starts its `warm = yes` resources for
+                     * a switchover, because the group might then be waiting for the replica to catch up. */
                     g->state != GROUP_STARTING)
                         return;
                 break;

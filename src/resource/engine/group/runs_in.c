@@ -34,8 +34,8 @@ bool group_prepare_hosted_stop(struct resource_group *g, struct resource *r, boo
                 *ret_more = true;
                 return true;
         }
-        /* If the host has failed but might still respond, the agent tries to stop the resource first. The
-         * host is stopped only after that attempt has failed. */
+        /* `host` is the resource in which `r` runs. Even a failed host might still respond, so the normal
+         * stop of `r` is tried first. If that stop has failed too, stop the host. */
         if (host->state == RESOURCE_FAILED && r->state == RESOURCE_STOP_FAILED) {
                 *ret_more = group_stop_resource(g, host);
                 return true;

@@ -23,18 +23,22 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* After stopping a stray resource this many times in a row, haven assumes that some program keeps restarting
- * the resource, and leaves it running. */
+/* After stopping a stray resource (one started outside haven) this many times in a row, haven assumes that
+ * some program keeps restarting the resource, and leaves it running. */
 #define STRAY_STOPS_MAX 3
-/* The count of stops for STRAY_STOPS_MAX is reset if no stray resource had to be stopped for this long. */
+/* If no resource started outside haven had to be stopped for this long, the count of such stops (see
+ * STRAY_STOPS_MAX) is reset. */
 #define STRAY_COUNT_RESET_TIME span_s(60)
-#define PROBE_RETRY_DELAY      span_s(10) /* The delay before another probe after a failed stop. */
-/* A wait for another node is reported only after this time, because shorter waits are normal. */
+/* When a resource started outside haven cannot be stopped, it is probed again after this delay. */
+#define PROBE_RETRY_DELAY span_s(10)
+/* A start can be blocked until another node confirms that it does not run the resource. This wait is reported
+ * only after this time, because shorter waits are normal. */
 #define WAIT_REPORT_DELAY span_s(5)
 /* The time that a restarted haven-core needs at most to detect a manually mounted file system again. */
 #define REDISCOVERY_TIME span_s(5)
-/* How long a note stays valid after the haven-core that wrote it has been replaced. This is longer than
- * REDISCOVERY_TIME, so that the new haven-core has time to publish the note again. */
+/* How long a node's replicated note that it might be running a group stays valid after the haven-core that
+ * wrote it has been replaced. This is longer than REDISCOVERY_TIME, so that the new haven-core has time to
+ * publish the note again. */
 #define NOTE_EXPIRY     span_s(10)
 #define NOTE_NAME_SIZE  (2 * NAME_SIZE + 16)
 #define NOTE_VALUE_SIZE 160
@@ -67,10 +71,10 @@ static bool belongs_to_running_group(const struct resource_group *g, const struc
         return false;
 }
 
-/* Returns true if a node that does not own the group must probe whether `r` is running there. A warm resource
- * or a systemd unit is allowed to run on such a node, unless the group has `exclusive = data`. Some resource
- * types need no probe: either only haven can start them, or haven monitors them on every node all the
- * time. */
+/* Returns true if a node that does not own the group must probe whether `r` is running there. A resource with
+ * `warm = yes` or a systemd unit is allowed to run on such a node, unless the group has `exclusive = data`.
+ * Some resource types need no probe: either only haven can start them, or haven monitors them on every node
+ * all the time. */
 static bool needs_standby_probe(const struct resource_group *g, const struct resource *r)
 {
         enum resource_type_id kind = r->config.kind;
@@ -126,8 +130,8 @@ void group_on_stray_stop_failed(struct resource_group *g)
                 loop_timer_set(g->retry_timer, PROBE_RETRY_DELAY);
 }
 
-/* Reports a stray resource. If the group's data is exclusive, the resource must not run twice and is stopped.
- * Otherwise it might be running on purpose, and is left alone. */
+/* Reports a resource that was started on this node outside haven. If the group has `exclusive = data`, the
+ * resource must not run twice and is stopped. Otherwise it might be running on purpose, and is left alone. */
 void group_on_stray_resource(struct resource_group *g, struct resource *r)
 {
         char text[sizeof(g->reason) + 256];
@@ -230,8 +234,9 @@ static const char *format_note_name(const struct resource_group *g, int node,
         return name;
 }
 
-/* Returns a node's note without the leading incarnation, or NULL. Sets `*ret_outdated` if an earlier
- * haven-core of that node wrote the note. */
+/* Returns the replicated note in which `node` says that it might be running resources of the group, or NULL
+ * if there is none. The incarnation number at the start of the note is skipped. Sets `*ret_outdated` if the
+ * node's haven-core has restarted since the note was written. */
 static const char *read_node_note(const struct resource_group *g, int node, bool *ret_outdated)
 {
         const struct engine_setup *s = &g->context->setup;
@@ -245,8 +250,9 @@ static const char *read_node_note(const struct resource_group *g, int node, bool
         return rest + strspn(rest, " ");
 }
 
-/* Returns the note that this node must publish for the group, or NULL if none is needed. If several resources
- * might be running here, the note names the first of them. */
+/* Builds the replicated note that warns other nodes that resources of the group might be running here.
+ * Returns NULL if no warning is needed. If several resources might be running here, the note names the first
+ * of them. */
 static const char *format_local_note(const struct resource_group *g, char value[static NOTE_VALUE_SIZE])
 {
         if ((g->state != GROUP_IDLE && g->state != GROUP_PROBING) || !find_failover_group_config(g))
@@ -300,8 +306,8 @@ void group_refresh_stray_note(struct resource_group *g)
         }
         const char *note = read_node_note(g, s->self, &outdated);
         bool mount = note && outdated && strncmp(note, "stray filesystem ", 17) == 0;
-        /* If this node has a note that this haven-core did not write, the previous haven-core did not finish
-         * its probe, so repeat the probe. */
+        /* A note that this process has not published was left by this node's previous haven-core. That
+         * process did not finish probing for resources started outside haven, so repeat the probe. */
         bool probe = note && !g->note_published && !mount;
 
         /* A note about a manually mounted file system is treated differently, because a probe would unmount
@@ -315,7 +321,8 @@ void group_refresh_stray_note(struct resource_group *g)
         group_publish_stray_note(g);
 }
 
-/* Returns the note of another node, or NULL if there is none, the node is offline or the note has expired. */
+/* Returns the replicated note in which another node says that it might be running resources of the group.
+ * Returns NULL if there is no note, the node is offline or the note has expired. */
 static const char *read_valid_peer_note(const struct resource_group *g, int node)
 {
         const struct engine_setup *s = &g->context->setup;
@@ -328,8 +335,9 @@ static const char *read_valid_peer_note(const struct resource_group *g, int node
         return note;
 }
 
-/* Returns the index of the first resource that might be running on the node that wrote the note. Later
- * resources might be running there too. */
+/* `note` is another node's warning that it might be running resources of the group. Returns the index of the
+ * resource that the note names, or 0 if it names none. That resource and all later ones might be running on
+ * the other node. */
 static size_t first_affected_resource(const struct resource_group *g, const char *note)
 {
         const char *named = strchr(note, ' ');
@@ -344,11 +352,11 @@ static size_t first_affected_resource(const struct resource_group *g, const char
         return 0;
 }
 
-/* Returns the resource that must not start on this node because of another node's `note`, or NULL if there is
- * none. If `r` is not NULL, only `r` is considered. There are two exceptions. A resource that was just
- * running on this node (`ran_here`) may start, because restarting it does not add a second instance. The note
- * "maintenance" does not block a start that is already under way during maintenance, so that a switchover
- * that began earlier can finish. */
+/* Returns the resource that must not start on this node because another node might be running it according to
+ * `note`, or NULL if there is none. If `r` is not NULL, only `r` is considered. There are two exceptions. A
+ * resource that was just running on this node (`ran_here`) may start, because restarting it does not add a
+ * second instance. The note "maintenance" does not block a start that is already under way during
+ * maintenance, so that a switchover that began earlier can finish. */
 static struct resource *find_blocked_resource(const struct resource_group *g, const char *note,
                                               const struct resource *r)
 {

@@ -1,5 +1,5 @@
-/* Applies one batch of changes on a replica: first directories, then files, then deletions (M15). Also
- * computes the position that the batch reaches (M17). */
+/* Applies one batch of changes on a replica: first directories, then files, then deletions (mirror rule M15).
+ * Also computes the position that the batch reaches (mirror rule M17). */
 #include "resource/mirror/apply/apply.h"
 
 #include "base/text.h"
@@ -18,7 +18,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define ROUND_BYTES_MAX (64U << 20) /* a round ends at this many bytes, or at ROUND_FILES_MAX files */
+/* A round (the portion of a batch that is applied at once) ends when its files reach this total size, or at
+ * ROUND_FILES_MAX files. */
+#define ROUND_BYTES_MAX (64U << 20)
 
 bool apply_is_stopped(const struct applier *c)
 {
@@ -27,7 +29,7 @@ bool apply_is_stopped(const struct applier *c)
 
 /* --- Recovery and timeline changes --- */
 
-/* Calls `deal` for each file in one part of the work area. */
+/* Calls `deal` for each file in one subdirectory of the work area. */
 static void for_each_work_file(struct applier *c, enum work_dir part,
                                void (*deal)(struct applier *c, const char *name))
 {
@@ -55,7 +57,8 @@ static void quarantine_swapped_file(struct applier *c, const char *name)
         apply_quarantine_file(c, WORK_DIR_SWAP, name, name);
 }
 
-/* Quarantines a held-back file that the manifest does not list. */
+/* Quarantines a replaced file that is left in WORK_DIR_HELD. The manifest has no record of the file, so its
+ * original path is unknown. */
 static void quarantine_held_file(struct applier *c, const char *name)
 {
         apply_quarantine_file(c, WORK_DIR_HELD, name, name);
@@ -90,16 +93,18 @@ void apply_switch_timeline(struct applier *c, bool again, bool on)
                 apply_quarantine_held_files(c);
         timelines_set(&theirs, (struct version_stamp){.timeline = c->timeline, .version = INT64_MAX});
         manifest_begin(c->manifest);
-        /* The same primary has only restarted, so the held-back files need not be quarantined. They are held
-         * until the end of the new timeline's first scan, which has found any file that was being moved. */
+        /* The primary has only restarted, so the replaced files that are kept in case of a rename need not be
+         * quarantined. Keep them until the end of the primary's first scan in the new timeline, because that
+         * scan finds any file that was being renamed. */
         if (on) {
                 manifest_hold_all_until(c->manifest, c->base_version);
                 manifest_carry_over_skipped(c->manifest, manifest_get_number(c->manifest, "seen"),
                                             c->timeline);
         }
         timelines_intersect(&c->local_history, &theirs);
-        c->unsynced_position = c->bg_sync_position =
-                (struct batch_position){0}; /* These positions belong to the previous timeline. */
+        /* Discard the replication positions that were waiting for a flush, because they belong to the
+         * previous timeline. */
+        c->unsynced_position = c->bg_sync_position = (struct batch_position){0};
         c->resolved_version = 0;
         manifest_set_timelines(c->manifest, "mine", &c->local_history);
         (void)manifest_commit(c->manifest);
@@ -197,8 +202,9 @@ static bool is_in_skipped_directory(struct applier *c, const char *dir)
 
         if (strcmp(dir, c->cached_dir) == 0)
                 return c->cached_dir_skipped;
-        /* If the cached directory is replicated, it stays in `c->cached_dir`, so that the loop need not check
-         * its ancestors again. */
+        /* The loop below stops at any ancestor of `c->cached_dir`, assuming that such an ancestor is
+         * replicated. That is known only if the cached directory is replicated itself, so clear the cache
+         * otherwise. */
         if (c->cached_dir_skipped)
                 c->cached_dir[0] = '\0';
         text_copy(path, sizeof(path), dir);
@@ -410,8 +416,9 @@ static bool limit_position_by_entry(void *user, const struct queued_change *w)
                 held = row.stamp.version == VERSION_SKIPPED ? held : row.stamp;
                 manifest_row_destroy(&row);
         }
-        /* If the entry comes from an earlier timeline, pass 0: without that file, the replica has not reached
-         * any version of the current timeline. */
+        /* If the unapplied change is from an earlier timeline, limit the replication position to 0. The file
+         * already existed when the current timeline began, so a replica without it has reached no version of
+         * that timeline. */
         apply_position_limit_unapplied(&r->position, r->applier->timeline, held,
                                        w->stamp.timeline == r->applier->timeline ? w->name_version : 0);
         return true;
@@ -426,7 +433,8 @@ static bool limit_position_by_content(void *user, const struct content_record *k
         return true;
 }
 
-/* Computes the position that the replica may report once the batch is on disk (M17). */
+/* Computes the replication position that the replica may report once the batch is on disk (mirror rule
+ * M17). */
 static void compute_batch_position(struct applier *c, uint64_t told, uint64_t sight)
 {
         struct position_context r = {.applier = c, .position = apply_position_init(told)};
@@ -436,7 +444,8 @@ static void compute_batch_position(struct applier *c, uint64_t told, uint64_t si
                 change_queue_for_each(c->manifest, (enum batch_phase)part, CHANGE_ATTEMPTED,
                                       limit_position_by_entry, &r);
         manifest_content_for_each(c->manifest, CONTENT_VANISHED, limit_position_by_content, &r);
-        /* The replica has every published content, so clear its list of contents that it had lost. */
+        /* The replica now has every file version that the primary has announced, so clear the list of file
+         * versions that this node had lost. */
         if (r.position.applied_version == told)
                 manifest_content_prune(c->manifest, CONTENT_MISSING, INT64_MAX);
         apply_schedule_sync(c, &r.position);

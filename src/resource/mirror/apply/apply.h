@@ -2,8 +2,9 @@
  * thread (replica/replica.c) is the main caller.
  *
  * New content is created in the work area, flushed to disk, and then atomically exchanged with the old file
- * (M12). Only afterward does the replica decide whether to keep the old file (M13). The primary is accessed
- * through the callbacks in struct content_source, so that tests can simulate it in memory. */
+ * (mirror rule M12). Only afterward does the replica decide whether to keep the old file (mirror rule M13).
+ * The primary is accessed through the callbacks in struct content_source, so that tests can simulate it in
+ * memory. */
 #pragma once
 
 #include "base/instant.h"
@@ -35,7 +36,8 @@ struct content_source {
          * be transferred. */
         int (*fetch_delta)(void *user, const struct queued_change *w, int from, uint64_t size, int fd,
                            bool cloned);
-        /* Returns the content if it arrived inline with the entry, or NULL. The callback may be NULL. */
+        /* Returns the file's content if the primary sent it together with the change, as it does for small
+         * files. Otherwise returns NULL. The callback may be NULL. */
         const void *(*get_inline)(void *user, const struct queued_change *w);
         /* Returns the descriptor of an unnamed file with data that was fetched before the primary published
          * the file (replica/prefetch.h), or -ENOENT. The data is probably the first `*ret_size` bytes of the
@@ -45,7 +47,8 @@ struct content_source {
         void *user;
 };
 
-/* The small files of a batch that are created ahead of time (small_files.c). */
+/* The maximum number of small files per batch that a replica creates while it is still receiving changes
+ * (small_files.c). */
 #define SMALL_FILES_MAX 1024
 struct small_files {
         const struct applier *applier;
@@ -73,7 +76,8 @@ struct rename_state {
         bool unsynced;
         bool reusable_listed; /* manifest_build_reusable_list() was called in this batch */
         size_t held_count;
-        /* ring buffer of the large files that were most recently replaced and are kept for now (M14) */
+        /* Ring buffer of the most recently replaced large files. They are kept until the primary knows
+         * whether they were renamed or deleted (mirror rule M14). */
         struct moved_file {
                 uint64_t number, size;
                 uint8_t hash[MIRROR_HASH_SIZE];
@@ -88,39 +92,45 @@ struct applier {
         const atomic_bool *stop;                /* may be NULL */
         struct content_source source;
         struct deletion_tracker *deletions; /* may be NULL */
-        struct id_map *id_map;              /* ID mapping of the connection to the primary; may be NULL */
-        /* if not NULL, the only file that may be replaced (integrity/exchange_guard.h) */
+        struct id_map *id_map; /* maps the primary's user and group IDs to local ones; may be NULL */
+        /* during the repair of a damaged file, the status that the file must still have to be replaced
+         * (integrity/exchange_guard.h); otherwise NULL */
         const struct stat *expected;
 
         uint64_t timeline;     /* the primary's timeline */
-        uint64_t base_version; /* version at the end of the primary's first scan */
+        uint64_t base_version; /* the version that the primary had reached when its first full scan ended */
         /* the earlier timelines whose changes the primary has, each up to a version */
         struct timelines primary_history;
         /* the timelines whose changes this replica has, each up to a version */
         struct timelines local_history;
 
-        uint64_t next_work_number; /* name of the next file in the work area; never reused */
+        /* number that names the next temporary file in the work area; never reused */
+        uint64_t next_work_number;
         char quarantine_dir[64]; /* quarantine directory within WORK_DIR_QUARANTINE; "" until it is created */
         uint64_t quarantined_count;
         struct path_set modified_dirs; /* directories in which this batch adds or removes entries */
         /* the last directory passed to is_in_skipped_directory(); `cached_dir_skipped` caches the result */
         char cached_dir[ITEM_PATH_SIZE];
         bool cached_dir_skipped;
-        uint64_t applied, unfinished; /* entry counts of the last batch */
-        uint64_t unchanged;           /* entries in `applied` that needed no change */
+        /* how many changes of the last batch were applied, and how many could not be */
+        uint64_t applied, unfinished;
+        /* how many of the changes counted in `applied` required no modification of local files */
+        uint64_t unchanged;
 
         /* The following fields belong to sync.c. */
         bool needs_sync; /* the tree has changes that may not be on disk yet */
-        /* the position to report once those changes are on disk (M17) */
+        /* the replication position to report once the applied changes have been flushed to disk (mirror rule
+         * M17) */
         struct batch_position unsynced_position;
-        /* Files that are held back up to this version may be passed to apply_release_held_files(). The value
-         * comes from the newest batch that is complete and on disk. */
+        /* Up to this version, the primary knows whether each vanished file was renamed or deleted. Replaced
+         * files that were kept until then may be discarded with apply_release_held_files(). The value comes
+         * from the newest batch that is complete and on disk. */
         uint64_t resolved_version;
         instant unsynced_since;
-        span sync_duration; /* duration of the last sync of the whole file system */
-        /* `sync_running` is true while a background thread syncs the file system. When that sync has
-         * succeeded, the position `bg_sync_position` may be reported. `bg_sync_error` and `bg_sync_duration`
-         * belong to the thread until it sets `bg_sync_done`. */
+        span sync_duration; /* how long the last flush of the whole file system to disk took */
+        /* `sync_running` is true while a background thread flushes the file system to disk. When that flush
+         * has succeeded, the replication position `bg_sync_position` may be reported. `bg_sync_error` and
+         * `bg_sync_duration` belong to the thread until it sets `bg_sync_done`. */
         bool sync_running;
         struct batch_position bg_sync_position;
         pthread_t sync_thread;
@@ -130,10 +140,10 @@ struct applier {
 
         struct rename_state renames;
         unsigned spool_count; /* appends that are buffered in memory (in_place.c) */
-        /* hashes of contents that were recently appended to */
+        /* the hashes that files had before this replica recently appended to them */
         uint8_t appended_hashes[1024][MIRROR_HASH_SIZE];
         bool hash_on_receive;  /* received data is hashed as it arrives (stage.c) */
-        uint64_t hashed_bytes; /* bytes of the current file that have been hashed in this way */
+        uint64_t hashed_bytes; /* bytes of the current file that were hashed as they arrived */
 
         struct small_files small_files; /* small files of the current batch */
         bool needs_rescan; /* the tree has changes that the manifest failed to record, so a scan is needed */
@@ -143,35 +153,36 @@ struct applier {
 
 /* Cleans up the files that a crash has left in the work area. */
 void apply_recover_work_area(struct applier *c);
-/* Quarantines all held-back files, which are replaced files that were kept because the primary might have
- * moved them (M14). Called when that primary is gone, and so can never report whether the files were moved or
- * deleted. */
+/* Moves to quarantine all replaced files that were kept temporarily because the primary might only have
+ * renamed them (mirror rule M14). Called when that primary is gone, and so can never report whether the files
+ * were renamed or deleted. */
 void apply_quarantine_held_files(struct applier *c);
 /* Starts replicating the timeline that `c->timeline`, `c->base_version` and `c->primary_history` describe,
- * and recalculates the position (M18). `again` means that this node already replicated this timeline before
- * the process started. `on` means that the timeline continues the previous one after a restart of the same
- * primary. */
+ * and recalculates this replica's replication position (mirror rule M18). `again` means that this node
+ * already replicated this timeline before the process started. `on` means that the timeline continues the
+ * previous one after a restart of the same primary. */
 void apply_switch_timeline(struct applier *c, bool again, bool on);
 /* Starts collecting the small files of a reply from the primary. At most one apply_queued_changes() may run
  * before small_files_end(). */
 void small_files_begin(struct small_files *s, const struct applier *c);
-/* Starts creating a file whose content arrived inline. The content must remain valid until
- * small_files_end(). */
+/* Starts creating a file whose content the primary sent together with the change. The content must remain
+ * valid until small_files_end(). */
 void small_files_add(struct small_files *s, const struct queued_change *w);
 void small_files_end(struct small_files *s);
 /* Applies as many as possible of the entries that the primary has sent (struct queued_change in
  * manifest/manifest.h). `told` is the version up to which the primary has published all changes. `sight` is
- * the version up to which the primary knows of each vanished file whether it was moved or deleted (M6).
- * Returns 0, or a negative errno if the batch was aborted. */
+ * the version up to which the primary knows of each vanished file whether it was moved or deleted (mirror
+ * rule M6). Returns 0, or a negative errno if the batch was aborted. */
 int apply_queued_changes(struct applier *c, uint64_t told, uint64_t sight);
 /* Returns true if applied changes may not be on disk yet, so that the replication position cannot advance
- * before a sync has finished. */
+ * before the file system has been flushed. */
 bool apply_has_unsynced_changes(const struct applier *c);
-/* Waits until the applied changes are on disk, and advances the position. Returns 0 or a negative errno. */
+/* Waits until the applied changes are on disk, and advances the replication position. Returns 0 or a negative
+ * errno. */
 int apply_flush(struct applier *c);
-/* Removes the replaced files that were held back until `version` or an earlier one (M14). The primary must
- * have determined, for every file that vanished up to that version, whether it was moved or deleted. Deleted
- * files go to the trash. */
+/* Discards the replaced files that were kept in case the primary had only renamed them (mirror rule M14), if
+ * they were to be kept until `version` or earlier. The primary must have determined, for every file that
+ * vanished up to that version, whether it was renamed or deleted. Deleted files go to the trash. */
 void apply_release_held_files(struct applier *c, uint64_t version);
 
 /* The inode and ctime of a file just after it was put into the tree. Zero means that the next scan must
@@ -181,7 +192,7 @@ struct installed_file {
         int64_t ctime;
 };
 
-/* --- Internal interface of copy*.c ---
+/* --- Internal interface of this directory ---
  *   apply.c         the order of work in a batch, and the resulting position
  *   files.c   the files of a batch, in rounds
  *   stage.c    creating new files in the work area
@@ -193,43 +204,46 @@ struct installed_file {
 
 /* Returns true if the work is to be aborted. */
 bool apply_is_stopped(const struct applier *c);
-/* Creates the wanted entry from local data. The result is part[WORK_DIR_STAGING]/`number`: the file in the
- * work area's directory WORK_DIR_STAGING whose name is `number`. Returns 0, -ENOENT if only the primary has
- * the content, or another negative errno. */
+/* Creates the file, directory or symbolic link described by `w` in the staging directory, using only local
+ * data. Its name there is `number`. Returns 0, -ENOENT if only the primary has the content, or another
+ * negative errno. */
 int apply_stage_from_local(struct applier *c, const struct queued_change *w, uint64_t number);
 /* Works like apply_stage_from_local(), but creates a hard link to another name of the same file. */
 int apply_stage_hard_link(struct applier *c, const struct queued_change *w, uint64_t number);
-/* Creates part[WORK_DIR_STAGING]/`number` from the primary's next reply. */
+/* Creates the file named `number` in the staging directory, with the content from the primary's next
+ * reply. */
 int apply_stage_from_reply(struct applier *c, const struct queued_change *w, uint64_t number);
-/* Creates part[WORK_DIR_STAGING]/`number` from prefetched data, and fetches the rest from the primary. No
+/* Creates the staging file named `number` from prefetched data, and fetches the rest from the primary. No
  * request may be outstanding. Returns -ENOENT if nothing was prefetched or the result has the wrong hash. */
 int apply_stage_from_prefetch(struct applier *c, const struct queued_change *w, uint64_t number);
 /* Hashes received data on its way to the disk. To be called for the data of each reply. */
 void apply_hash_received_data(struct applier *c, const void *bytes, size_t n, uint64_t offset);
-/* Returns the content that arrived inline with the entry, or NULL if there is none or its hash is wrong. */
+/* Returns the file content that the primary sent together with the change `w`, or NULL if there is none or
+ * its hash is wrong. */
 const void *apply_get_inline_content(const struct applier *c, const struct queued_change *w);
-/* Creates part[WORK_DIR_STAGING]/`number` from inline content. Returns -ENOENT if there is none. */
+/* Creates the staging file named `number` from the content that the primary sent together with the change
+ * `w`. Returns -ENOENT if no content was sent. */
 int apply_stage_from_inline(struct applier *c, const struct queued_change *w, uint64_t number);
-/* Creates part[WORK_DIR_STAGING]/`number` by a delta transfer against the current file of that name. Returns
- * -ENOENT if there is no suitable file. */
+/* Creates the staging file named `number` by a delta transfer, which fetches only the parts that differ from
+ * the existing file at the path of `w`. Returns -ENOENT if there is no suitable existing file. */
 int apply_stage_from_delta(struct applier *c, const struct queued_change *w, uint64_t number);
 #define APPLY_LARGE_FILE_BYTES (1 << 20) /* minimum file size for a delta transfer */
-/* Creates the empty file part[WORK_DIR_STAGING]/`number`. Returns a descriptor or a negative errno. */
+/* Creates an empty file named `number` in the staging directory. Returns a descriptor or a negative errno. */
 int apply_create_staged_file(const struct applier *c, uint64_t number);
 /* Verifies the new file's hash, sets its attributes and closes `fd`. Removes the file if `error` is set or
  * any step fails. Returns 0 or a negative errno. */
 int apply_finish_staged_file(struct applier *c, int fd, const struct queued_change *w, uint64_t number,
                              int error);
-/* Removes part[WORK_DIR_STAGING]/`number`. */
+/* Removes the file named `number` from the staging directory. */
 void apply_remove_staged_file(const struct applier *c, uint64_t number);
 #define APPLY_SYNC_FILES_MAX 128 /* maximum number of files that apply_sync_staged_files() has open at once */
-/* Flushes the new files with these numbers, so that a power failure cannot leave them incomplete after they
- * are put into the tree. */
+/* Flushes the staging files listed in `number` to disk, so that a power failure cannot leave them incomplete
+ * after they are moved into the mirrored directory. */
 int apply_sync_staged_files(struct applier *c, const uint64_t *number, size_t count);
-/* Works like apply_sync_staged_files() for one open file. */
+/* Flushes the data of one open file to disk. Returns 0 or a negative errno. */
 int apply_sync_file(const struct applier *c, int fd);
-/* Ends a batch, and starts a background sync if one is due. `r` is the position that may be reported once all
- * changes of the batch are on disk. */
+/* Ends a batch of changes, and starts flushing the file system in the background if that is due. `r` is the
+ * replication position that may be reported once all changes of the batch are on disk. */
 void apply_schedule_sync(struct applier *c, const struct batch_position *r);
 /* Returns true if the file with the status `st` still matches its manifest row. */
 bool apply_file_matches_row(const struct manifest_row *r, const struct stat *st);
@@ -239,9 +253,11 @@ bool apply_file_matches_row(const struct manifest_row *r, const struct stat *st)
 /* Opens the file for reading if it still matches its manifest row. Returns a descriptor or a negative
  * errno. */
 int apply_open_if_unchanged(const struct applier *c, const char *dir, const struct manifest_row *r);
-/* Returns true if a file in the tree or a held-back file has this content. */
+/* Returns true if a local file has the content with this hash. Replaced files that are still kept in the work
+ * area count too. */
 bool apply_has_local_content(struct applier *c, const uint8_t hash[static MIRROR_HASH_SIZE]);
-/* Returns true if the unchanged file at `path` would not be quarantined when it is replaced (M13). */
+/* Returns true if the file at `path` may be discarded when it is replaced, and need not be quarantined
+ * (mirror rule M13). Assumes that the file still matches its manifest row `r`. */
 bool apply_can_discard(struct applier *c, const char *path, const struct manifest_row *r);
 /* Adds the bytes from `from` to `to` of the file to `c->hash`. Returns 0 or a negative errno. */
 int apply_hash_range(struct applier *c, int fd, uint64_t from, uint64_t to);
@@ -256,12 +272,13 @@ int apply_file_mtime(int fd, int64_t mtime);
  * APPLY_WRITEBACK_BYTES of them, and advances `*out`. This shortens the final sync of a large file. */
 #define APPLY_WRITEBACK_BYTES (16 << 20)
 void apply_start_writeback(int fd, uint64_t size, uint64_t *out);
-/* Puts the new entry into the tree, and discards, holds back or quarantines the old one. `file` is the
- * descriptor of a new file that has no name yet, or -1. `told` is as for apply_queued_changes(). After
- * success, the caller must pass `*ret_placed` to apply_record_entry(). */
+/* Moves a staged file, link or directory into the mirrored directory. The entry that it replaces is
+ * discarded, kept temporarily or quarantined. `file` is the descriptor of a new file that has no name yet, or
+ * -1. `told` is the version up to which the primary has sent all changes. After success, the caller must pass
+ * `*ret_placed` to apply_record_entry(). */
 int apply_install_entry(struct applier *c, const struct queued_change *w, uint64_t number, int file,
                         uint64_t told, struct installed_file *ret_placed);
-/* Records a placed entry in the manifest. */
+/* Records in the manifest an entry that has just been put into the mirrored directory. */
 void apply_record_entry(struct applier *c, const struct queued_change *w, const struct installed_file *s);
 /* Returns the small file that was prepared for `w`, or NULL. */
 struct small_file *small_files_find(struct small_files *s, const struct queued_change *w);
@@ -274,10 +291,12 @@ int small_files_take(struct small_files *s, struct small_file *f);
 bool apply_keep_skipped_file(struct applier *c, const struct queued_change *w, const char *path);
 /* Removes an entry from the tree. Returns 0 or a negative errno. */
 int apply_remove_entry(struct applier *c, const struct queued_change *w, uint64_t told);
-/* Quarantines `file` from the given part of the work area under the name `path`. */
+/* Moves `file` from the work area's subdirectory `part` into quarantine, where it is kept for the operator
+ * under the name `path`. */
 void apply_quarantine_file(struct applier *c, enum work_dir part, const char *file, const char *path);
 
-#define ROUND_FILES_MAX 1024 /* maximum number of files in one round */
+/* maximum number of files in a round, the portion of a batch of changes that is loaded into memory at once */
+#define ROUND_FILES_MAX 1024
 
 #define WORK_NAME_SIZE 24
 /* Formats `number` as a file name in the work area, and returns `text`. */

@@ -1,5 +1,5 @@
-/* Applies the files and symbolic links of a batch on a replica. Each round of files is prepared in the work
- * area and then put into the tree. */
+/* Applies the files and symbolic links of a batch on a replica. The files are processed in portions called
+ * rounds. Each round is prepared in the work area and then put into the tree. */
 #include "resource/mirror/apply/round.h"
 
 #include "resource/mirror/apply/rename.h"
@@ -9,7 +9,8 @@
 #include <unistd.h>
 
 #define PIPELINE_REQUESTS_MAX 128 /* maximum number of pipelined requests */
-/* maximum total bytes of those requests; the limit keeps the primary from waiting for the rest of them */
+/* The maximum total size of the pipelined request messages. The limit keeps the primary from having to wait
+ * for the remaining requests. */
 #define PIPELINE_BYTES_MAX 32768
 
 static bool find_hard_link_source(struct apply_round *r, size_t i)
@@ -136,13 +137,14 @@ static void stage_files(struct apply_round *r)
         receive_all_replies(r);
         for (size_t i = 0; i < r->count; i++)
                 if (r->entries[i].state ==
-                    /* The request got no reply. Remove the work file, which may be a link to a file in the
-                     * tree. */
+                    /* The request for the appended data got no reply. Remove the staging file, which may be a
+                     * hard link to a file in the mirrored directory. */
                     STAGE_TAIL_REQUESTED)
                         apply_remove_staged_file(c, r->entries[i].work_number);
 }
 
-/* Creates the additional hard links to files that were created in this round. */
+/* For each entry of `r` that is a hard link to another entry of `r`, creates the link in the staging
+ * directory. */
 static void stage_hard_links(struct apply_round *r)
 {
         int at = r->applier->tree->work_fd[WORK_DIR_STAGING];
@@ -153,7 +155,8 @@ static void stage_hard_links(struct apply_round *r)
                 if (p->state != STAGE_HARD_LINK)
                         continue;
                 if (r->entries[p->link_source].state == STAGE_UPDATE_IN_PLACE) {
-                        /* The other name is updated in place, so link to that file in the next round. */
+                        /* The file to link to is updated in place, so it is not in the staging directory.
+                         * Leave this entry queued; it is linked with the next portion of the batch. */
                         p->state = STAGE_NONE;
                         continue;
                 }
@@ -166,9 +169,9 @@ static void stage_hard_links(struct apply_round *r)
         }
 }
 
-/* Prepares the round's files for placement (M12). The files are flushed, so that a power failure cannot leave
- * them incomplete. The manifest must have free space, because a placed file without a row would be mistaken
- * for a local change. */
+/* Prepares to move the staged files of `r` into the mirrored directory (mirror rule M12). The files are
+ * flushed to disk, so that a power failure cannot leave them incomplete. The manifest must have free space,
+ * because an installed file without a manifest row would be mistaken for a local change. */
 static int prepare_for_install(struct apply_round *r)
 {
         uint64_t number[ROUND_FILES_MAX];
@@ -203,9 +206,9 @@ static int install_entry(struct apply_round *r, struct round_entry *p, int not_r
         return error;
 }
 
-/* Puts all files of the round into the tree, and only then records them in the manifest. In this order,
- * applications see the new files without waiting for manifest updates. Recording them earlier would gain
- * nothing, because the rows are committed only at the end of the round. */
+/* Moves all staged files of `r` into the mirrored directory, and only then records them in the manifest. In
+ * this order, applications see the new files without waiting for manifest updates. Recording them earlier
+ * would gain nothing, because the rows are committed only after all these files have been processed. */
 static void install_staged_files(struct apply_round *r, int not_ready, uint64_t told)
 {
         for (size_t i = 0; i < r->count; i++) {

@@ -1,4 +1,4 @@
-/* Appends to files and changes their attributes in place on a replica (M25).
+/* Appends to files and changes their attributes in place on a replica (mirror rule M25).
  *
  * The appended data is received and verified before the file is touched. During the write, the work area
  * holds an undo record: a hard link to the file, whose name says how to undo the append. The link reaches the
@@ -45,8 +45,8 @@ static int open_at(int at, const char *name, int flags)
         return fd == -1 ? -errno : fd;
 }
 
-/* Opens the file to be updated. Returns -ESTALE if another process has changed the file since the last
- * step. */
+/* Opens the file to be updated. Returns -ESTALE if another process has changed the file since its inode and
+ * ctime were recorded in `u->file`. */
 static int open_file(const struct applier *c, const struct queued_change *w, uint64_t number,
                      const struct in_place_update *u, int flags)
 {
@@ -196,8 +196,8 @@ static void drop_spool(struct applier *c, uint64_t number, struct in_place_updat
         c->spool_count--;
 }
 
-/* Returns true if the old content followed by the appended data has the published hash (M12). The old content
- * is read only if its hash state is not cached. */
+/* Returns true if the old content followed by the appended data has the hash that the primary announced
+ * (mirror rule M12). The old content is read only if its hash state is not cached. */
 static bool is_valid_append(struct applier *c, const struct queued_change *w, const struct in_place_update *u,
                             int fd, int spool)
 {
@@ -247,8 +247,8 @@ static int write_tail(const struct applier *c, const struct queued_change *w, ui
         return error;
 }
 
-/* Creates the undo record. Returns false if the file cannot be extended in place; for example, a running
- * program cannot be opened for writing. */
+/* Creates the undo record, a hard link whose name tells crash recovery how to undo the append. Returns false
+ * if the file cannot be extended in place; for example, a running program cannot be opened for writing. */
 static bool begin_append(struct applier *c, const struct queued_change *w, uint64_t number,
                          struct in_place_update *u)
 {

@@ -1,15 +1,18 @@
-/* Appends to a file on a replica, or changes its attributes, without copying the file's content (M25). */
+/* Appends to a file on a replica, or changes its attributes, without copying the file's content (mirror rule
+ * M25). */
 #pragma once
 
 #include "resource/mirror/apply/apply.h"
 
-/* minimum size in bytes; replacing a smaller file costs no more than appending to it */
+/* The minimum size in bytes of a file that a replica appends to in place. Replacing a smaller file costs no
+ * more than appending to it. */
 #define APPEND_FILE_SIZE_MIN 32768
 
 struct in_place_update {
         uint64_t old_size;              /* size of the local content */
         uint8_t hash[MIRROR_HASH_SIZE]; /* hash of the local content */
-        bool moved; /* the file had another name, and is linked as part[WORK_DIR_STAGING]/number */
+        /* the file was renamed on the primary, and is updated through a hard link in the staging directory */
+        bool moved;
         /* A memfd that holds the appended data, at the same offset as in the file. -1 if there is no such
          * data, or if it is stored in a file in the work area. */
         int spool_fd;
@@ -19,22 +22,24 @@ struct in_place_update {
 
 enum update_plan {
         UPDATE_NONE,
-        UPDATE_MOVED,      /* the file is complete as part[WORK_DIR_STAGING]/number */
-        UPDATE_ATTRIBUTES, /* ready for in_place_apply_update() */
+        UPDATE_MOVED,      /* a renamed file was reused, and is complete in the staging directory */
+        UPDATE_ATTRIBUTES, /* only the attributes differ; in_place_apply_update() can set them */
         UPDATE_APPEND      /* the bytes from `old_size` on must be requested for in_place_receive_tail() */
 };
 
-/* Decides whether an existing file can be reused for the wanted entry, and prepares `*ret_update`. */
+/* Decides whether the change `w` can be applied by reusing an existing local file: by renaming it, appending
+ * to it or changing its attributes. Prepares `*ret_update` accordingly. */
 enum update_plan in_place_plan_update(struct applier *c, const struct queued_change *w, uint64_t number,
                                       struct in_place_update *ret_update);
 
 #define UPDATE_IN_PLACE 1
 /* Reads the appended data from the primary's next reply. Returns UPDATE_IN_PLACE if in_place_apply_update()
- * must follow, or 0 if the file is complete as part[WORK_DIR_STAGING]/number. Returns -ENOENT if the file
- * changed in other ways than by appending. Other errors are as for apply_stage_from_reply(). */
+ * must follow, or 0 if the file is complete in the staging directory. Returns -ENOENT if the file changed in
+ * other ways than by appending. Other errors are as for apply_stage_from_reply(). */
 int in_place_receive_tail(struct applier *c, const struct queued_change *w, uint64_t number,
                           struct in_place_update *u);
-/* Changes the file in the tree. Whatever the result, in_place_finish_update() must follow. */
+/* Appends any received data to the existing file, and sets its attributes. Whatever the result,
+ * in_place_finish_update() must follow. */
 int in_place_apply_update(struct applier *c, const struct queued_change *w, uint64_t number,
                           struct in_place_update *u);
 /* Waits for the data to reach the disk, and records the file in the manifest. If `error` is set, undoes the
@@ -42,7 +47,7 @@ int in_place_apply_update(struct applier *c, const struct queued_change *w, uint
 int in_place_finish_update(struct applier *c, const struct queued_change *w, uint64_t number,
                            struct in_place_update *u, int error);
 
-/* Undoes an append that a crash has interrupted, if `name` in part[WORK_DIR_STAGING] is the undo record of an
+/* Undoes an append that a crash has interrupted, if `name` in the staging directory is the undo record of an
  * append. */
 void in_place_recover_append(const struct applier *c, const char *name);
 /* Returns true if this replica has recently appended to a file that had the content `hash`. That content then

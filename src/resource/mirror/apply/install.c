@@ -1,6 +1,6 @@
-/* Moves entries into and out of a replica's tree, and decides what happens to a replaced file (M12 to M14).
- * The file is discarded, held back (kept until the primary knows whether the file was moved or deleted), or
- * quarantined (kept permanently, because it may have data that the primary never had). */
+/* Moves entries into and out of a replica's tree, and decides what happens to a replaced file (mirror rules
+ * M12 to M14). The file is discarded, held back (kept until the primary knows whether the file was moved or
+ * deleted), or quarantined (kept permanently, because it may have data that the primary never had). */
 #include "resource/mirror/apply/apply.h"
 
 #include "base/log.h"
@@ -86,7 +86,8 @@ void apply_quarantine_file(struct applier *c, enum work_dir part, const char *fi
          * record of that removal. */
         if (error == -ENOENT && faccessat(c->tree->work_fd[part], file, F_OK, AT_SYMLINK_NOFOLLOW) == -1)
                 return;
-        /* Fall back to the file's number as its name, because the content matters more than the name. */
+        /* The file cannot be quarantined under its original path. Use its numeric name from the work area
+         * instead, because the content matters more than the name. */
         if (error)
                 error = move_to_quarantine(c, part, file, file);
         if (error)
@@ -119,7 +120,7 @@ static bool matches_manifest_row(const struct manifest_row *r, const struct stat
 static bool has_writer(int at, const char *file)
 {
         int fd = openat(at, file, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
-        /* A file that cannot be opened counts as written. */
+        /* If the file cannot be opened, assume that it has a writer, unless it is a symbolic link. */
         bool written = fd == -1 ? errno != ELOOP : content_has_writer(fd);
 
         if (fd != -1)
@@ -127,8 +128,9 @@ static bool has_writer(int at, const char *file)
         return written;
 }
 
-/* Returns true if the primary has lost this content, or a newer content of the same path (M9). The old file
- * must then be kept. Content that the current primary has published itself never counts as lost. */
+/* Returns true if the primary has lost the version of the file that `old` describes, or a newer version of
+ * the same path (mirror rule M9). The replica must then keep its old file. A version that came from the
+ * current primary itself never counts as lost. */
 static bool is_missing_on_primary(struct applier *c, const char *path, const struct manifest_row *old)
 {
         uint8_t name[MIRROR_HASH_SIZE];
@@ -175,8 +177,8 @@ static int remove_file(struct applier *c, int fd, const char *name, const char *
                        const struct manifest_row *old, uint64_t told);
 
 /* Removes the directory `name` in `fd`, whose path in the tree was `path`. Each file in it is handled as if
- * it were deleted on its own. Returns false if entries remain, such as those that no primary has
- * published. */
+ * it were deleted on its own. Returns false if entries remain, such as local files that did not come from a
+ * primary. */
 static bool remove_recursively(struct applier *c, int fd, const char *name, const char *path, uint64_t told)
 {
         int own = openat(fd, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
@@ -199,9 +201,9 @@ static bool remove_recursively(struct applier *c, int fd, const char *name, cons
         return unlinkat(fd, name, AT_REMOVEDIR) == 0;
 }
 
-/* Returns true if the new content may be damage: the size and mtime are unchanged, but the mode or owner
- * differs. After chmod or chown, a primary without file events cannot tell damaged content from new
- * content. */
+/* Returns true if the new content might be the result of disk corruption on the primary: it differs although
+ * the size and mtime are unchanged, and the mode or owner has changed. After chmod or chown, a primary that
+ * gets no change notifications cannot tell corrupted content from a real write. */
 static bool may_be_damage(const struct item *old, const struct item *new)
 {
         return new &&new->type == ITEM_FILE && old->type == ITEM_FILE && old->size == new->size &&
@@ -209,8 +211,9 @@ static bool may_be_damage(const struct item *old, const struct item *new)
                (old->mode != new->mode || old->uid != new->uid || old->gid != new->gid);
 }
 
-/* Discards, holds back or quarantines the old entry part[WORK_DIR_SWAP]/`file`, whose path in the tree was
- * `path` (M13). `new` is the entry that replaced it, or NULL after a deletion. */
+/* Disposes of an entry that has been replaced or deleted: discards it, keeps it temporarily, or quarantines
+ * it (mirror rule M13). The entry was at `path`, and is now named `file` in WORK_DIR_SWAP. `new` is the entry
+ * that replaced it, or NULL after a deletion. */
 static void dispose_old_entry(struct applier *c, const char *file, uint64_t number, const char *path,
                               const struct manifest_row *old, const struct stat *before,
                               const struct item *new, uint64_t told)
@@ -246,7 +249,7 @@ static void dispose_old_entry(struct applier *c, const char *file, uint64_t numb
         case DISPOSAL_QUARANTINE: apply_quarantine_file(c, WORK_DIR_SWAP, file, path); return;
         case DISPOSAL_HOLD: break;
         }
-        assert(old); /* Only a file with a manifest row can be held back. */
+        assert(old); /* DISPOSAL_HOLD is chosen only for a file that has a manifest row. */
         struct held_file h = {.work_number = number, .release_version = told};
         text_copy(h.path, sizeof(h.path), path);
         memcpy(h.hash, old->item.hash, MIRROR_HASH_SIZE);
@@ -297,7 +300,9 @@ static bool has_local_only_entries(struct applier *c, const char *path)
         for (size_t i = 0; i < rows.count && fd >= 0 && !own; i++) {
                 const struct manifest_row *r = &rows.row[i];
                 if (r->item.type == ITEM_SKIPPED && r->item.size == ITEM_VM_IMAGE_MARKER)
-                        continue; /* A disk image is quarantined like any other file. */
+                        /* A virtual machine's disk image need not stay in place; it is quarantined like any
+                         * other file. */
+                        continue;
                 /* The row may describe an entry that exists only on the primary, so check the local tree. */
                 if (r->item.type == ITEM_SKIPPED)
                         own = fstatat(fd, r->name, &st, AT_SYMLINK_NOFOLLOW) == 0;
@@ -371,7 +376,8 @@ struct staging {
         int fd;
         char name[WORK_NAME_SIZE + 16];
         bool linked;
-        bool exchanged; /* `name` may refer to the application's file */
+        /* the new and old files have been exchanged, so the temporary `name` may now refer to the old file */
+        bool exchanged;
 };
 
 static bool link_other_name(void *user, const char *dir, const struct manifest_row *r)
@@ -419,8 +425,8 @@ static int exchange_cross_device(struct staging *s, uint64_t number, uint64_t to
         return error;
 }
 
-/* Places a new file that cannot be renamed into the directory `fd`, by first copying it there under a
- * temporary name. */
+/* Installs a new file that cannot be renamed into the directory `fd` (EXDEV), by first copying it there under
+ * a temporary name. */
 static int install_cross_device(struct applier *c, int fd, const struct queued_change *w, uint64_t number,
                                 int new, uint64_t told)
 {
@@ -440,7 +446,8 @@ static int install_cross_device(struct applier *c, int fd, const struct queued_c
                 error = c->expected || errno == EEXIST ? exchange_cross_device(&s, number, told) : -errno;
         bool unused = error && !s.exchanged;
         unlinkat(unused ? fd : at, unused ? s.name : file, kind);
-        /* Record the file at once, so that its other hard links in this round find it. */
+        /* Record the file in the manifest at once, so that its other hard links, which may be installed next,
+         * can find it. */
         if (!error && w->item.hard_link_id) {
                 struct installed_file placed = stat_installed_file(c, fd, w->name);
                 apply_record_entry(c, w, &placed);
@@ -448,7 +455,7 @@ static int install_cross_device(struct applier *c, int fd, const struct queued_c
         return error;
 }
 
-/* Atomically exchanges the new entry with the one that already has its name (M12). */
+/* Atomically exchanges the new entry with the one that already has its name (mirror rule M12). */
 static int exchange_entry(struct applier *c, int fd, const struct queued_change *w, uint64_t number, int new,
                           const struct manifest_row *old, uint64_t told)
 {
@@ -478,8 +485,9 @@ static int exchange_entry(struct applier *c, int fd, const struct queued_change 
         return error;
 }
 
-/* Returns -EBUSY if the database has a journal or WAL that no scan has seen. The next scan merges that log
- * into the old database or records it, and the new file must wait until then. */
+/* Returns -EBUSY if the SQLite database that is to be replaced has a journal or WAL that no scan has seen.
+ * The next scan merges that log into the old database or records it in the manifest, and the new file must
+ * wait until then. */
 static int check_unscanned_sqlite_log(struct applier *c, int fd, const struct queued_change *w, size_t suffix,
                                       const char *name)
 {
@@ -497,8 +505,9 @@ static int check_unscanned_sqlite_log(struct applier *c, int fd, const struct qu
         return -EBUSY;
 }
 
-/* Removes the SQLite sidecar files of the old database ahead of the other deletions (M15), because an old
- * journal or WAL would corrupt the new database. */
+/* Before an SQLite database is replaced, removes its -wal, -shm and -journal files if their deletion is
+ * queued. Deletions normally come last (mirror rule M15), but an old journal or WAL would corrupt the new
+ * database. */
 static int remove_sidecars(struct applier *c, int fd, const struct queued_change *w, uint64_t told)
 {
         struct queued_change sidecar = {.item.type = ITEM_DELETED};
@@ -546,7 +555,7 @@ int apply_install_entry(struct applier *c, const struct queued_change *w, uint64
         return error;
 }
 
-/* Moves a directory to part[WORK_DIR_SWAP]/`file`. */
+/* Moves a directory into the work area's WORK_DIR_SWAP, under the name `file`. */
 static int move_to_swap_dir(struct applier *c, int fd, const char *name, const char *file)
 {
         int at = c->tree->work_fd[WORK_DIR_SWAP];
@@ -556,7 +565,7 @@ static int move_to_swap_dir(struct applier *c, int fd, const char *name, const c
         return errno == EXDEV ? cross_device_move(fd, name, at, file) : -errno;
 }
 
-/* Removes a directory with its contents. Entries that no primary has published are quarantined. Returns
+/* Removes a directory with its contents. Entries that did not come from a primary are quarantined. Returns
  * -EBUSY if the directory contains local or excluded entries, which must stay in place. */
 static int remove_directory(struct applier *c, int fd, const struct queued_change *w, const char *path,
                             uint64_t told)

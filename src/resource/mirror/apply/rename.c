@@ -1,4 +1,4 @@
-/* Applies renames on a replica by linking the new name to the existing file (M26).
+/* Applies renames on a replica by linking the new name to the existing file (mirror rule M26).
  *
  * While both names exist, a write through one would change the other. A journal in the work area therefore
  * lists the pairs until the batch is complete. Each record consists of a type letter, the new name and the
@@ -17,10 +17,12 @@
 #include <string.h>
 #include <unistd.h>
 
-#define JOURNAL_NAME    ".moves" /* apply_recover_work_area() skips names that begin with a dot */
-#define RECORD_DELETED  'D'      /* the primary has deleted the old name */
-#define RECORD_REPLACED 'R'      /* the old name has different content on the primary */
-#define RECORD_HELD     'H'      /* the old name was already gone, and the file was held back */
+/* the journal of pending renames; the leading dot keeps apply_recover_work_area() from deleting it */
+#define JOURNAL_NAME    ".moves"
+#define RECORD_DELETED  'D' /* the primary has deleted the old name */
+#define RECORD_REPLACED 'R' /* the old name has different content on the primary */
+/* the old name was already gone, and the file was taken from the replaced files in WORK_DIR_HELD */
+#define RECORD_HELD 'H'
 
 static FILE *open_journal(const struct applier *c, int flags, const char *mode)
 {
@@ -122,7 +124,7 @@ static bool add_temporary_link(struct applier *c, const struct queued_change *w,
         char path[ITEM_PATH_SIZE];
 
         /* Do not reuse a file that must be quarantined when its old name goes away, because such a file must
-         * stay unchanged (M13). */
+         * stay unchanged (mirror rule M13). */
         if (!item_path_join(k->dir, k->name, path) || !apply_can_discard(c, path, r) ||
             !link_into_work_area(c, apply_open_if_unchanged(c, k->dir, r), r->item.size, number))
                 return false;
@@ -156,8 +158,8 @@ static void list_reusable(struct applier *c)
         c->renames.reusable_listed = true;
 }
 
-/* Sets the wanted attributes on the linked file. If the old name still exists, it shows the new attributes
- * too. */
+/* Sets the attributes from `w` on a staged hard link to a renamed file. If the file's old name still exists,
+ * it shows the new attributes too. */
 static bool set_staged_attributes(struct applier *c, const struct queued_change *w, uint64_t number)
 {
         char name[WORK_NAME_SIZE];
@@ -266,8 +268,8 @@ static bool is_in_tree(struct applier *c, uint64_t inode)
         return path[0] && stat_path(c, path, &st) == 0 && st.st_ino == inode;
 }
 
-/* Removes from WORK_DIR_HELD the held-back files that have been linked into the tree under a new name. These
- * files were renamed, and need not be kept separately (M14). */
+/* Removes from WORK_DIR_HELD the replaced files that have been linked into the tree under a new name. These
+ * files were renamed, and need not be kept separately (mirror rule M14). */
 static void release_renamed_files(struct applier *c)
 {
         int at = c->tree->work_fd[WORK_DIR_HELD], own = openat(at, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -284,7 +286,7 @@ static void release_renamed_files(struct applier *c)
                 close(own);
 }
 
-/* Updates the ctime in the file's row, because adding and removing links has changed it. */
+/* Updates the ctime in the file's manifest row, because adding and removing links has changed it. */
 static void refresh_row_ctime(struct applier *c, const char *path)
 {
         char dir[ITEM_PATH_SIZE];

@@ -4,9 +4,9 @@
 
 #include "resource/mirror/apply/in_place.h"
 
-/* How far the new file of an entry has been prepared. */
+/* How far a replica has got in preparing the new file for one change. */
 enum stage_state {
-        STAGE_NONE, /* not available at present */
+        STAGE_NONE, /* no new file has been prepared */
         /* the whole file has been requested */
         STAGE_REQUESTED,
         STAGE_TAIL_REQUESTED,  /* the appended part has been requested */
@@ -14,11 +14,11 @@ enum stage_state {
         STAGE_UPDATE_IN_PLACE, /* the file in the tree is to be changed in place */
         STAGE_READY,           /* complete in the work area */
         STAGE_SMALL_FILE,      /* being created by small_files.c */
-        STAGE_HARD_LINK,       /* a hard link to another file of this round */
-        STAGE_INSTALLED        /* placed in the tree */
+        STAGE_HARD_LINK,       /* to be created as a hard link to the entry with the index `link_source` */
+        STAGE_INSTALLED        /* moved into the mirrored directory */
 };
 
-/* One entry of a round. */
+/* One change from the primary, together with the replica's progress in applying it. */
 struct round_entry {
         struct queued_change change;
         uint64_t work_number;
@@ -40,11 +40,13 @@ struct apply_round {
         int error;
 };
 
-/* Fills the round with the next entries of `part` that the current batch has not yet attempted to apply. */
+/* Loads the next portion of the queued changes of the phase `part` into `r`. Changes that the current batch
+ * has already attempted are skipped. */
 void round_collect_entries(struct apply_round *r, enum batch_phase part);
-/* Returns true if the entry requires no change to the tree. */
+/* Returns true if the queued change `w` requires no modification of the mirrored directory. */
 bool round_entry_is_applied(struct applier *c, const struct queued_change *w);
-/* Records the result for an entry. `error` is 0 or a negative errno. */
+/* Records the result of applying the change `w`. `error` is 0 or a negative errno. A successful change leaves
+ * the queue; a failed one stays for the next batch. */
 void round_finish_entry(struct applier *c, const struct queued_change *w, int error);
 /* Applies all files and symbolic links of the batch. Returns 0, or a negative errno if the batch was
  * aborted. */

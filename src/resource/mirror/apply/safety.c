@@ -1,5 +1,5 @@
-/* Implements the rules for discarding replaced files (M13, M14) and for advancing a replica's position (M8,
- * M17). */
+/* Implements the rules for discarding replaced files (mirror rules M13, M14) and for advancing a replica's
+ * position (mirror rules M8, M17). */
 #include "resource/mirror/apply/safety.h"
 
 enum disposal apply_choose_disposal(const struct timelines *history, uint64_t line,

@@ -1,6 +1,7 @@
-/* Creates the small files whose content arrives inline on a replica. A helper thread writes the files and
- * starts their writeback, while the replica's thread receives further entries and puts finished files into
- * the tree. If the replica's thread would have to wait for a file, it creates another one in the meantime.
+/* Creates the small files on a replica whose content the primary sends together with the change. A helper
+ * thread writes the files and starts their writeback, while the replica's thread receives further entries and
+ * puts finished files into the tree. If the replica's thread would have to wait for a file, it creates
+ * another one in the meantime.
  *
  * The files are unnamed (O_TMPFILE) until they are put into the tree, because a name in the work area would
  * cost as much as the file itself. */
@@ -133,7 +134,7 @@ int small_files_take(struct small_files *s, struct small_file *f)
         if (s->helper_running)
                 pthread_cond_signal(&s->cond);
         pthread_mutex_unlock(&s->lock);
-        /* The data must be on disk before the file is visible (M12). */
+        /* The data must be on disk before the file is visible (mirror rule M12). */
         int error = fd < 0 ? fd : apply_sync_file(s->applier, fd);
         if (error && fd >= 0)
                 close(fd);

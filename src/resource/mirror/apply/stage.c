@@ -143,7 +143,8 @@ static int finish_partly_hashed_file(struct applier *c, int fd, const struct que
                 error = apply_hash_range(c, fd, hashed, w->item.size);
         hash_end(c->hash, hash);
         if (!error && memcmp(hash, w->item.hash, MIRROR_HASH_SIZE) != 0)
-                error = -ESTALE; /* The hash must match (M12). */
+                /* Accept the file only if it has the hash that the primary announced (mirror rule M12). */
+                error = -ESTALE;
         if (!error && w->item.size >= APPLY_LARGE_FILE_BYTES)
                 hash_save_state(c->hash, NULL);
         if (!error)
@@ -329,7 +330,7 @@ const void *apply_get_inline_content(const struct applier *c, const struct queue
         hash_begin(c->hash);
         hash_add(c->hash, bytes, w->item.size);
         hash_end(c->hash, hash);
-        /* The hash must match (M12). */
+        /* Accept the content only if it has the hash that the primary announced (mirror rule M12). */
         return memcmp(hash, w->item.hash, MIRROR_HASH_SIZE) == 0 ? bytes : NULL;
 }
 
@@ -398,7 +399,7 @@ int apply_stage_from_prefetch(struct applier *c, const struct queued_change *w, 
         return error == -ESTALE ? -ENOENT : error;
 }
 
-/* Opens the file that currently has the wanted name, as the base of a delta transfer. Returns -ENOENT if
+/* Opens the file that is currently at the path of `w`, as the base of a delta transfer. Returns -ENOENT if
  * there is no usable file. A file with less than a quarter of the new size is not worth the additional
  * requests. */
 static int open_delta_base(struct applier *c, const struct queued_change *w, uint64_t *ret_size)

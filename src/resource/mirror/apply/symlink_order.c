@@ -1,4 +1,5 @@
-/* Reorders the symbolic links in a replica's batch, so that each link follows its target (M15). */
+/* Reorders the symbolic links in a replica's batch, so that each link follows its target (mirror rule
+ * M15). */
 #include "resource/mirror/apply/symlink_order.h"
 
 #include "base/text.h"
@@ -9,7 +10,7 @@
 
 struct symlink_target {
         char *path;
-        int64_t max_order; /* the highest `order` of a wanted file at or below the path */
+        int64_t max_order; /* the highest sort key among the queued files at or below `path` */
 };
 
 struct queued_symlink {

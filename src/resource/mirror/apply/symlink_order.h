@@ -1,9 +1,9 @@
 /* Ensures that a replica creates a symbolic link after the files that it points to, even if those were
- * changed later (M15). */
+ * changed later (mirror rule M15). */
 #pragma once
 
 #include "resource/mirror/manifest/manifest.h"
 
-/* Reorders each wanted link to come after the wanted files at or below its target. `root` is the path of the
- * tree. Must be called in a transaction. */
+/* Reorders the queued changes so that each symbolic link comes after the files at or below its target. `root`
+ * is the path of the mirrored directory. Must be called in a manifest transaction. */
 void symlink_order_after_targets(struct manifest *m, const char *root);

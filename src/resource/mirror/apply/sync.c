@@ -1,5 +1,5 @@
-/* Ensures that a replica's data is on disk before a file becomes visible (M12) and before a position is
- * reported (M17).
+/* Ensures that a replica's data is on disk before a file becomes visible (mirror rule M12) and before a
+ * position is reported (mirror rule M17).
  *
  * If the file system orders its writes (fs/write_order.h), it suffices to flush each new file's data. That
  * avoids waiting for the journal, which other writers share. Elsewhere the whole file system is normally
@@ -16,12 +16,12 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-/* the longest time that applied changes wait for a later batch to sync them, before a background sync
- * starts */
+/* Applied changes are normally flushed to disk together with a later batch. If that has not happened after
+ * this time, a background flush starts. */
 #define SYNC_DELAY_MAX span_ms(500)
-#define SLOW_SYNC_THRESHOLD                                                                                  \
-        span_ms(60)                   /* a file system sync that takes longer indicates other heavy writers */
-#define SYNC_TIME_PER_FILE span_ms(2) /* estimated time to sync a single file */
+/* if flushing the file system takes longer than this, other programs are probably writing heavily */
+#define SLOW_SYNC_THRESHOLD span_ms(60)
+#define SYNC_TIME_PER_FILE  span_ms(2) /* estimated time to fsync a single file */
 
 static void commit_position(struct applier *c, const struct batch_position *r)
 {
@@ -52,8 +52,8 @@ int apply_sync_file(const struct applier *c, int fd)
         return (c->tree->has_ordered_writes ? sync_file_range(fd, 0, 0, data) : fsync(fd)) == -1 ? -errno : 0;
 }
 
-/* Syncs the new files individually. Writeback starts for all files before the function waits for any of
- * them. */
+/* Flushes the new files to disk individually. Writeback starts for all files before the function waits for
+ * any of them. */
 static int sync_each_file(const struct applier *c, const uint64_t *number, size_t count)
 {
         int fd[APPLY_SYNC_FILES_MAX], error = 0;

@@ -17,7 +17,8 @@
 #include <unistd.h>
 
 #define PROBLEM_CODE "mirror-attributes-not-replicated"
-/* maximum number of files to list in the backlog; with SELinux, every file has a label */
+/* The maximum number of files that `haven mirror list` shows for unreplicated security attributes. With
+ * SELinux, every file has such an attribute. */
 #define LISTED_MAX 1000
 
 static enum mirror_security security_mode;
@@ -78,7 +79,7 @@ void attributes_keep_published(const struct item *published, struct item *is)
 }
 
 /* Returns true if the `n` bytes of attribute names from listxattr() include a security attribute, and updates
- * the file's backlog entry. */
+ * the file's entry in `haven mirror list`. */
 static bool check_xattr_names(const char *names, ssize_t n, const char *dir, const char *name)
 {
         const char *found = NULL;

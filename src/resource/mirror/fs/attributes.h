@@ -5,7 +5,8 @@
 #include "config/resource/mirror.h"
 #include "resource/mirror/fs/tree.h"
 
-/* Sets the mode for the whole process. Must be called before the first scan. */
+/* Sets whether security.* attributes are replicated or only reported, for the whole process. Must be called
+ * before the first scan. */
 void attributes_set_mode(enum mirror_security mode);
 /* Returns true if `name` is a security attribute that can be replicated. */
 bool attributes_is_security(const char *name);
@@ -15,9 +16,9 @@ bool attributes_is_replicated(const char *name);
 
 /* Copies the item without its security attributes. Returns 0 or -ENOMEM. */
 int attributes_strip_security(const struct item *from, struct item *ret_item);
-/* Copies the extended attributes of the item `published` to the locally read item `is`, if the two differ
- * only in security attributes. A replica's kernel may label files by itself, and such a label must not look
- * like a local change. */
+/* Copies the extended attributes of `published`, the entry as the primary sent it, to the locally read entry
+ * `is`, if the two differ only in security attributes. A replica's kernel may label files by itself, and such
+ * a label must not look like a local change. */
 void attributes_keep_published(const struct item *published, struct item *is);
 
 /* Lists the entry `name` of the open directory `fd` in `haven mirror list` (backlog.h) if it has a security
@@ -26,13 +27,13 @@ void attributes_report_unreplicated(int fd, const char *dir, const char *name);
 /* Works like attributes_report_unreplicated() for an entry that is open as `file`. This avoids a path lookup
  * in /proc. */
 void attributes_report_unreplicated_fd(int file, const char *dir, const char *name);
-/* Rereads the extended attributes of a file that has not changed since it was published as `known`. The
- * setting security-attributes may have changed since then, and with it the set of attributes to replicate.
- * Returns true if that set differs from the one in `known`. `*ret_item` is then the updated item, which the
- * caller must release. */
+/* Rereads the extended attributes of a file that has not changed since it was announced to the replicas with
+ * the metadata `known`. The setting security-attributes may have changed since then, and with it the set of
+ * attributes to replicate. Returns true if that set differs from the one in `known`. `*ret_item` is then the
+ * updated item, which the caller must release. */
 bool attributes_recheck(int fd, const char *dir, const char *name, const struct item *known,
                         struct item *ret_item);
-/* Returns true if the backlog lists any entry with an attribute that is not replicated. */
+/* Returns true if any file is known to have an attribute that is not replicated. */
 bool attributes_has_unreplicated(void);
 /* Raises or clears the problem mirror-attributes-not-replicated. */
 void attributes_update_problem(bool is_primary);

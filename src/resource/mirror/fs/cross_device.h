@@ -11,5 +11,6 @@ int cross_device_copy_file(int from, int to_dir, const char *to);
 /* Works like cross_device_copy(), and then removes the original. Returns -ETXTBSY if a file is open for
  * writing or changed during the copy; that file stays in place. */
 int cross_device_move(int from_dir, const char *from, int to_dir, const char *to);
-/* Gives files that are created in `dir` the project ID that they would get in `like`. */
+/* Copies the quota project ID of the directory `like` to the directory `dir`, so that new files get the same
+ * ID in both. */
 void cross_device_copy_project_id(int like, int dir);

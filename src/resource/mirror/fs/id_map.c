@@ -19,10 +19,12 @@
 
 struct id_mapping {
         struct id_mapping *next;
-        struct identity primary;     /* the name is "" if the ID has none */
-        enum identity_result result; /* on a replica: the result of looking up that name */
+        /* the user or group ID and its name on the primary; the name is "" if the ID has none */
+        struct identity primary;
+        enum identity_result result; /* on a replica: the result of looking up `primary.name` locally */
         uint32_t local_id;
-        uint32_t number; /* position in the order of addition, starting at 1 */
+        /* how many mappings existed after this one was added, so the newest one holds the total count */
+        uint32_t number;
 };
 
 static int compare_by_id(const void *x, const void *y)
@@ -106,9 +108,9 @@ struct sender {
         struct channel *channel;
 };
 
-/* Sends the name of an ID if it differs from the name last sent. If the replica translates IDs, a new ID is
- * sent even if it has no name. The replica can then tell that ID from a local ID that results from a
- * translation. */
+/* Sends the name of a user or group ID to the replica, unless the same name was already sent. If the replica
+ * translates IDs, a new ID is sent even if it has no name. Such an ID is not translated, and the replica must
+ * notice if another ID is translated to the same number. */
 static void send_name(struct id_map *o, struct channel *w, struct id_mapping *owner, bool is_new)
 {
         struct identity now = {.is_group = owner->primary.is_group, .id = owner->primary.id};
@@ -123,8 +125,8 @@ static void send_name(struct id_map *o, struct channel *w, struct id_mapping *ow
         proto_send_owner_name(w, &now);
 }
 
-/* Returns true if the ID should be added to the table. Once the table has IDENTITY_CACHE_MAX IDs, an ID is
- * added only if it has a name and the replica translates IDs. */
+/* Returns true if the user or group ID should be added to the map `o`. Once the map has IDENTITY_CACHE_MAX
+ * IDs, an ID is added only if it has a name and the replica translates IDs. */
 static bool should_add_id(struct id_map *o, struct identity *i)
 {
         if (!o->first || o->first->number < IDENTITY_CACHE_MAX)
@@ -220,7 +222,9 @@ void id_map_receive_name(struct id_map *o, struct reader *r)
         resolve_local_id(o, owner);
         if (known || !o->loaded)
                 return;
-        /* A new ID arrives before the first file that uses it, so no existing file needs translating. */
+        /* Add the new mapping to both checksums, so that it does not trigger a request for the full file
+         * list. A new ID arrives before the first file that uses it, so no existing file needs a new
+         * owner. */
         o->requested_checksum ^= mapping_checksum(o, owner);
         o->applied_checksum ^= mapping_checksum(o, owner);
 }

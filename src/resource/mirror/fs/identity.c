@@ -13,9 +13,11 @@
 #include <string.h>
 #include <time.h>
 
-#define LOOKUP_TIMEOUT_S     2
-#define REFRESH_INTERVAL_S   10  /* minimum interval between two refreshes of the cache */
-#define REFRESH_PAUSE_FACTOR 100 /* additional interval, as a multiple of the time that a refresh took */
+#define LOOKUP_TIMEOUT_S   2
+#define REFRESH_INTERVAL_S 10 /* minimum interval between two refreshes of the cache */
+/* the pause between two refreshes of the cache is extended by this multiple of the time that the last refresh
+ * took */
+#define REFRESH_PAUSE_FACTOR 100
 #define BUFFER_MAX           (16 << 20)
 
 /* A cached lookup. Entries are never removed, and their key (`by_name` and the name or ID) never changes. */
@@ -160,8 +162,8 @@ static void *run_lookup_thread(void *user)
         return NULL;
 }
 
-/* Looks up an ID through the spare entry. The caller holds the lock, and the result is valid until the lock
- * is released. Returns NULL if there is no result yet. */
+/* Looks up an ID while the cache is full, using the single spare entry `cache.overflow`. The caller holds the
+ * lock, and the result is valid until the lock is released. Returns NULL if there is no result yet. */
 static const struct lookup *request_overflow_lookup(const struct lookup *key, const struct timespec *until)
 {
         bool asked = false;

@@ -8,8 +8,9 @@
 #include <stdint.h>
 
 #define IDENTITY_NAME_SIZE 256
-#define IDENTITY_CACHE_MAX                                                                                   \
-        65536 /* Maximum number of cached lookups; beyond it, IDs without a name are not cached. A limit is needed because any user can put arbitrary IDs into an ACL. */
+/* Maximum number of cached lookups; beyond it, IDs without a name are not cached. A limit is needed because
+ * any user can put arbitrary IDs into an ACL. */
+#define IDENTITY_CACHE_MAX 65536
 
 struct identity {
         bool is_group;
@@ -27,5 +28,5 @@ enum identity_result { IDENTITY_PENDING, IDENTITY_NOT_FOUND, IDENTITY_FOUND };
  * caches the result only if the ID has a name. */
 enum identity_result identity_find_name(struct identity *i, bool wait);
 enum identity_result identity_find_id(struct identity *i, bool wait);
-/* Returns a counter that increases whenever a result changes. */
+/* Returns a counter that increases whenever the result of a cached user or group lookup changes. */
 uint64_t identity_generation(void);

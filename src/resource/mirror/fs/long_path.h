@@ -8,6 +8,7 @@
 
 #define LONG_PATH_SIZE (2 * (size_t)ITEM_PATH_SIZE)
 
-/* Returns the length of the path. Returns 0 if the path is unknown, or exceeds the kernel's limit by more
- * than `levels` directories. */
+/* Writes the path of the open directory `fd` to `ret_path`, and returns its length. Returns 0 if the path
+ * cannot be determined, or if more than `levels` of its components lie beyond the kernel's path length
+ * limit. */
 size_t long_path_from_fd(int fd, size_t levels, char ret_path[static LONG_PATH_SIZE]);

@@ -18,9 +18,11 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
-#define PROBLEM_CODE        "mirror-program-read-only"
-#define SEARCH_INTERVAL_MS  5000
-#define INITIAL_DELAY_MS    200  /* delay after the promotion, which the search must not slow down */
+#define PROBLEM_CODE       "mirror-program-read-only"
+#define SEARCH_INTERVAL_MS 5000
+/* the search for read-only mounts starts this long after the node becomes the primary, so that it does not
+ * slow down the failover */
+#define INITIAL_DELAY_MS    200
 #define NAMESPACES_MAX      1024 /* maximum number of mount namespaces remembered as examined */
 #define DIRECTORY_DEPTH_MAX 256
 
@@ -69,8 +71,8 @@ static bool is_in_tree(const struct process_search *s, int pid, const char *poin
         return mount_path_is_within(path, s->path);
 }
 
-/* Returns true if the process has a copy of the read-only mount. With `elsewhere`, a mount at the mirrored
- * directory itself is ignored. */
+/* Returns true if the process has a copy of the read-only mount that protected the mirrored directory while
+ * this node was a replica. With `elsewhere`, a mount at the mirrored directory itself is ignored. */
 static bool has_copied_mount(struct process_search *s, int pid, bool elsewhere)
 {
         struct mount_table t;
@@ -92,10 +94,10 @@ static bool has_copied_mount(struct process_search *s, int pid, bool elsewhere)
         return s->cause[0];
 }
 
-/* Tries to restore the process's write access to the tree, and returns true if some of it stays read-only. A
- * process can be affected without having a copy of the read-only mount. For ReadWritePaths=, systemd creates
- * no mount where one exists already. When haven later removes its own mount there, ProtectSystem= makes the
- * path read-only. */
+/* Tries to restore the process's write access to the mirrored directory, and returns true if some of it stays
+ * read-only. A process can be affected even without a copy of haven's read-only mount. If that mount existed
+ * when the service started, systemd created no mount of its own for ReadWritePaths=. Once haven removes its
+ * mount, the path falls under ProtectSystem= and is read-only. */
 static bool stays_read_only(struct process_search *s, int pid)
 {
         struct unit_paths paths;

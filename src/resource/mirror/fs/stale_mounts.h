@@ -9,6 +9,7 @@
 
 #include <stdbool.h>
 
-/* Starts the search when it is due, and reports its result. To be called regularly by one thread. The search
- * runs in another thread, and is repeated only while it finds something. */
+/* On the primary, searches for programs that still see the mirrored directory as read-only, and reports them
+ * in `haven health`. Call this function regularly from one thread. The search runs in another thread, and is
+ * repeated until it finds no such program. */
 void stale_mounts_check(const char *path, bool is_primary);

@@ -1,4 +1,5 @@
-/* A mirrored directory tree on this machine: its root, which is opened once (M2), and its work area.
+/* A mirrored directory tree on this machine: its root, which is opened once (mirror rule M2), and its work
+ * area.
  *
  * All paths are resolved from the root with openat2(2), which follows no symbolic link and crosses no mount.
  * New, replaced and quarantined files are in the work area. The work area is on the same file system, so that
@@ -11,12 +12,17 @@
 #define TREE_WORK_AREA_NAME ".haven"
 #define TREE_ERROR_SIZE     512
 
-/* The subdirectories of the work area. */
+/* The subdirectories of the work area, the hidden directory .haven in which a mirror keeps temporary and
+ * quarantined files. */
 enum work_dir {
-        WORK_DIR_STAGING,    /* files being received; discarded after a crash */
-        WORK_DIR_SWAP,       /* files being exchanged; after a crash, each may be the old or the new one */
-        WORK_DIR_HELD,       /* files that are held back (M14) */
-        WORK_DIR_QUARANTINE, /* quarantined files (M13) */
+        WORK_DIR_STAGING, /* files being received; discarded after a crash */
+        WORK_DIR_SWAP,    /* files being exchanged; after a crash, each may be the old or the new one */
+        /* replaced files, kept until the primary knows whether they were renamed or deleted (mirror rule
+         * M14) */
+        WORK_DIR_HELD,
+        /* replaced files that are kept permanently, because they may hold data that the primary lacks (mirror
+         * rule M13) */
+        WORK_DIR_QUARANTINE,
         WORK_DIR_COUNT
 };
 extern const char *const tree_work_dir_names[WORK_DIR_COUNT];
@@ -26,8 +32,9 @@ struct mirror_tree {
         int root;
         dev_t device; /* the root's device number */
         int work_fd[WORK_DIR_COUNT];
-        bool is_mount;           /* the root is a mount point, or its path is a symbolic link */
-        bool work_area_inside;   /* the work area is inside the root */
+        bool is_mount; /* the root is a mount point, or its path is a symbolic link */
+        /* the work area (.haven) is inside the mirrored directory, instead of next to it */
+        bool work_area_inside;
         bool has_ordered_writes; /* the file system orders data writes before renames (write_order.h) */
         char work_path[ITEM_PATH_SIZE]; /* the work area's path, for messages */
 };
@@ -37,17 +44,17 @@ struct mirror_tree {
 /* Opens the tree and creates its work area. Returns 0, or a negative errno with a message in `why`. */
 int tree_open(const char *path, struct mirror_tree *ret_tree, char why[static TREE_ERROR_SIZE]);
 void tree_close(struct mirror_tree *t);
-/* Returns true if the tree's path still leads to the open root. That changes if the disk is unmounted, or
- * another disk is mounted over it. */
+/* Returns true if `t->path` still leads to the directory that is open as `t->root`. That changes if the disk
+ * is unmounted, or another disk is mounted over it. */
 bool tree_is_available(const struct mirror_tree *t);
-/* Returns true if the work area still exists. Operators sometimes remove it together with the quarantined
- * files. */
+/* Returns true if the work area (the directory .haven) still exists. Operators sometimes remove it together
+ * with the quarantined files. */
 bool tree_has_work_area(const struct mirror_tree *t);
-/* Recreates the work area under the same descriptors, which other threads may be using. Returns 0 or a
- * negative errno. */
+/* Recreates the directories of the work area (.haven) after they were removed. The descriptors in
+ * `t->work_fd` keep their numbers, because other threads may be using them. Returns 0 or a negative errno. */
 int tree_restore_work_area(const struct mirror_tree *t);
-/* Returns true if another directory of the same file system has been renamed to the tree's path. In that case
- * no disk is missing. */
+/* Returns true if the mirrored directory has been replaced by another directory of the same file system. This
+ * distinguishes a deliberate replacement from a disk that is no longer mounted. */
 bool tree_is_replaced(const struct mirror_tree *t);
 
 /* Opens a path below the root without following symbolic links or crossing mounts. Returns a descriptor or a
@@ -57,10 +64,11 @@ int tree_open_path(const struct mirror_tree *t, const char *path, int flags);
  * a negative errno. */
 int tree_open_directory(const struct mirror_tree *t, const char *dir);
 /* Works like fstatat() without following links, or like fstat() if `name` is "". Inode numbers repeat in each
- * btrfs subvolume, so `st_ino` is replaced by a number that identifies the file in the whole tree (M5). */
+ * btrfs subvolume, so `st_ino` is replaced by a number that identifies the file in the whole tree (mirror
+ * rule M5). */
 int tree_stat(const struct mirror_tree *t, int fd, const char *name, struct stat *ret_stat);
-/* Returns true if the path is at or below `.haven` or `lost+found` in the root. Such paths are neither
- * published nor accepted, even if this node's work area is outside the root. */
+/* Returns true if the path is at or below `.haven` or `lost+found` in the root. Such paths are neither sent
+ * to replicas nor accepted from a primary, even if this node's work area is outside the root. */
 bool tree_is_reserved_path(const char *dir, const char *name);
 
 /* Returns true if the tree is empty. Returns false if it cannot be read. */
@@ -68,8 +76,9 @@ bool tree_is_empty(const struct mirror_tree *t);
 /* Returns true if the entry is a mount point. */
 bool tree_is_mount(const struct mirror_tree *t, const char *dir, const char *name);
 
-/* The mark is an extended attribute of the root that identifies this node's copy of the mirror (M1).
- * tree_get_marker() yields "" if there is none. Both functions return 0 or a negative errno. */
+/* The marker is an extended attribute of the mirrored directory that identifies this node's copy of the
+ * mirror (mirror rule M1). tree_get_marker() yields "" if there is none. Both functions return 0 or a
+ * negative errno. */
 #define TREE_MARKER_SIZE 256
 int tree_get_marker(const struct mirror_tree *t, char mark[static TREE_MARKER_SIZE]);
 int tree_set_marker(const struct mirror_tree *t, const char *mark);
@@ -77,7 +86,8 @@ int tree_set_marker(const struct mirror_tree *t, const char *mark);
 /* An operator's command from `haven files`. TREE_COMMAND_NEW_DISK declares that the directory is on a new
  * disk, and TREE_COMMAND_AUTHORITATIVE that its files are authoritative. */
 enum tree_command { TREE_COMMAND_NONE, TREE_COMMAND_NEW_DISK, TREE_COMMAND_AUTHORITATIVE };
-/* Reads and removes the pending command. The argument is a path, because the tree may not be open. */
+/* Reads and removes the command that `haven files` has left in an extended attribute of the mirrored
+ * directory. The argument is a path, because the directory may not be open. */
 enum tree_command tree_consume_command(const char *path);
 
 /* Reads the replicated extended attributes into one buffer, for comparison and for tree_set_xattrs().
@@ -89,11 +99,12 @@ int tree_set_xattrs(int fd, const uint8_t *extra, size_t size);
 
 struct tree_xattr {
         const char *name;
-        size_t size; /* size of the value, which ends at the new offset */
+        /* size of the value; after tree_next_xattr(), the value is the `size` bytes before `*offset` */
+        size_t size;
 };
 /* Reads the attribute at `*offset` of a buffer from tree_get_xattrs(), and advances the offset. Returns false
  * if no complete attribute is left. */
 bool tree_next_xattr(const uint8_t *extra, size_t size, size_t *offset, struct tree_xattr *ret);
 
-/* Syncs the tree's whole file system. Returns 0 or a negative errno. */
+/* Flushes the whole file system of the mirrored directory to disk. Returns 0 or a negative errno. */
 int tree_sync(const struct mirror_tree *t);

@@ -1,5 +1,5 @@
-/* Recognizes the mirrored directory, and restores its mark and work area after another program has removed
- * them. */
+/* Recognizes the mirrored directory, and restores its identifying extended attribute and work area after
+ * another program has removed them. */
 #include "resource/mirror/fs/tree_metadata.h"
 
 #include "base/log.h"
@@ -11,8 +11,9 @@
 #include <sys/statvfs.h>
 
 #define IDENTITY_SIZE 96
-#define RECREATE_DELAY_MS                                                                                    \
-        300 /* Delay before the work area is recreated. A recursive removal that is still running would fail if the directories reappeared. */
+/* Delay before the work area is recreated. A recursive removal that is still running would fail if the
+ * directories reappeared. */
+#define RECREATE_DELAY_MS 300
 
 /* Formats the root's file system ID, inode and creation time. The result is "" if the file system does not
  * record creation times. */
@@ -39,7 +40,8 @@ static bool restore_marker(const struct tree_metadata *s, const struct mirror_tr
         return true;
 }
 
-/* A different mark is not replaced here, because the disk might be a clone of another node's disk. */
+/* Only a missing marker attribute is restored here. A marker with a different value is left alone, because
+ * the disk might be a clone of another node's disk. */
 bool tree_metadata_verify_identity(struct tree_metadata *s, const struct mirror_tree *t, struct manifest *m,
                                    const char *found, const char *known)
 {

@@ -71,8 +71,8 @@ static bool run_systemctl(char *const *argv, char ret_output[static PROPERTY_SIZ
         return !error && run.status == 0 && run.used < PROPERTY_SIZE - 1;
 }
 
-/* Reads a property of the unit. Returns false on failure, or if the value contains quoting and so cannot be
- * split at spaces. */
+/* Reads a property of the systemd unit. Returns false on failure, or if the value contains quoting and so
+ * cannot be split at spaces. */
 static bool read_property(const struct service *s, const char *name, char ret_value[static PROPERTY_SIZE])
 {
         char *argv[] = {"systemctl", "show", "--value", "-p", (char *)name, "--", s->result->unit, NULL};
@@ -87,8 +87,8 @@ static bool is_same_file(const char *a, const char *b)
         return stat(a, &x) == 0 && stat(b, &y) == 0 && x.st_dev == y.st_dev && x.st_ino == y.st_ino;
 }
 
-/* Returns true if the process shares the mount namespace of the unit's main process, which is the only one
- * that systemd changes. */
+/* Returns true if the process is in the mount namespace of its systemd unit's main process. `systemctl bind`
+ * affects only that namespace. */
 static bool is_in_main_namespace(const struct service *s)
 {
         char pid[PROPERTY_SIZE], own[64], of_main[64];
@@ -148,8 +148,8 @@ static void rebind_path(const struct service *s, const char *source, const char 
                 log_info("%s: restored the write access of %s to %s", s->tree, s->result->unit, target);
 }
 
-/* Restores write access to one declared path. `target` is where the service sees `path`, or NULL if that is
- * the same path. */
+/* Restores write access to one path from the service's ReadWritePaths= or BindPaths=. `target` is where the
+ * service sees `path`, or NULL if that is the same path. */
 static void restore_path(const struct service *s, const char *path, const char *target)
 {
         char source[PATH_MAX], seen[PATH_MAX];

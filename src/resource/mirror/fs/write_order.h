@@ -1,5 +1,5 @@
 /* Determines whether a file system preserves the order of data writes and renames across a power failure
- * (M12). */
+ * (mirror rule M12). */
 #pragma once
 
 #include <stdbool.h>

@@ -43,8 +43,9 @@ static int find_mounts(const char *tree, struct mount_stack *ret_mounts)
         return 0;
 }
 
-/* Labels the mount by inverting its nodiratime flag, which has no effect on a read-only mount. Copies of the
- * mount inherit the flag, which identifies them (stale_mounts.h). */
+/* Makes haven's read-only mount recognizable by inverting its nodiratime flag, which has no effect on a
+ * read-only mount. Copies of the mount in other namespaces inherit the flag, so stale_mounts.c can find them
+ * later. */
 static void label_mount(int mount)
 {
         struct mount_attr change = {0};
@@ -76,7 +77,8 @@ int write_protect_set(const struct mirror_tree *t, bool on)
 {
         struct mount_attr change = {.attr_set = on ? MOUNT_ATTR_RDONLY : 0,
                                     .attr_clr = on ? 0 : MOUNT_ATTR_RDONLY};
-        size_t own = t->is_mount ? 1 : 0; /* The tree may be a mount point itself. */
+        /* If the mirrored directory is a mount point itself, one of the mounts on it is not haven's. */
+        size_t own = t->is_mount ? 1 : 0;
         struct mount_stack is;
 
         /* The path leads elsewhere now, for example to another disk that an operator has mounted. */

@@ -13,8 +13,8 @@
 
 #define WRITER_TEXT_SIZE 256
 
-/* Turns the protection on or off. The call is idempotent. Returns 0, or a negative errno if the state could
- * not be changed. */
+/* Makes the mirrored directory read-only for other programs, or writable again. The call is idempotent.
+ * Returns 0, or a negative errno if the state could not be changed. */
 int write_protect_set(const struct mirror_tree *t, bool on);
 /* Finds a process that has a file in the tree open for writing, which a read-only mount does not prevent.
  * Returns true with a message in `text`, or false if there is no such process. */

@@ -17,7 +17,7 @@
 #define DIRECT_IO_ALIGNMENT 4096
 #define BUFFER_SIZE         (256 << 10)
 #define HOLE_STEP_BYTES     (256 << 20) /* maximum bytes of a hole to hash between two progress reports */
-#define OPEN_COST_BYTES     16384       /* cost of opening a file, expressed in bytes read */
+#define OPEN_COST_BYTES     16384 /* for the rate limit, opening a file counts as reading this many bytes */
 #define LINK_CACHE_SIZE     1024
 
 struct checker_link {
@@ -218,7 +218,8 @@ static enum checker_result verify_hash(struct checker *c, int fd, const struct m
                 return CHECKER_SKIPPED;
         d->mtime = item_timespec_ns(&st.st_mtim);
         d->kind = error ? DAMAGE_UNREADABLE : damage_classify(fd);
-        /* Damage does not change the mtime, so the manifest row may describe a different file. */
+        /* Disk corruption does not change the mtime. If the mtime differs, the manifest row may describe a
+         * different file, so corruption is not certain. */
         if (d->kind == DAMAGE_CORRUPT && d->mtime != r->item.mtime)
                 d->kind = DAMAGE_AMBIGUOUS;
         return CHECKER_MISMATCH;
@@ -231,8 +232,9 @@ static void record_damage(const struct checker *c, struct damaged_file *d)
 
         if (damage_get(d->inode, &known) && memcmp(known.found, d->found, MIRROR_HASH_SIZE) == 0 &&
             memcmp(known.recorded, d->recorded, MIRROR_HASH_SIZE) == 0) {
-                /* This mismatch is already listed, so keep its classification. Otherwise a change by a writer
-                 * would be reclassified as damage once the writer has closed the file. */
+                /* This mismatch is already in the list of damaged files, so keep its kind. If a process had
+                 * the file open for writing, the kind is DAMAGE_AMBIGUOUS, and it must not turn into
+                 * DAMAGE_CORRUPT just because that process has closed the file. */
                 d->kind = known.kind;
                 d->automatic |= known.automatic;
                 text_copy(d->failure, sizeof(d->failure), known.failure);

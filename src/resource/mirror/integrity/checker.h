@@ -1,4 +1,4 @@
-/* Reads files from the disk and compares them with the checksums in the manifest (M27).
+/* Reads files from the disk and compares them with the checksums in the manifest (mirror rule M27).
  *
  * A checker has its own descriptors, manifest connection and hash state. It can therefore run in any thread,
  * concurrently with the primary's or replica's thread. */
@@ -39,7 +39,7 @@ void checker_close(struct checker *c);
 /* Reports progress to the callback. Returns false if the work has been stopped. */
 bool checker_report_progress(struct checker *c, uint64_t bytes);
 
-/* A position in the manifest's sort order. */
+/* The path of a file, used as the current position when iterating over the manifest in sorted order. */
 struct checker_cursor {
         char dir[ITEM_PATH_SIZE], name[ITEM_NAME_SIZE];
 };
@@ -54,7 +54,7 @@ int checker_find_file(struct checker *c, const char *path, struct checker_cursor
 enum checker_result checker_verify_file(struct checker *c, const char *dir, const struct manifest_row *r,
                                         struct damaged_file *ret_damage);
 /* Opens the file for reading. Returns -1 if that fails or the file's inode, ctime or size differs from the
- * row. */
+ * manifest row `r`. */
 int checker_open_file(const struct mirror_tree *t, const char *dir, const struct manifest_row *r);
 /* Hashes the first `size` bytes of the file, bypassing the page cache. Returns 0 or a negative errno. */
 int checker_hash_file(struct checker *c, int fd, uint64_t size, uint8_t ret_hash[static MIRROR_HASH_SIZE]);

@@ -25,8 +25,8 @@
 static const char *const damage_type_names[DAMAGE_TYPE_COUNT] = {"damaged", "unreadable", "unrecorded",
                                                                  "ambiguous"};
 
-/* The list, sorted by inode. Each entry is a `struct damaged_file` that is truncated after the null byte of
- * its path. */
+/* The list of damaged files, sorted by inode. Each entry is a `struct damaged_file` that is truncated after
+ * the null byte of its path. */
 static struct {
         pthread_mutex_t lock;
         _Atomic size_t count;

@@ -1,5 +1,5 @@
 /* Distinguishes damage from changes during a scan, and protects the replicas' intact versions of damaged
- * files (M27). */
+ * files (mirror rule M27). */
 #include "resource/mirror/integrity/damage_filter.h"
 
 #include "base/log.h"
@@ -12,11 +12,12 @@
 #include <string.h>
 #include <unistd.h>
 
-/* Writes up to this many ms before the start of the scanned period also count, because a scan follows its
- * file event with a delay. */
+/* A changed file counts as damaged only if no write event was seen in the period that the scan covers. That
+ * period is extended backward by this many ms, because a scan runs some time after the event that triggers
+ * it. */
 #define EVENT_MARGIN_MS 500
-#define HARD_LINK_MARGIN_MS                                                                                  \
-        60000 /* replaces EVENT_MARGIN_MS for hard-linked files, whose other names are scanned later */
+/* replaces EVENT_MARGIN_MS for hard-linked files, whose other names are scanned later */
+#define HARD_LINK_MARGIN_MS 60000
 
 struct previous_content {
         const struct item *current;
@@ -105,8 +106,9 @@ void damage_filter_check_content(struct scan *l, int fd, const char *dir, const 
         if ((!known && (!at_rest || !find_new_damage(l, fd, name, st, is, &d))) ||
             !item_path_join(dir, name, d.path))
                 return;
-        /* It was unclear whether the file or the manifest is right. A new mtime, as `touch` sets it, confirms
-         * the file's content, which is then published automatically. */
+        /* So far it was unclear whether the file or its recorded checksum is right. An operator confirms the
+         * file by changing its mtime, for example with `touch`. Its content is then sent to the replicas
+         * automatically. */
         if (l->timeline && d.kind == DAMAGE_AMBIGUOUS && d.mtime != is->mtime) {
                 d.kind = DAMAGE_UNRECORDED;
                 d.automatic = true;
@@ -162,15 +164,16 @@ static bool mark_name_missing(void *user, const char *dir, const struct manifest
         p->found = true;
         memcpy(intact.hash, r->item.hash, MIRROR_HASH_SIZE);
         manifest_content_add(p->scan->manifest, CONTENT_MISSING, &intact);
-        /* Replicas keep versions that are older than this stamp, so add 1 to include the intact version. */
+        /* Replicas keep only versions that are older than the one recorded as lost. Add 1, so that they keep
+         * the intact version too. */
         next.stamp.version++;
         name_history_mark_missing(p->scan, dir, &next);
         return true;
 }
 
 /* Checks whether the new item `is` replaces the recorded content of a damaged file with this inode. `is` is
- * NULL for a deletion. If so, lists the recorded content as missing on this node, so that the replicas keep
- * it (M9), and returns true. */
+ * NULL for a deletion. If so, records the intact version as lost on this node, so that the replicas keep
+ * their copies (mirror rule M9), and returns true. */
 static bool preserve_intact_version(struct scan *l, uint64_t inode, const struct item *is)
 {
         struct preserve_context p = {.scan = l};
@@ -205,7 +208,7 @@ bool damage_filter_must_withhold(struct scan *l, const struct manifest_row *old,
 
 struct removal_check {
         char path[ITEM_PATH_SIZE]; /* the file or directory that is gone */
-        bool affected;             /* the damaged file had that path, or a path below it */
+        bool affected;             /* the damaged file was at or below `path` */
         bool present;              /* the damaged file still has another name */
 };
 

@@ -1,4 +1,4 @@
-/* Prevents a scan from publishing damage as a change (M27).
+/* Prevents a scan from mistaking disk corruption for a change that must be replicated (mirror rule M27).
  *
  * After chmod or a rename, a scan reads the file again. If the file is damaged, its content would then look
  * like a new version. */
@@ -15,13 +15,14 @@ void damage_filter_check_content(struct scan *l, int fd, const char *dir, const 
  * describes the file with its recorded checksum. */
 bool damage_filter_check_unreadable(int fd, const char *dir, const char *name, const struct stat *st,
                                     struct item *is);
-/* Returns true if the scanned item `is` is a change to a damaged file, and must not be published before the
- * next timeline begins. The new content may include the damage, so the replicas must quarantine their intact
- * versions. They learn which versions to keep only when a timeline begins (M9). `old` is the name's row, or
- * NULL. */
+/* Returns true if the scanned item `is` is a change to a damaged file, and must not be sent to the replicas
+ * until the primary has begun a new timeline. The new content may include the damage, so the replicas must
+ * quarantine their intact versions. Replicas learn which versions to keep only when a timeline begins (mirror
+ * rule M9). `old` is the file's manifest row, or NULL. */
 bool damage_filter_must_withhold(struct scan *l, const struct manifest_row *old, const struct stat *st,
                                  const struct item *is);
-/* Handles the disappearance of the name `r`. If it was the last known name of a damaged file, the file may
- * have been renamed and changed, and the scan may not have read it yet. The deletion is then withheld until
- * the next timeline, by setting `l->needs_timeline`. */
+/* Called when a scan finds that the entry `r` has disappeared. If that was the last known name of a damaged
+ * file, the file may have been renamed and changed without the scan having read it yet. The replicas must
+ * then keep their intact versions. The function therefore sets `l->needs_timeline`, which delays the deletion
+ * until a new timeline begins. */
 void damage_filter_check_deletion(struct scan *l, const char *dir, const struct manifest_row *r);

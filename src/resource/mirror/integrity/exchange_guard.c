@@ -1,4 +1,4 @@
-/* Undoes a repair's file exchange if an application has changed the old file (M27). */
+/* Undoes a repair's file exchange if an application has changed the old file (mirror rule M27). */
 #include "resource/mirror/integrity/exchange_guard.h"
 
 #include "resource/mirror/scan/content.h"
@@ -7,8 +7,9 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-/* Compares the file with `c->expected`, except for the ctime, which the exchange has changed. The check for
- * writers comes first, so that a writer that finishes in between shows in the mtime. */
+/* Returns true if the file that a repair has just replaced still matches `c->expected`. The ctime is ignored,
+ * because the rename has changed it. The function checks for writers before it reads the mtime, so that a
+ * writer that finishes between the two checks is still detected. */
 static bool is_file_unchanged(const struct applier *c, int at, const char *name)
 {
         const struct stat *expected = c->expected;

@@ -1,4 +1,5 @@
-/* Prevents a repair on the primary from replacing a file that an application has begun to change (M27).
+/* Prevents a repair on the primary from replacing a file that an application has begun to change (mirror rule
+ * M27).
  *
  * No system call replaces a file only if it is unchanged. The old file is therefore examined after the
  * exchange, when no application can open it any more, and the exchange is undone if necessary. */

@@ -1,4 +1,5 @@
-/* Decides how each damaged file is repaired, and passes the repairs to the role's thread in batches (M27). */
+/* Decides how each damaged file is repaired, and passes the repairs to the primary or replica thread in
+ * batches (mirror rule M27). */
 #include "resource/mirror/integrity/repair.h"
 
 #include "base/log.h"
@@ -10,12 +11,16 @@
 #include <string.h>
 #include <unistd.h>
 
-#define BATCH_FILES_MAX       64
-#define BATCH_BYTES_MAX       (64 << 20)
-#define POLL_US               20000
-#define SUBMIT_TIMEOUT_MS     30000  /* ms that a batch waits for the role's thread */
-#define REPUBLISH_INTERVAL_MS 300000 /* minimum ms between two automatic repairs that need a new timeline */
-#define IN_FLIGHT_WAIT_MS     5000   /* ms that a comparison waits for files that are being transferred */
+#define BATCH_FILES_MAX 64
+#define BATCH_BYTES_MAX (64 << 20)
+#define POLL_US         20000
+/* ms that a batch of repairs may wait until the primary or replica thread takes it */
+#define SUBMIT_TIMEOUT_MS 30000
+/* minimum ms between two automatic repairs that resend files to the replicas, because each such repair begins
+ * a new timeline */
+#define REPUBLISH_INTERVAL_MS 300000
+/* ms that a full comparison with the primary waits for files in transfer before it counts them as missing */
+#define IN_FLIGHT_WAIT_MS 5000
 
 enum repair_action { ACTION_NONE, ACTION_RESTORE, ACTION_PUBLISH };
 
@@ -30,10 +35,12 @@ struct repair_batch {
 static struct {
         pthread_mutex_t submitter; /* ensures that only one thread repairs at a time */
         _Atomic int64_t publish_at;
-        _Atomic(struct repair_batch *) batch; /* the submitted batch, until the role's thread takes it */
+        /* the submitted repairs, until the primary or replica thread takes them */
+        _Atomic(struct repair_batch *) batch;
         atomic_bool done;
-        /* the ticket of the last requested and of the last completed comparison, and the number of entries
-         * that the latter could not bring up to date */
+        /* `requested` and `compared` are the ticket numbers of the last requested and the last completed full
+         * comparison (repair_request_comparison()). `missing` counts the entries that the completed one could
+         * not bring up to date. */
         _Atomic uint64_t requested, compared, missing;
 } repair_state = {.submitter = PTHREAD_MUTEX_INITIALIZER};
 
@@ -57,7 +64,8 @@ static bool withdraw_batch(struct repair_batch *b)
         return atomic_compare_exchange_strong(&repair_state.batch, &b, NULL);
 }
 
-/* Submits the batch and waits until it is done. Returns false if the role's thread did not take it. */
+/* Passes a batch of repairs to the primary or replica thread, and waits until it is done. Returns false if
+ * that thread did not take the batch. */
 static bool submit_batch(struct checker *c, struct repair_batch *b)
 {
         int64_t deadline = mirror_now_ms() + SUBMIT_TIMEOUT_MS;
@@ -82,8 +90,8 @@ static bool submit_batch(struct checker *c, struct repair_batch *b)
 }
 
 /* Submits the damaged files below `path` that need the action `b->action`. Files to be restored are submitted
- * in several batches. Files to be republished form a single batch, because each such batch begins a new
- * timeline, which is expensive. */
+ * in several batches. Files to be resent to the replicas form a single batch, because each such batch begins
+ * a new timeline, which is expensive. */
 static void submit_repairs(struct checker *c, struct repair_batch *b, const struct request_node_state *node,
                            const char *path, bool requested)
 {
@@ -152,8 +160,8 @@ bool repair_is_comparison_done(uint64_t ticket, uint64_t *ret_missing)
 
 /* --- In the role's thread --- */
 
-/* Takes the submitted batch, if any. A batch that was prepared for another role is marked as done without any
- * work. */
+/* Takes the batch of repairs that another thread has submitted, or returns NULL. If the node has changed
+ * between primary and replica since the batch was prepared, the batch is marked as done without any work. */
 static const struct repair_batch *take_batch(enum mirror_goal role)
 {
         const struct repair_batch *b = atomic_exchange(&repair_state.batch, NULL);
@@ -200,8 +208,9 @@ static void restore_on_primary(struct mirror_primary *l, const struct repair_bat
         l->quarantined_count += c.quarantined_count;
 }
 
-/* Republishes the batch's files in a new timeline, because replicas learn which versions to keep only when a
- * timeline begins (M9). */
+/* Arranges for the batch's files, whose recorded checksums are wrong, to be sent to the replicas again. This
+ * needs a new timeline, because replicas learn which old versions to keep only when a timeline begins (mirror
+ * rule M9). */
 static void republish_batch(struct mirror_primary *l, const struct repair_batch *b)
 {
         struct mirror *m = l->mirror;
@@ -243,8 +252,9 @@ void repair_on_primary(struct mirror_primary *l)
         repair_state.done = true;
 }
 
-/* Fetches the recorded content from the primary. This uses the replication connection, because receivers and
- * primaries of earlier releases support no requests (request/request.h). */
+/* Fetches the intact content of a damaged file from the primary. The function uses the replication connection
+ * instead of a separate request connection (request/request.h). Request connections are not available to
+ * replicas outside the cluster, or with a primary of an earlier release. */
 static int receive_content(struct mirror_replica *f, const struct damaged_file *d, int fd)
 {
         struct queued_change w = {.item = {.type = ITEM_FILE, .size = d->size}};

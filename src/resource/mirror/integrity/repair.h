@@ -1,8 +1,8 @@
-/* Repairs the damaged files that damage.h lists (M27). A repair never destroys content: the replaced version
- * is quarantined.
+/* Repairs the damaged files that damage.h lists (mirror rule M27). A repair never destroys content: the
+ * replaced version is quarantined.
  *
- * Only the role's thread may change the tree and the manifest. Other threads therefore submit work, which the
- * role's thread carries out between two rounds of replication. */
+ * Only the role's thread, which runs the primary or replica role, may change the tree and the manifest. Other
+ * threads therefore submit work, which the role's thread carries out between two batches of changes. */
 #pragma once
 
 #include "resource/mirror/integrity/checker.h"
@@ -12,30 +12,32 @@
 
 /* --- repair.c: for any thread except the role's thread --- */
 
-/* Tries to repair the listed files below `path`, and waits for the result. A repaired file is removed from
- * the list. Unless `requested` is set, only the entries marked as automatic are tried. */
+/* Tries to repair the files in the list of damaged files that are below `path`, and waits for the result. A
+ * repaired file is removed from the list. Unless `requested` is set, only the entries marked as automatic are
+ * tried. */
 void repair_files(struct checker *c, const char *path, bool requested);
 /* Requests a full scan of the tree and, on a replica, a comparison of all entries with the primary's. Returns
  * a ticket number for repair_is_comparison_done(). */
 uint64_t repair_request_comparison(void);
-/* Returns true if the comparison with this ticket has ended. `*ret_missing` is the number of entries that the
- * replica could not bring up to date. */
+/* Returns true if the comparison that repair_request_comparison() requested under this ticket has ended.
+ * `*ret_missing` is the number of entries that the replica could not bring up to date. */
 bool repair_is_comparison_done(uint64_t ticket, uint64_t *ret_missing);
 
 /* --- repair.c: for the role's thread --- */
 
-/* Carries out the submitted work on the primary. This may end the timeline, in which case `l->serving`
- * becomes false. */
+/* Carries out the repairs and scans that other threads have requested, on the primary. A repair may require a
+ * new timeline, in which case `l->serving` becomes false. */
 void repair_on_primary(struct mirror_primary *l);
-/* Carries out the submitted work on a replica. No reply from the primary may be outstanding. Returns 0 or
- * -ENOTCONN. */
+/* Carries out the repairs and comparisons that other threads have requested, on a replica. No reply from the
+ * primary may be outstanding. Returns 0 or -ENOTCONN. */
 int repair_on_replica(struct mirror_replica *f);
 
 /* --- repair_install.c --- */
 
-/* Create or open the replacement for a damaged file in the work area. The replacement needs a name, because a
- * descriptor from a checker's mount cannot be linked into the mount of the role's thread. Both functions
- * return a descriptor or a negative errno. */
+/* These functions create or open the file in the staging directory that will replace a damaged file. They
+ * return a descriptor or a negative errno. The file cannot be unnamed (O_TMPFILE), because the thread that
+ * fetches it and the thread that installs it use different mounts, and a descriptor cannot be linked across
+ * mounts. */
 int repair_create_replacement(const struct mirror_tree *t, const struct damaged_file *d);
 int repair_open_replacement(const struct mirror_tree *t, const struct damaged_file *d);
 void repair_drop_replacement(const struct mirror_tree *t, uint64_t inode);
@@ -44,14 +46,15 @@ void repair_drop_replacement(const struct mirror_tree *t, uint64_t inode);
  * success, or the reason for the failure. */
 const char *repair_install_replacement(struct applier *c, const struct damaged_file *d, int fd,
                                        struct path_set *rescan);
-/* Makes the next timeline publish the file's current content, and the replicas quarantine their versions.
- * Must be called in a transaction. */
+/* Handles a file that is intact although it differs from its recorded checksum. When the primary begins its
+ * next timeline, it sends the file's current content, and the replicas quarantine their versions. Must be
+ * called in a manifest transaction. */
 void repair_republish(struct scan *l, const struct damaged_file *d);
 
 /* --- repair_fetch.c --- */
 
-/* Fetches the replacement from a node at one of the space-separated addresses. On failure, returns false with
- * the reason in `why`. */
+/* Fetches an intact copy of the damaged file from a node at one of the space-separated addresses. On failure,
+ * returns false with the reason in `why`. */
 bool repair_fetch_replacement(struct checker *c, const char *addresses, const struct damaged_file *d,
                               char why[static DAMAGE_REASON_SIZE]);
 /* Handles the request `content`, which repair_fetch_replacement() sends. */

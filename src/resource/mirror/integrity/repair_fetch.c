@@ -13,11 +13,12 @@
 #include <string.h>
 #include <unistd.h>
 
-#define SEND_BLOCK_SIZE       32768
-#define BASE64_VARIANT        sodium_base64_VARIANT_ORIGINAL
-#define CANDIDATES_MAX        8
-#define KEEPALIVE_INTERVAL_MS 2000  /* ms between keepalive rows */
-#define RECEIVE_TIMEOUT_MS    30000 /* timeout for the next row, in ms */
+#define SEND_BLOCK_SIZE 32768
+#define BASE64_VARIANT  sodium_base64_VARIANT_ORIGINAL
+#define CANDIDATES_MAX  8
+/* ms between the empty replies that keep a repair request's connection alive */
+#define KEEPALIVE_INTERVAL_MS 2000
+#define RECEIVE_TIMEOUT_MS    30000 /* how long to wait for the next part of the replica's reply, in ms */
 #define POLL_MS               200
 
 /* --- On the replica --- */

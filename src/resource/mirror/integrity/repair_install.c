@@ -1,4 +1,4 @@
-/* Applies a repair to the tree and to the manifest, in the role's thread (M27). */
+/* Applies a repair to the tree and to the manifest, in the primary or replica thread (mirror rule M27). */
 #include "resource/mirror/integrity/repair.h"
 
 #include "base/text.h"
@@ -114,8 +114,9 @@ static int replace_name(struct applier *c, const char *dir, const struct manifes
         return error;
 }
 
-/* Sets the replacement's attributes, syncs it, and then checks the old file. The check comes last, so that an
- * exchange rarely has to be undone. */
+/* Sets the attributes of the file that will replace a damaged one, flushes it to disk, and checks that the
+ * damaged file can still be replaced. The check comes last, so that the file rarely changes between the check
+ * and the exchange, which would then have to be undone. */
 static const char *prepare_replacement(const struct applier *c, const char *dir, const struct manifest_row *r,
                                        int fd, size_t names, bool primary, struct stat *ret_old)
 {
@@ -126,8 +127,9 @@ static const char *prepare_replacement(const struct applier *c, const char *dir,
         return error ? strerror(-error) : check_replaceable(c, dir, r, names, primary, ret_old);
 }
 
-/* Records the replacement's inode and ctime, which every link and unlink has changed. On the primary, an
- * application may already have written to the file, so the ctime is cleared and the next scan reads it. */
+/* Records the inode and the final ctime of a repaired file in the manifest; each link and unlink during the
+ * repair has changed the ctime. On the primary, an application may already have written to the file, so the
+ * ctime is cleared and the next scan reads it. */
 static void record_replacement(struct applier *c, const char *dir, const char *name, bool primary)
 {
         int parent = tree_open_directory(c->tree, dir);
@@ -140,9 +142,9 @@ static void record_replacement(struct applier *c, const char *dir, const char *n
                 close(parent);
 }
 
-/* Replaces each name of the damaged file. The ctime in its rows is cleared first, which makes the old file
- * unknown to the manifest. The old file is therefore quarantined (M13), and is not mistaken for a hard link
- * to the new one. */
+/* Replaces each hard link of the damaged file with the intact file `fd`. The ctime in the manifest rows is
+ * cleared first, so that the damaged file no longer matches them. It is therefore quarantined (mirror rule
+ * M13), and is not mistaken for a hard link to the new file. */
 static int replace_names(struct applier *c, const struct damaged_file *d, const struct path_set *names,
                          int fd, struct path_set *rescan)
 {
@@ -178,9 +180,9 @@ static int replace_names(struct applier *c, const struct damaged_file *d, const 
         return error;
 }
 
-/* Returns true if all names still refer to the recorded inode. Checking the file's ctime is not enough: a
- * directory above one of the names may have been replaced since the last scan, which does not change the
- * file. */
+/* Returns true if all names of the damaged file still refer to the inode in the manifest. Checking the file's
+ * ctime is not enough: a directory above one of the names may have been replaced since the last scan, which
+ * does not change the file. */
 static bool has_all_names(const struct applier *c, const struct path_set *names)
 {
         bool has = true;
@@ -236,8 +238,8 @@ void repair_republish(struct scan *l, const struct damaged_file *d)
                 if (!manifest_get(l->manifest, names.dir[i], path_set_entry_name(names.dir[i]), &r))
                         continue;
                 manifest_update_inode(l->manifest, names.dir[i], r.name, r.inode, 0);
-                /* Replicas keep versions that are older than this stamp, so add 1 to include the published
-                 * version. */
+                /* Replicas keep only versions that are older than the one recorded as lost. Add 1, so that
+                 * they also keep the version that they have now. */
                 r.stamp.version++;
                 name_history_mark_missing(l, names.dir[i], &r);
                 manifest_row_destroy(&r);

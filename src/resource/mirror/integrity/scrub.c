@@ -12,8 +12,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#define FIRST_PASS_DELAY_S  600  /* maximum delay of the first pass after the first start */
-#define SAVE_INTERVAL_MS    5000 /* this and the following four intervals are in ms */
+/* maximum delay, in seconds, between the creation of a mirror and the first verification of all its files */
+#define FIRST_PASS_DELAY_S  600
+#define SAVE_INTERVAL_MS    5000 /* ms between two saves of the verification's progress */
 #define PROBE_INTERVAL_MS   500
 #define RECHECK_INTERVAL_MS 5000
 #define RETRY_MIN_MS        5000
@@ -137,7 +138,8 @@ bool scrub_is_due(const struct scrub_progress *p, int64_t interval_s, int64_t no
         return p->running || now >= since + wait || now < since - wait;
 }
 
-/* Runs or resumes a pass. The stored cursor is never ahead of the files that have been checked. */
+/* Runs or resumes the verification of all files. The saved cursor advances only after a file has been
+ * checked, so a restart skips no file. */
 static void run_pass(struct checker *c, struct scrub_progress *p)
 {
         int64_t saved_ms = mirror_now_ms();
@@ -205,9 +207,10 @@ int64_t scrub_last_completion_time(void)
 
 void scrub_record_fetch(const char *dir, const char *name, uint64_t size)
 {
+        /* thread-local, so that fetches are counted per replica: each replica is served by its own thread */
         static _Thread_local struct {
                 uint32_t id, count;
-        } fetches[FETCH_COUNTER_SLOTS]; /* per replica, because each is served by its own thread */
+        } fetches[FETCH_COUNTER_SLOTS];
         uint32_t id = text_hash(dir) * 31 + text_hash(name) + (uint32_t)size;
         size_t i = id % FETCH_COUNTER_SLOTS;
 
@@ -302,15 +305,17 @@ void scrub_recheck_damaged_files(struct checker *c)
                         continue;
                 if (!s.same_checksum && !incomplete)
                         damage_remove(d.inode);
-                /* Check the file again even if its checksum is new, because an append in place keeps the
-                 * damage. */
+                /* Verify the file again even if the manifest now has a different checksum for it. The file
+                 * may only have been appended to, which leaves the damaged part in place. */
                 if (s.found)
                         check_path(c, s.path, !s.same_checksum && d.automatic);
         }
 }
 
 struct auto_repair_state {
-        uint64_t reported, saved, attempted; /* values of damage_generation() */
+        /* the value of damage_generation() when the damaged files were last reported, saved to disk, and
+         * submitted for repair */
+        uint64_t reported, saved, attempted;
         int64_t review_at, repair_at, retry_ms;
 };
 

@@ -1,5 +1,5 @@
 /* Remembers when the kernel last reported a write to a file, so that a scan can prove that a file was not
- * written (M27).
+ * written (mirror rule M27).
  *
  * Files share slots, so the table may report a write that never happened, but it never misses one that the
  * kernel has reported. */

@@ -1,5 +1,5 @@
-/* The manifest's queries for the wanted entries: the changes that a replica has received but not yet
- * applied. */
+/* The manifest's SQL queries for the change queue, which holds the changes that a replica has received but
+ * not yet applied. */
 #include "resource/mirror/manifest/manifest_internal.h"
 
 #define COLUMN_AFTER_ITEM (2 + ITEM_COLUMNS_COUNT)

@@ -6,15 +6,18 @@
 #include <string.h>
 #include <xxhash.h>
 
-#define SAVED_STATES_MAX 2048 /* number of cached states, of 576 bytes each */
+/* maximum number of intermediate hash states cached for growing files; each takes 576 bytes */
+#define SAVED_STATES_MAX 2048
 
-/* On x86, the library may have this variant, which uses the widest vector instructions of the processor. */
+/* On x86, libxxhash may provide this variant of XXH3_128bits_update(), which uses the widest vector
+ * instructions of the processor. */
 extern XXH_errorcode XXH3_128bits_update_dispatch(XXH3_state_t *state, const void *bytes, size_t n)
         __attribute__((weak));
 
 struct saved_state {
         uint8_t hash[MIRROR_HASH_SIZE];
-        uint64_t last_used; /* value of `clock` when the state was stored */
+        /* value of the counter `hasher.clock` when the state was stored; the lowest is evicted first */
+        uint64_t last_used;
         XXH3_state_t *state;
 };
 

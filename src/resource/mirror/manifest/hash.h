@@ -15,12 +15,12 @@ void hash_begin(struct hasher *h);
 void hash_add(struct hasher *h, const void *bytes, size_t n);
 void hash_add_zeros(struct hasher *h, uint64_t n);
 void hash_end(struct hasher *h, uint8_t ret_hash[static MIRROR_HASH_SIZE]);
-/* Caches the current state, so that a longer content that begins with this one can be hashed without
- * rereading the beginning. `former` is the hash of a content whose cached state is no longer needed, or
- * NULL. */
+/* Caches the current hash state, so that the file can be hashed after an append without rereading its old
+ * part. `former` is the hash of a content whose cached state is no longer needed, or NULL. */
 void hash_save_state(struct hasher *h, const uint8_t *former);
 /* Restores the cached state of the content with this hash, as an alternative to hash_begin(). Returns false
  * if that state is not cached. */
 bool hash_restore_state(struct hasher *h, const uint8_t hash[static MIRROR_HASH_SIZE]);
-/* Hashes a path in the tree, for use in the manifest's content lists (manifest.h). */
+/* Hashes a path in the mirrored directory, so that the path can be stored in the manifest's lists that are
+ * keyed by hash, such as CONTENT_MISSING. */
 void hash_path(struct hasher *h, const char *path, uint8_t ret_hash[static MIRROR_HASH_SIZE]);

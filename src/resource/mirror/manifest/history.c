@@ -1,7 +1,7 @@
-/* Keeps the replication history of this node's tree in the manifest, across role changes and crashes (M7, M9,
- * M22, M28). A timeline is the sequence of changes that one primary publishes from its start until it stops.
- * The history says up to which version the tree has the changes of each timeline. The functions are declared
- * in mirror.h. */
+/* Keeps the replication history of this node's tree in the manifest, across role changes and crashes (mirror
+ * rules M7, M9, M22, M28). A timeline is the sequence of changes that one primary publishes from its start
+ * until it stops. The history says up to which version the tree has the changes of each timeline. The
+ * functions are declared in mirror.h. */
 #include "resource/mirror/mirror.h"
 
 #include "base/boot_id.h"
@@ -19,7 +19,7 @@
 
 /* The named values that this file keeps in the manifest:
  *   seed         The seed of the content hashes.
- *   mine         The timelines that this tree contains; on a primary, as of its promotion (`past`).
+ *   mine         The timelines that this tree contains; on a primary, as of its promotion.
  *   line         The timeline that this node ran as primary and has not yet added to `mine`, or 0.
  *   version      The newest version in that timeline.
  *   floor        The version at the end of that timeline's first scan.
@@ -30,7 +30,7 @@
  *   boot, epoch  The machine's boot ID and the group's epoch when the timeline began.
  *   opened       The newest timeline that this node began; 0 once it has replicated another.
  *   rebuilt      1 while history_is_rebuilt() is true.
- *   seen         The newest timeline that this node has begun or replicated (M10). */
+ *   seen         The newest timeline that this node has begun or replicated (mirror rule M10). */
 
 bool mirror_init_hash_seed(struct mirror *m, const uint8_t *seed)
 {
@@ -67,10 +67,11 @@ static bool mark_content_missing(void *user, const struct content_record *c)
         return true;
 }
 
-/* Moves the contents of two lists to the list of contents that this node is missing (M9). CONTENT_VANISHED
- * has files that had vanished from their names, and had not been found again when the previous primary
- * stopped; they may exist nowhere. CONTENT_MISSING_ON_PRIMARY has what the previous primary was itself
- * missing. Both lists are emptied, because their version numbers refer to the previous primary's timeline. */
+/* Adds two lists of the previous primary to CONTENT_MISSING, the file versions that this node has lost
+ * (mirror rule M9). CONTENT_VANISHED has files that had disappeared and had not been found under another name
+ * when that primary stopped; they may exist nowhere. CONTENT_MISSING_ON_PRIMARY has the versions that the
+ * previous primary had itself lost. Both lists are then emptied, because their version numbers refer to that
+ * primary's timeline. */
 static void inherit_missing_contents(struct manifest *m)
 {
         manifest_content_for_each(m, CONTENT_VANISHED, mark_content_missing, m);
@@ -85,10 +86,11 @@ static bool mark_name_missing(void *user, const char *dir, const struct manifest
         return true;
 }
 
-/* Records the disk images of running virtual machines as missing (M9). This node does not have their
- * published content, because the virtual machine has written to them since, and a power failure may have lost
- * those writes. Does the same for every file that a former primary stopped replicating (VERSION_SKIPPED),
- * because another node may have a newer state of that file. */
+/* Records the disk images of running virtual machines as lost, so that other nodes keep their copies (mirror
+ * rule M9). This node no longer has the content that was last replicated, because the virtual machine has
+ * written to the image since then, and a power failure may have lost those writes. Every file that a former
+ * primary stopped replicating (VERSION_SKIPPED) is recorded too, because another node may have a newer state
+ * of it. */
 static void mark_skipped_files_missing(struct mirror *m, const struct timelines *mine)
 {
         struct scan l = {.hash = m->hash, .manifest = m->manifest};
@@ -113,7 +115,7 @@ static bool has_rebooted(struct manifest *m)
 /* Adds `line`, the timeline that this node ran as primary, to the history `mine`. The timeline ends at its
  * last version if `whole` is set, and otherwise at the last version that was synced to disk. Returns that end
  * position. `mine` stays unchanged if the timeline's first full scan had not finished by that position
- * (M8). */
+ * (mirror rule M8). */
 static struct version_stamp add_timeline_to_history(struct manifest *m, uint64_t line, bool whole,
                                                     struct timelines *mine)
 {
@@ -132,7 +134,8 @@ struct verification {
         char first_lost_path[ITEM_PATH_SIZE];
 };
 
-/* Returns true if the file has the published content, or has been modified since and is at least as large. */
+/* Returns true if the file has survived a reboot. It must still have the content recorded in the manifest row
+ * `r`, or must have been modified later and be at least as large. */
 static bool is_intact(struct scan *l, int fd, const struct manifest_row *r)
 {
         struct stat st;
@@ -209,10 +212,10 @@ struct version_stamp history_get_position(struct mirror *m)
 }
 
 /* Returns the timeline that this node last ran as primary if only haven-mirror has restarted since, and
- * otherwise 0 (M9). After a mere restart, no other node has been the primary in between, so all differences
- * between the tree and the manifest are this node's own changes. The result is also 0 if the first scan of
- * that timeline did not complete, because some differences may then come from other nodes. `heard` is the
- * newest timeline that another node has reported. */
+ * otherwise 0 (mirror rule M9). After a mere restart, no other node has been the primary in between, so all
+ * differences between the tree and the manifest are this node's own changes. The result is also 0 if the
+ * first scan of that timeline did not complete, because some differences may then come from other nodes.
+ * `heard` is the newest timeline that another node has reported. */
 static uint64_t find_continued_timeline(struct mirror *m, uint64_t heard)
 {
         char epoch[sizeof(m->epoch)] = "";
@@ -244,8 +247,9 @@ int history_rebuild_manifest(struct mirror *m)
         if (error)
                 return error;
         uint64_t line = manifest_get_number(k, "line"), synced = manifest_get_number(k, "synced");
-        /* After a reboot, the changes since the last sync may be lost. The manifest rows that could verify
-         * them are gone, so the timeline counts only up to that sync (M22). */
+        /* After a reboot, the changes made since the last flush to disk may be lost. The rebuild has erased
+         * the manifest rows that could verify them, so claim only the versions up to that flush (mirror rule
+         * M22). */
         if (line && has_rebooted(k)) {
                 if (manifest_get_number(k, "shared") > synced)
                         manifest_set_number(k, "damaged", line);
@@ -281,10 +285,10 @@ void history_clear_rebuilt_flag(struct mirror *m)
         (void)manifest_commit(m->manifest);
 }
 
-/* Adds `line`, the timeline that this node has finished as primary, to the history `mine` (M7). The tree is
- * synced first; otherwise a later power failure could undo changes to files that no scan rereads. If the
- * machine has rebooted or the sync fails, the timeline counts only up to its last successful sync, and all
- * newer entries are marked to be read again. */
+/* Adds `line`, the timeline that this node has finished as primary, to the history `mine` (mirror rule M7).
+ * The file system is flushed to disk first; otherwise a later power failure could undo changes to files that
+ * no scan rereads. If the machine has rebooted or the flush fails, the timeline counts only up to its last
+ * successful flush, and all newer entries are marked to be read again. */
 static void sync_and_close_timeline(struct mirror *m, uint64_t line, struct timelines *mine)
 {
         bool whole = !has_rebooted(m->manifest) && tree_sync(&m->tree) == 0;
@@ -323,7 +327,8 @@ int history_begin_timeline(struct mirror *m, uint64_t heard, uint64_t *ret_line,
         close_previous_timeline(m, *ret_before != 0, &mine);
         manifest_begin(m->manifest);
         if (!*ret_before) {
-                /* Also move the lists that this node received as a replica of the previous primary. */
+                /* As a replica, this node received the previous primary's lists of vanished and lost files.
+                 * Add them to this node's own list of lost files. */
                 inherit_missing_contents(m->manifest);
                 mark_skipped_files_missing(m, &mine);
         }

@@ -12,8 +12,8 @@
 #define MIRROR_HASH_SIZE 16
 #define ITEM_NAME_SIZE   256
 #define ITEM_PATH_SIZE   4096
-#define ITEM_EXTRA_MAX                                                                                       \
-        32768 /* maximum size of the extended attributes (including ACLs) or of a link target */
+/* maximum size of the extended attributes (including ACLs) or of a link target */
+#define ITEM_EXTRA_MAX   32768
 #define ITEM_ENCODED_MAX (ITEM_PATH_SIZE + ITEM_NAME_SIZE + ITEM_EXTRA_MAX + 128)
 
 enum item_type {
@@ -28,9 +28,9 @@ enum item_type {
         ITEM_TYPE_COUNT
 };
 /* A special value for the `size` of an item that is not an ITEM_FILE. In an ITEM_SKIPPED, it marks the disk
- * image of a running virtual machine, which is published once the machine has stopped. In an ITEM_DELETED, it
- * means that the file still exists under another name, where a virtual machine is writing to it. Only the
- * replicas then still have its published content. */
+ * image of a running virtual machine, which is replicated once the machine has stopped. In an ITEM_DELETED,
+ * it means that the file still exists under another name, where a virtual machine is writing to it. Only the
+ * replicas then still have the content that was last replicated. */
 #define ITEM_VM_IMAGE_MARKER 1
 
 struct item {
@@ -38,14 +38,15 @@ struct item {
         uint32_t mode, uid, gid; /* `mode` excludes the file type bits */
         uint64_t size;           /* size of a regular file */
         int64_t mtime;           /* ns since 1970 */
-        /* names with the same value are hard links to one file (M5); 0 for a single name */
+        /* names with the same value are hard links to one file (mirror rule M5); 0 for a single name */
         uint64_t hard_link_id;
         uint8_t hash[MIRROR_HASH_SIZE];
         size_t extra_size;
         uint8_t *extra; /* extended attributes or link target; owned by the item */
 };
 
-/* Returns true for a regular file, including a disk image that is currently not replicated. */
+/* Returns true for a regular file, including the disk image of a running virtual machine, which is not
+ * replicated for the time being. */
 bool item_is_file(const struct item *i);
 void item_destroy(struct item *i);
 /* Makes a deep copy. Returns 0 or -ENOMEM. */

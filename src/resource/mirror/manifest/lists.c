@@ -1,11 +1,13 @@
-/* The manifest's queries for the content lists, renames, held-back files and named values. */
+/* The manifest's SQL queries for its lists of hashes (enum content_list), recorded renames, temporarily kept
+ * old files and key-value pairs. */
 #include "resource/mirror/manifest/manifest_internal.h"
 
 #include <string.h>
 
-/* maximum number of renames to keep */
-#define RENAMES_MAX          100000
-#define INITIAL_RENAMES_SENT 20000 /* number of renames that a replica receives at the start of a timeline */
+/* maximum number of rename records that the manifest keeps */
+#define RENAMES_MAX 100000
+/* number of the most recent rename records that a replica receives when it begins to follow a timeline */
+#define INITIAL_RENAMES_SENT 20000
 
 /* --- Content lists --- */
 
@@ -80,7 +82,8 @@ void manifest_add_rename(struct manifest *m, const struct rename_record *f)
 
 void manifest_resolve_renames(struct manifest *m, const struct rename_record *f, uint64_t inode)
 {
-        /* Most files have no former name, and a query costs much less than an insertion of no rows. */
+        /* Check first whether the inode had another name. Most files had none, and this SELECT costs much
+         * less than an INSERT ... SELECT that inserts nothing. */
         sqlite3_stmt *s = manifest_prepare(m, SQL_UNLINKED_NAME_EXISTS, "i", (int64_t)inode);
         bool any = manifest_step(m, s);
 

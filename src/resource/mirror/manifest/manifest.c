@@ -15,8 +15,9 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#define SPACE_RESERVE_BYTES (4 << 20) /* size of the disk space reserve, in bytes */
-#define SCHEMA_VERSION      1         /* schema version; a manifest with another version is discarded */
+/* bytes of disk space reserved for the manifest, so that deletions can still be recorded on a full disk */
+#define SPACE_RESERVE_BYTES (4 << 20)
+#define SCHEMA_VERSION      1 /* schema version; a manifest with another version is discarded */
 
 #define CREATE_HASH_INDEX "CREATE INDEX IF NOT EXISTS by_hash ON entry(hash) WHERE kind = 2;"
 
@@ -24,7 +25,8 @@ static const char schema_sql[] =
         "CREATE TABLE IF NOT EXISTS entry(dir, name, " ITEM_COLUMNS
         ", inode, ctime, line, version, born, first, missing, PRIMARY KEY(dir, name)) WITHOUT ROWID;"
         "CREATE INDEX IF NOT EXISTS by_version ON entry(line, version);" CREATE_HASH_INDEX
-        "DROP INDEX IF EXISTS by_inode;" /* an index of earlier releases, which recreate it */
+        /* only earlier releases use the index by_inode, and they recreate it after a downgrade */
+        "DROP INDEX IF EXISTS by_inode;"
         "CREATE INDEX IF NOT EXISTS by_state ON entry(inode, ctime) WHERE kind = 2;"
         "CREATE INDEX IF NOT EXISTS links ON entry(shared, hash, mtime, mode, uid, gid) WHERE shared <> 0;"
         "CREATE INDEX IF NOT EXISTS run ON entry(inode) WHERE kind = 4;"
@@ -310,8 +312,8 @@ static int read_schema_version(struct manifest *m)
         return layout;
 }
 
-/* With these settings, a power failure may undo a commit but does not damage the database. The tree then only
- * appears older than it is. */
+/* With these settings, a power failure may undo a commit but does not damage the database. A lost commit is
+ * harmless: the node then merely reports an older replication position than it has. */
 #define JOURNAL_PRAGMAS "PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL;"
 
 int manifest_create_schema(struct manifest *m)
@@ -390,7 +392,7 @@ void manifest_set_space_reserve(const char *path, bool keep)
         }
         int fd = open(spare, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
         if (fd == -1)
-                return; /* Normally the reserve exists already. */
+                return; /* The usual cause is that the file that reserves the space already exists. */
         if (posix_fallocate(fd, 0, SPACE_RESERVE_BYTES) != 0)
                 unlink(spare);
         close(fd);

@@ -13,7 +13,8 @@
 
 struct manifest;
 
-/* The record of one entry. Release a returned row with manifest_row_destroy(). */
+/* The manifest's record of one file, directory or symbolic link. Release a returned row with
+ * manifest_row_destroy(). */
 struct manifest_row {
         char *name;
         struct item item;
@@ -24,7 +25,9 @@ struct manifest_row {
          * which this name appeared. Both refer to the timeline in `stamp`, and are 0 if that was before the
          * timeline began. */
         uint64_t content_version, name_version;
-        bool missing; /* the last scan did not find the entry (M6) */
+        /* the last scan did not find the entry, but its deletion is not reported yet because it may have been
+         * renamed (mirror rule M6) */
+        bool missing;
 };
 
 struct manifest_rows {
@@ -39,14 +42,14 @@ void manifest_configure_sqlite(void);
 void manifest_row_destroy(struct manifest_row *r);
 void manifest_rows_free(struct manifest_rows *r);
 
-/* Opens a connection. With `write`, a damaged manifest is deleted and created again. Returns 0 or a negative
- * errno. */
+/* Opens a connection to the manifest's SQLite database. With `write`, a damaged manifest is deleted and
+ * created again. Returns 0 or a negative errno. */
 int manifest_open(const char *path, bool write, struct manifest **ret_manifest);
 void manifest_close(struct manifest *m);
 /* Reserves disk space next to the manifest if `keep` is set, and otherwise releases it. The reserve is needed
  * on a full disk, because the deletions that free space must be recorded too. */
 void manifest_set_space_reserve(const char *path, bool keep);
-/* Returns true if the manifest's file system has at least as much free space as that reserve. */
+/* Returns true if the manifest's file system has at least SPACE_RESERVE_BYTES of free space. */
 bool manifest_has_free_space(struct manifest *m);
 /* Begins a transaction. After a crash, either all or none of its changes are present. */
 void manifest_begin(struct manifest *m);
@@ -61,8 +64,9 @@ int manifest_sync(struct manifest *m);
 bool manifest_is_damaged(void);
 /* Checks the whole manifest for damage. Must be called outside of a transaction. */
 void manifest_check_integrity(struct manifest *m);
-/* Erases everything except the named values (manifest_get_bytes()), which are kept if all of them are
- * readable. Returns 0 with an open transaction that the caller must commit, or a negative errno. */
+/* Erases everything in the manifest except the key-value pairs (manifest_get_bytes()), which are kept if all
+ * of them are readable. Returns 0 with an open transaction that the caller must commit, or a negative
+ * errno. */
 int manifest_begin_rebuild(struct manifest *m);
 
 /* Releases the memory that a large operation has used. Must be called outside of a transaction. */
@@ -72,8 +76,8 @@ void manifest_release_memory(struct manifest *m);
 void manifest_reset(struct manifest *m);
 /* Returns true if the manifest has no entries. Must be called outside of a transaction. */
 bool manifest_is_empty(struct manifest *m);
-/* Begins or ends the bulk load by the first scan. The index by content hash is dropped at the beginning and
- * rebuilt at the end. Must be called outside of a transaction. */
+/* Begins or ends the mode in which the first scan fills an empty manifest quickly. The index by content hash
+ * is dropped at the beginning and rebuilt at the end. Must be called outside of a transaction. */
 void manifest_set_bulk_load(struct manifest *m, bool begins);
 /* Gets the existing entries of a directory, sorted by name. Free them with manifest_rows_free(). */
 void manifest_get_children(struct manifest *m, const char *dir, struct manifest_rows *ret_rows);
@@ -92,7 +96,7 @@ void manifest_update_stamp(struct manifest *m, const char *dir, const struct man
 void manifest_update_inode(struct manifest *m, const char *dir, const char *name, uint64_t inode,
                            int64_t ctime);
 
-/* returns false to stop */
+/* A callback for manifest rows. It returns false to stop the iteration. */
 typedef bool manifest_row_fn(void *user, const char *dir, const struct manifest_row *r);
 /* Calls `on_row` for each existing regular file with this content. */
 void manifest_find_by_hash(struct manifest *m, const uint8_t hash[static MIRROR_HASH_SIZE],
@@ -105,7 +109,8 @@ void manifest_find_by_inode_ctime(struct manifest *m, uint64_t inode, int64_t ct
  * extended attributes. */
 void manifest_find_hard_links(struct manifest *m, const struct item *is, manifest_row_fn *on_row, void *user);
 uint64_t manifest_count_links(struct manifest *m, uint64_t inode, uint64_t shared);
-/* Records a change of the file under all of its names. Their stamps and `shared` values stay unchanged. */
+/* Updates the content, attributes and ctime in the manifest rows of all hard links to `inode`. The version
+ * stamps and `hard_link_id` of the rows stay unchanged. */
 void manifest_update_hard_links(struct manifest *m, uint64_t inode, const struct item *is, int64_t ctime);
 /* Gets the path of another name of the file. Returns false if the manifest has none. */
 bool manifest_find_other_name(struct manifest *m, uint64_t inode, const char *dir, const char *name,
@@ -125,13 +130,15 @@ void manifest_for_each_row(struct manifest *m, manifest_row_fn *on_row, void *us
  * meaningless. */
 void manifest_for_each_owner(struct manifest *m, bool (*on_item)(void *user, const struct item *is),
                              void *user);
-/* Returns the number of regular files, in time proportional to that number. */
+/* Returns the number of regular files in the manifest. The rows are counted on each call, which is slow for a
+ * large directory. */
 uint64_t manifest_count_files(struct manifest *m);
 
-/* Gives the stamp `s` to every entry whose stamp the history `l` does not contain. */
+/* Assigns the timeline and version `s` to every entry whose own version is not part of the history `l`, such
+ * as a local change. */
 void manifest_restamp(struct manifest *m, const struct timelines *l, struct version_stamp s);
-/* Moves the entries with the version VERSION_SKIPPED from the timeline `from` to the timeline `to`. Used when
- * the same primary has begun a new timeline after a restart. */
+/* Moves the entries of files that the primary has stopped replicating (VERSION_SKIPPED) from the timeline
+ * `from` to the timeline `to`. Used when the same primary has begun a new timeline after a restart. */
 void manifest_carry_over_skipped(struct manifest *m, uint64_t from, uint64_t to);
 /* Makes the next scan reread the entries of the timeline `after.timeline` whose version is higher than
  * `after.version`. */
@@ -145,19 +152,21 @@ uint64_t manifest_prune_tombstones(struct manifest *m, uint64_t line, unsigned k
 /* The manifest keeps these lists of hashes, whose entries are struct content_record:
  *
  * CONTENT_VANISHED has the contents that are "out of sight": they have vanished from their names, and the
- * primary does not know yet whether they were moved or deleted (M6). `version` says when the content
- * vanished, and `origin` is like `content_version` in struct manifest_row.
+ * primary does not know yet whether they were moved or deleted (mirror rule M6). `version` says when the
+ * content vanished, and `origin` is like `content_version` in struct manifest_row.
  *
  * CONTENT_MISSING has the contents that this node should have but has lost, for example in a power failure
- * (M9). On a replica, CONTENT_MISSING_ON_PRIMARY is a copy of the primary's CONTENT_MISSING. Both lists also
- * hold the hashes of the affected paths (hash_path()). For a path, `origin` and `version` are the timeline
- * and version of the newest lost content. A node that has an older version of that path must keep it.
+ * (mirror rule M9). On a replica, CONTENT_MISSING_ON_PRIMARY is a copy of the primary's CONTENT_MISSING. Both
+ * lists also hold the hashes of the affected paths (hash_path()). For a path, `origin` and `version` are the
+ * timeline and version of the newest lost content. A node that has an older version of that path must keep
+ * it.
  *
  * CONTENT_UNLINKED_NAMES has the path hashes of files that have lost their name and have not been found under
  * another one yet. It covers this node's current and previous run as primary. `origin` is the inode.
  * `version` says when the name was lost, or is 0 if that was before the end of this run's first scan.
  *
- * CONTENT_REPLACING has the contents that replaced a shorter file instead of being appended to it (M25). */
+ * CONTENT_REPLACING has the contents that replaced a shorter file instead of being appended to it (mirror
+ * rule M25). */
 enum content_list {
         CONTENT_VANISHED,
         CONTENT_MISSING,
@@ -173,34 +182,37 @@ typedef bool content_record_fn(void *user, const struct content_record *c);
 void manifest_content_add(struct manifest *m, enum content_list list, const struct content_record *c);
 void manifest_content_remove(struct manifest *m, enum content_list list,
                              const uint8_t hash[static MIRROR_HASH_SIZE]);
-/* Removes the list's entries up to `version`. */
+/* Removes the records whose version is at most `version` from one of the manifest's lists of hashes. */
 void manifest_content_prune(struct manifest *m, enum content_list list, uint64_t version);
 void manifest_content_for_each(struct manifest *m, enum content_list list, content_record_fn *on_content,
                                void *user);
 /* Looks up a hash in a list. Returns false if it is not there. */
 bool manifest_content_get(struct manifest *m, enum content_list list,
                           const uint8_t hash[static MIRROR_HASH_SIZE], struct content_record *ret_content);
-/* Ages CONTENT_UNLINKED_NAMES when a new run as primary begins. The names from the previous run stay for one
- * more run, and older names are removed. */
+/* Expires old records in CONTENT_UNLINKED_NAMES, the list of paths whose files may have been renamed. Called
+ * when this node starts as the primary. The records from its previous time as primary are kept once more, and
+ * older ones are removed. */
 void manifest_expire_unlinked_names(struct manifest *m);
 /* Adds the hashes of all former paths of a lost file to CONTENT_MISSING, with the stamp `s`. `name` is the
  * hash of the file's current path. The former paths come from CONTENT_UNLINKED_NAMES and from the recorded
  * renames, including those of former primaries. */
 void manifest_mark_old_names_missing(struct manifest *m, const uint8_t name[static MIRROR_HASH_SIZE],
                                      uint64_t inode, struct version_stamp s);
-/* Removes the contents that exist in the tree from CONTENT_MISSING. */
+/* Removes from CONTENT_MISSING, the list of lost file versions, each version that exists in the mirrored
+ * directory again. */
 void manifest_clear_recovered_content(struct manifest *m);
 
 /* A rename: the file at `new_path_hash` was previously at `old_path_hash` (both from hash_path()), and
  * `stamp` says when it moved. Every replica receives these records, because it may become the next primary
- * (M9). */
+ * (mirror rule M9). */
 struct rename_record {
         uint8_t new_path_hash[MIRROR_HASH_SIZE], old_path_hash[MIRROR_HASH_SIZE];
         struct version_stamp stamp;
 };
 void manifest_add_rename(struct manifest *m, const struct rename_record *f);
-/* Records that the file `inode` has reappeared at `f->name`. Each name that CONTENT_UNLINKED_NAMES lists for
- * this inode becomes a rename to `f->name`, and is removed from that list. */
+/* Records that the file `inode` has reappeared at the path with the hash `f->new_path_hash`. Each former path
+ * that CONTENT_UNLINKED_NAMES lists for this inode is recorded as renamed to the new path, and is removed
+ * from that list. */
 void manifest_resolve_renames(struct manifest *m, const struct rename_record *f, uint64_t inode);
 typedef bool rename_record_fn(void *user, const struct rename_record *f);
 /* Calls `on_former` for each rename in the timeline `after.timeline` whose version is higher than
@@ -210,9 +222,9 @@ void manifest_for_each_rename(struct manifest *m, struct version_stamp after, re
 /* Removes the oldest renames if there are too many. */
 void manifest_prune_renames(struct manifest *m);
 
-/* A held-back file: a file that a replica has replaced or removed but keeps for now, because the primary may
- * only have moved it (M14). The file is released once the primary has accounted for all files that vanished
- * up to the version `release_version`. `work_number` is the file's name in the work area. */
+/* A file that a replica has replaced or removed but keeps for now, because the primary may only have moved it
+ * (mirror rule M14). The file is discarded once the primary has accounted for all files that vanished up to
+ * the version `release_version`. `work_number` is the file's name in the work area. */
 struct held_file {
         uint64_t work_number, release_version;
         char path[ITEM_PATH_SIZE];
@@ -220,14 +232,17 @@ struct held_file {
 };
 void manifest_add_held_file(struct manifest *m, const struct held_file *h);
 void manifest_remove_held_file(struct manifest *m, uint64_t number);
-/* Sets `until` for all held-back files. */
+/* Sets the `release_version` of all replaced files that the replica keeps temporarily (struct held_file) to
+ * `version`. */
 void manifest_hold_all_until(struct manifest *m, uint64_t version);
-/* Gets one held-back file that may be released at the version `until`. Returns false if there is none. */
+/* Finds a temporarily kept old file that may now be discarded, because its `release_version` is at most
+ * `until`. Returns false if there is none. */
 bool manifest_find_releasable_file(struct manifest *m, uint64_t until, struct held_file *ret_held);
 bool manifest_find_held_by_hash(struct manifest *m, const uint8_t hash[static MIRROR_HASH_SIZE],
                                 struct held_file *ret_held);
 
-/* Small named values. manifest_get_number() returns 0 for a value that does not exist. */
+/* These functions read and write small key-value pairs in the manifest. manifest_get_number() returns 0 for a
+ * value that does not exist. */
 uint64_t manifest_get_number(struct manifest *m, const char *name);
 void manifest_set_number(struct manifest *m, const char *name, uint64_t value);
 /* Reads a value and returns its size. Returns 0 if the value does not exist or is larger than `size`. */
@@ -236,46 +251,48 @@ void manifest_set_bytes(struct manifest *m, const char *name, const void *bytes,
 void manifest_get_timelines(struct manifest *m, const char *name, struct timelines *ret_lines);
 void manifest_set_timelines(struct manifest *m, const char *name, const struct timelines *l);
 
-/* An entry that the primary has published and the replica has not applied yet. The list of wanted entries is
- * temporary, and is cleared for each connection. */
+/* A change that a replica has received from the primary but has not applied yet. The queue of such changes is
+ * temporary, and is cleared for each new connection. */
 struct queued_change {
         char dir[ITEM_PATH_SIZE], name[ITEM_NAME_SIZE];
         struct item item;
         struct version_stamp stamp;
         uint64_t content_version, name_version;
         int64_t sort_key; /* sort key among the files: the time of the change, in ns */
-        bool replaced;    /* another file replaced the old one, so a replica must not append to it (M25) */
+        /* another file replaced the old one, so a replica must not append to it (mirror rule M25) */
+        bool replaced;
 };
-/* The parts of a batch, in the order in which they are applied (M15). */
+/* The phases in which a replica applies a batch of changes, in order (mirror rule M15). */
 enum batch_phase { BATCH_DIRECTORIES, BATCH_FILES, BATCH_DELETIONS };
 void change_queue_clear(struct manifest *m);
-/* Adds an entry, replacing any earlier entry for the same name. */
+/* Queues a change, replacing any queued change for the same path. */
 void change_queue_put(struct manifest *m, const struct queued_change *w);
 void change_queue_reorder(struct manifest *m, const char *dir, const char *name, int64_t order);
 void change_queue_remove(struct manifest *m, const char *dir, const char *name);
-/* Adds a deletion for each local entry that is not in the list of wanted entries. To be called after the
- * primary has sent its full listing, which then has every entry that should exist. */
+/* Queues a deletion for each local entry that has no queued change. Call this function after the primary has
+ * sent its full file list, because the queue then contains every entry that should exist. */
 void change_queue_delete_unlisted(struct manifest *m, struct version_stamp s);
 uint64_t change_queue_count(struct manifest *m);
-/* Returns true if the primary has published the deletion of this name. Deletions that
+/* Returns true if the primary has explicitly sent the deletion of this name. Deletions that
  * change_queue_delete_unlisted() has added do not count. */
 bool change_queue_has_tombstone(struct manifest *m, const char *dir, const char *name);
 /* Returns true if the name is to be removed, including by change_queue_delete_unlisted(). */
 bool change_queue_has_deletion(struct manifest *m, const char *dir, const char *name);
-/* A batch makes only one attempt to apply each entry (M16). change_queue_begin_batch() resets all entries to
- * CHANGE_WAITING. */
+/* A batch makes only one attempt to apply each entry (mirror rule M16). change_queue_begin_batch() resets all
+ * entries to CHANGE_WAITING. */
 enum queued_change_state { CHANGE_WAITING, CHANGE_ATTEMPTED };
 void change_queue_begin_batch(struct manifest *m);
 void change_queue_set_state(struct manifest *m, const char *dir, const char *name,
                             enum queued_change_state state);
 typedef bool queued_change_fn(void *user, const struct queued_change *w); /* returns false to stop */
-/* Calls `on_wanted` for the entries of `part` in this state, in the order in which to apply them. The
- * callback must not change the list. */
+/* Calls `on_wanted` for the queued changes of the phase `part` in this state, in the order in which to apply
+ * them. The callback must not change the queue. */
 void change_queue_for_each(struct manifest *m, enum batch_phase part, enum queued_change_state state,
                            queued_change_fn *on_wanted, void *user);
 
-/* A file in the tree that a replica can hard-link to a new name instead of copying it (M26). Either the batch
- * deletes or replaces the file's current name, or the file has gained hard links on the primary. */
+/* A file in the tree that a replica can hard-link to a new name instead of copying it (mirror rule M26).
+ * Either the batch deletes or replaces the file's current name, or the file has gained hard links on the
+ * primary. */
 struct reusable_file {
         char dir[ITEM_PATH_SIZE], name[ITEM_NAME_SIZE];
         uint8_t hash[MIRROR_HASH_SIZE];
@@ -285,10 +302,11 @@ struct reusable_file {
         uint64_t hard_link_id;
         bool deleted;
 };
-/* Builds the list of reusable files from the current wanted entries. The following functions search that
- * list. */
+/* Finds the local files that the queued changes delete, replace or hard-link, and lists them as candidates
+ * for a rename (struct reusable_file). The following functions search that list. */
 void manifest_build_reusable_list(struct manifest *m);
-/* Finds a file with the content of `is`, preferably with the same mtime. */
+/* Finds a local file that can be reused for a rename and has the content of `is`, preferably with the same
+ * mtime. */
 bool manifest_find_reusable(struct manifest *m, const struct item *is, struct reusable_file *ret_file);
 /* Finds the largest reusable file that has at least `least` and fewer than `than` bytes. Only files whose
  * name is deleted or is replaced by a smaller file are considered, as when a log is rotated. */

@@ -1,4 +1,4 @@
-/* The internal interface of manifest*.c.
+/* The internal interface of the files in mirror/manifest.
  *
  *   manifest.c         schema, statements, opening and transactions
  *   rebuild.c  detection and repair of a damaged manifest

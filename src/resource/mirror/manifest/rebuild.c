@@ -50,7 +50,8 @@ static void free_named_values(struct named_values *t)
         t->count = 0;
 }
 
-/* Reads all named values or none, because the values of a position are meaningful only together. */
+/* Reads the manifest's key-value pairs, so that they survive a rebuild. Reads all or none, because the values
+ * that make up the replication position are meaningful only together. */
 static void read_named_values(struct manifest *m, struct named_values *t)
 {
         sqlite3_stmt *s = NULL;

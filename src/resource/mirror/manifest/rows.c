@@ -223,8 +223,8 @@ void manifest_for_each_owner(struct manifest *m, bool (*on_item)(void *user, con
                 sqlite3_reset(s);
 }
 
-/* A row to be restamped. The rows are collected first and changed afterward, because the table must not be
- * modified during a query. */
+/* A manifest row that is to get a new timeline and version. The rows are collected first and changed
+ * afterward, because the table must not be modified during a query. */
 struct restamp_entry {
         struct restamp_entry *next;
         char *dir;

@@ -12,22 +12,24 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* A version within a timeline. */
+/* Identifies a change by its timeline (one uninterrupted run of one primary) and its version number within
+ * that timeline. */
 struct version_stamp {
-        uint64_t timeline; /* 0 for a local change, which no history contains */
+        uint64_t timeline; /* 0 for a local change that did not come from any primary */
         uint64_t version;
 };
 
-/* A special version for a replica's copy of a file that the primary published and then stopped replicating
- * (ITEM_SKIPPED), such as the disk image of a virtual machine that was started. The same primary may replace
- * that copy like any older version. No other timeline's history includes this version, because only that
- * primary has the file's later state. */
+/* A special version for a replica's copy of a file that the primary has stopped replicating (ITEM_SKIPPED),
+ * such as the disk image of a virtual machine that was started. The same primary may replace that copy like
+ * any older version. No other timeline's history includes this version, because only that primary has the
+ * file's later state. */
 #define VERSION_SKIPPED INT64_MAX
 
 #define TIMELINES_MAX 64
 
-/* A history, sorted by timeline number. Beyond TIMELINES_MAX, the oldest timeline is dropped, and its files
- * then count as changes that the primary does not know. */
+/* The change history of a mirrored directory: the timelines (runs of a primary) whose changes it has, each up
+ * to a version. Sorted by timeline number. Beyond TIMELINES_MAX, the oldest timeline is dropped, and its
+ * files then count as changes that the primary does not know. */
 struct timelines {
         size_t count;
         struct version_stamp entries[TIMELINES_MAX];
@@ -35,20 +37,22 @@ struct timelines {
 
 bool timelines_contain(const struct timelines *l, struct version_stamp s);
 /* Returns the newest timeline with its version, or {0}. This is the position by which replicas are compared
- * (M19). */
+ * (mirror rule M19). */
 struct version_stamp timelines_newest(const struct timelines *l);
 /* Returns a negative value, 0 or a positive value if `a` is older than, equal to or newer than `b`. */
 int timelines_compare_stamps(struct version_stamp a, struct version_stamp b);
-/* Makes `l` contain the timeline of `s` up to exactly the version of `s`. */
+/* Records in the history `l` that the timeline `s.timeline` ends at `s.version`. The timeline is added if it
+ * is not there yet. */
 void timelines_set(struct timelines *l, struct version_stamp s);
-/* Reduces `l` to its intersection with `other`. Used when a replica switches to a timeline whose history is
- * `other` (M18). */
+/* Reduces the history `l` to the changes that are also in `other`. Used when a replica switches to a new
+ * primary, whose history is `other` (mirror rule M18). */
 void timelines_intersect(struct timelines *l, const struct timelines *other);
-/* Returns the number for a new timeline, which is higher than all timelines in `l` and than `heard`. `random`
- * distinguishes two timelines that begin simultaneously during a split brain. */
+/* Returns the number for a new timeline, which is higher than all timelines in `l` and than `heard`, the
+ * newest timeline that another node has reported. `random` distinguishes two timelines that begin
+ * simultaneously during a split brain. */
 uint64_t timelines_next_id(const struct timelines *l, uint64_t heard, uint16_t random);
 
 #define TIMELINES_ENCODED_MAX (2 + TIMELINES_MAX * 16)
 void timelines_encode(struct writer *w, const struct timelines *l);
-/* Decodes a history. The reader fails if there are too many timelines or they are out of order. */
+/* Decodes a list of timelines. The reader fails if there are too many timelines or they are out of order. */
 void timelines_decode(struct reader *r, struct timelines *ret_lines);

@@ -26,8 +26,8 @@
 #define COMPRESSED_FRAME_MAX (1 + FRAME_SIZE_MAX + FRAME_SIZE_MAX / 128 + 64)
 #define ENCRYPTED_FRAME_MAX  (COMPRESSED_FRAME_MAX + crypto_secretstream_xchacha20poly1305_ABYTES)
 #define COMPRESS_THRESHOLD   256 /* frames up to this size are not worth compressing */
-#define COMPRESS_SKIP_FRAMES                                                                                 \
-        15 /* number of frames for which compression is skipped after a large frame did not compress */
+/* number of frames for which compression is skipped after a large frame did not compress */
+#define COMPRESS_SKIP_FRAMES 15
 /* after an idle period, the sender may run ahead of the rate limit by at most this many microseconds */
 #define RATE_BURST_US 100000
 
@@ -36,7 +36,8 @@
 #define LARGE_HEADER_SIZE  2
 #define LARGE_FRAME_MAX    (LENGTH_FIELD_SIZE + LARGE_HEADER_SIZE + CHANNEL_LARGE_MESSAGE_MAX + GCM_TAG_SIZE)
 #define SPEED_SAMPLE_BYTES (1 << 20) /* number of bytes over which the speed is measured */
-#define FAST_SAMPLE_MAX_US 500000    /* maximum microseconds that these bytes take on a fast connection */
+/* a connection counts as fast if sending SPEED_SAMPLE_BYTES takes less than this many microseconds */
+#define FAST_SAMPLE_MAX_US 500000
 
 _Static_assert(CHANNEL_HELLO_SIZE == 16 + 4 + KEY_SIZE + MAC_SIZE + 16, "what it is made of");
 _Static_assert(crypto_kx_PUBLICKEYBYTES == KEY_SIZE && crypto_kx_SESSIONKEYBYTES == KEY_SIZE,
@@ -50,13 +51,15 @@ struct channel {
         int fd, error;
         const _Atomic uint64_t *rate; /* NULL means no limit */
         int64_t next_send_us;         /* when the next frame may be sent, in microseconds */
-        unsigned skip_compression; /* remaining frames that are assumed to be incompressible, such as video */
+        /* number of upcoming frames that are sent uncompressed, because a recent frame (video, for example)
+         * did not compress */
+        unsigned skip_compression;
         crypto_secretstream_xchacha20poly1305_state out, in;
-        uint64_t frames_out, frames_in; /* numbers of ordinary frames */
+        uint64_t frames_out, frames_in; /* counts of the frames sent and received, excluding large frames */
         struct gcm large_out, large_in;
         struct large_buffers *large_send, *large_receive; /* NULL until they are needed */
         size_t sample_bytes;
-        int64_t sample_began; /* in microseconds */
+        int64_t sample_began; /* start of the current speed measurement, in microseconds */
         bool fast;
         struct writer writer;   /* writes the frame that is being assembled */
         uint8_t *message_start; /* start of the message that is being written */

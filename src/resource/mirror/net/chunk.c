@@ -11,9 +11,9 @@
 #define CHUNK_SIZE_MIN     (16U << 10)
 #define CHUNK_SIZE_AVERAGE (64U << 10)
 #define BUFFER_SIZE        (4 * CHUNK_SIZE_MAX)
-/* A boundary is where these bits of the fingerprint are zero. The stricter mask applies before the
- * CHUNK_SIZE_AVERAGE size, and the looser mask after it. The masks use the upper bits, because those depend
- * on the most input bytes. */
+/* A chunk ends where the masked bits of the rolling hash are all zero. MASK_STRICT applies while the chunk is
+ * shorter than CHUNK_SIZE_AVERAGE, and MASK_LOOSE after that. The masks use the upper bits, because those
+ * depend on the most input bytes. */
 #define MASK_STRICT (((1ULL << 18) - 1) << 46)
 #define MASK_LOOSE  (((1ULL << 14) - 1) << 50)
 
@@ -22,7 +22,8 @@ struct chunker {
         uint8_t bytes[BUFFER_SIZE];
 };
 
-/* Fills the gear table with pseudorandom numbers that are identical on every machine (splitmix64). */
+/* Fills the lookup table of FastCDC's rolling ("gear") hash with pseudorandom numbers that are identical on
+ * every machine (splitmix64). */
 static void init_gear_table(uint64_t gear[static 256])
 {
         uint64_t state = 0x68617665;
@@ -83,8 +84,8 @@ static bool split_into_chunks(struct chunker *k, int fd, uint64_t size, struct h
                 offset += c.size;
                 if (!on_chunk(user, &c) || (stop && atomic_load(stop)))
                         return false;
-                /* A run of zeros contains no boundary, so the rest of a hole yields chunks identical to this
-                 * one and need not be read. */
+                /* A run of zeros contains no chunk boundary, so the rest of a file hole consists of chunks
+                 * identical to this one. Report them without reading the hole. */
                 uint64_t before = offset, hole = c.zero && c.size == CHUNK_SIZE_MAX
                                                          ? sparse_hole_end(fd, offset, size)
                                                          : offset;

@@ -53,7 +53,7 @@ static bool create_context(struct gcm *g, bool encrypts)
                EVP_CipherInit_ex(g->context, EVP_aes_256_gcm(), NULL, NULL, NULL, encrypts) == 1;
 }
 
-/* Encrypts or decrypts one frame. The caller handles the tag. */
+/* Encrypts or decrypts one frame. The caller handles the GCM authentication tag. */
 static bool crypt_frame(struct gcm *g, bool encrypts, uint8_t *bytes, size_t n, uint64_t position)
 {
         uint8_t nonce[NONCE_SIZE], associated[sizeof(position)];

@@ -20,7 +20,7 @@ void mirror_derive_receiver_key(const uint8_t of[static MIRROR_KEY_SIZE], const 
         crypto_generichash_state state;
 
         crypto_generichash_init(&state, of, MIRROR_KEY_SIZE, MIRROR_KEY_SIZE);
-        /* Include each null byte, so that different lists cannot hash the same input. */
+        /* Hash each string with its null byte, so that "ab", "c" and "a", "bc" yield different keys. */
         for (int i = 0; i < 3; i++)
                 crypto_generichash_update(&state, (const uint8_t *)parts[i], strlen(parts[i]) + 1);
         crypto_generichash_final(&state, ret_secret, MIRROR_KEY_SIZE);

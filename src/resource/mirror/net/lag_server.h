@@ -4,9 +4,10 @@
 
 #include "resource/mirror/ipc.h"
 
-/* Updates the reported state. The main loop calls this at least once a second. `heard_ms` is when the last
- * message from the primary arrived (CLOCK_BOOTTIME), or 0. `owned` says whether there is a primary. The
- * reported lag keeps growing between calls, so a replica whose disk hangs appears to fall behind. */
+/* Updates the replication state that remote lag checks receive. The main loop calls this at least once a
+ * second. `heard_ms` is when the last message from the primary arrived (CLOCK_BOOTTIME), or 0. `owned` says
+ * whether there is a primary. The reported lag keeps growing between calls, so a replica whose disk hangs
+ * appears to fall behind. */
 void lag_server_update(const struct mirror_status *s, int64_t heard_ms, bool owned);
-/* Answers one query and closes the connection. This is a mirror_connection_fn. */
+/* Answers one query for the replication lag and closes the connection. This is a mirror_connection_fn. */
 void lag_server_handle_connection(void *user, int fd);

@@ -250,7 +250,8 @@ static void *run_tcp_listener(void *user)
                         accept_tcp_connections(d, fd, watch, vrf);
                         close(fd);
                 }
-                /* The pause outlasts the cache of vrf_for_local_address() after a change of the VRF. */
+                /* After the address has moved to another VRF, wait long enough for the cache in
+                 * vrf_for_local_address() to expire. */
                 usleep(fd == -1 ? RETRY_INTERVAL_US : 2 * RETRY_INTERVAL_US);
         }
         return NULL;

@@ -1,6 +1,6 @@
 /* The replication protocol between a replica and the primary, carried by channel.h. The replica sends
- * requests, and the primary replies in order. The say_*() functions encode messages, and the hear_*()
- * functions decode them.
+ * requests, and the primary replies in order. The proto_send_*() functions encode messages, and the
+ * proto_decode_*() functions decode them.
  *
  * For compatibility between releases, a new field goes at the end of a message, or into a message with a new
  * tag. */
@@ -13,37 +13,56 @@
 #include "resource/mirror/net/channel.h"
 
 enum proto_tag {
-        PROTO_HELLO = 1, /* replica: its name, the expected epoch, and the newest timeline that it knows */
-        PROTO_REFUSED,   /* primary: the reason why it cannot serve the replica now */
-        PROTO_WELCOME,   /* primary: its timeline, history and hash seed */
-        PROTO_MISSING_CONTENT, /* primary: the hash of a content that it is missing (M9) */
-        PROTO_READY,           /* primary: end of the handshake */
-        PROTO_GET_CHANGES,     /* replica: its progress, and a request for the changes after a version */
-        /* primary: one entry of the manifest */
+        /* from the replica: its name, the expected epoch, and the newest timeline that it knows */
+        PROTO_HELLO = 1,
+        PROTO_REFUSED, /* from the primary: the reason why it cannot serve the replica now */
+        PROTO_WELCOME, /* from the primary: its timeline, its earlier timelines and the hash seed */
+        /* from the primary: the hash of a file version that it has lost, which the replica must keep (mirror
+         * rule M9) */
+        PROTO_MISSING_CONTENT,
+        PROTO_READY,       /* from the primary: end of the handshake */
+        PROTO_GET_CHANGES, /* from the replica: its progress, and a request for the changes after a version */
+        /* from the primary: the metadata of one file, directory or link */
         PROTO_ENTRY,
-        /* primary: a content that has vanished from its name (M6), and the version in which it appeared */
+        /* from the primary: the hash of a file that has disappeared and may have been renamed (mirror rule
+         * M6), and the version in which its content appeared */
         PROTO_VANISHED_CONTENT,
-        PROTO_CHANGES_END, /* primary: end of the reply to PROTO_GET_CHANGES; see struct proto_changes_end */
-        PROTO_GET_FILE,    /* replica: request for a file, up to a given size */
-        /* primary: file data with its offset */
+        /* from the primary: end of the reply to PROTO_GET_CHANGES; see struct proto_changes_end */
+        PROTO_CHANGES_END,
+        PROTO_GET_FILE, /* from the replica: request for a file, up to a given size */
+        /* from the primary: file data with its offset */
         PROTO_FILE_DATA,
-        PROTO_FILE_END, /* primary: end of the reply about a file; 0 means complete */
-        PROTO_GET_BLOCK_HASHES, /* replica: like PROTO_GET_CHUNK_LIST, but for the hashes of fixed blocks of PROTO_BLOCK_SIZE bytes */
-        PROTO_BLOCK_HASHES,    /* primary: some of these hashes, in order; PROTO_FILE_END ends the list */
-        PROTO_GET_RANGE,       /* replica: like PROTO_GET_FILE, but starting at an offset */
-        PROTO_INLINE_CONTENT,  /* primary: the inline content of the file in the preceding PROTO_ENTRY */
-        PROTO_ROOT_ATTRIBUTES, /* primary: mode, owner and attributes of the root directory */
-        PROTO_GET_CHUNK_LIST, /* replica: request for the chunk list of a large file, for a delta transfer (chunk.h) */
-        PROTO_CHUNK_LIST, /* primary: hashes and sizes of some chunks, in order; PROTO_FILE_END ends the list */
-        PROTO_RENAME,     /* primary: a rename (struct rename_record), which the next primary must know */
-        PROTO_OWNER_NAME, /* primary: a user or group ID and its name; only with PROTO_FEATURE_OWNER_NAMES */
-        PROTO_UPLOAD, /* primary: a large file that is not published yet (primary/upload.h); only with PROTO_FEATURE_PREFETCH */
+        /* from the primary: end of the reply about a file; its status byte is 0 if the reply is complete */
+        PROTO_FILE_END,
+        /* from the replica: like PROTO_GET_CHUNK_LIST, but for the hashes of fixed blocks of PROTO_BLOCK_SIZE
+         * bytes */
+        PROTO_GET_BLOCK_HASHES,
+        /* from the primary: the next part of the reply to PROTO_GET_BLOCK_HASHES; PROTO_FILE_END ends the
+         * list */
+        PROTO_BLOCK_HASHES,
+        PROTO_GET_RANGE, /* from the replica: like PROTO_GET_FILE, but starting at an offset */
+        /* from the primary: the whole content of the small file in the preceding PROTO_ENTRY */
+        PROTO_INLINE_CONTENT,
+        PROTO_ROOT_ATTRIBUTES, /* from the primary: mode, owner and attributes of the root directory */
+        /* from the replica: request for the chunk list of a large file, for a delta transfer (chunk.h) */
+        PROTO_GET_CHUNK_LIST,
+        /* from the primary: hashes and sizes of some chunks, in order; PROTO_FILE_END ends the list */
+        PROTO_CHUNK_LIST,
+        /* from the primary: a rename (struct rename_record), which the replica needs if it becomes the
+         * primary */
+        PROTO_RENAME,
+        /* from the primary: a user or group ID and its name; only with PROTO_FEATURE_OWNER_NAMES */
+        PROTO_OWNER_NAME,
+        /* from the primary: a large file that is still being written and can be fetched in advance
+         * (primary/upload.h); only with PROTO_FEATURE_PREFETCH */
+        PROTO_UPLOAD,
 };
 
-#define PROTO_BLOCK_SIZE      (1 << 16) /* block size for PROTO_GET_BLOCK_HASHES, in bytes */
-#define PROTO_HASHES_MAX      2048      /* maximum number of hashes in one message */
-#define PROTO_REASON_SIZE     256
-#define PROTO_INLINE_FILE_MAX 32768 /* maximum size of a file that is sent inline */
+#define PROTO_BLOCK_SIZE  (1 << 16) /* block size for PROTO_GET_BLOCK_HASHES, in bytes */
+#define PROTO_HASHES_MAX  2048      /* maximum number of hashes in one message */
+#define PROTO_REASON_SIZE 256
+/* maximum size of a file whose content is sent together with its metadata */
+#define PROTO_INLINE_FILE_MAX 32768
 
 /* Bits of proto_hello.features. Earlier releases send none. */
 #define PROTO_FEATURE_OWNER_NAMES 1U
@@ -63,29 +82,33 @@ struct proto_welcome {
         uint64_t timeline, base_version;
         uint8_t seed[HASH_SEED_SIZE];
         struct timelines history;
-        bool supports_chunks;        /* the primary supports PROTO_GET_CHUNK_LIST */
-        uint64_t continued_timeline; /* the same primary's timeline that this one continues, or 0 */
-        /* the primary's patterns; earlier releases neither send nor read them */
+        bool supports_chunks; /* the primary supports PROTO_GET_CHUNK_LIST */
+        /* if haven-mirror on the primary has only restarted, the timeline that it had before; otherwise 0 */
+        uint64_t continued_timeline;
+        /* the primary's `exclude` patterns; earlier releases neither send nor read them */
         char exclude[MIRROR_EXCLUDE_BYTES];
 };
 struct proto_changes_request {
         /* send the changes after this version */
         uint64_t after_version;
-        bool full_listing;      /* send the full listing instead of only the changes */
-        uint32_t long_poll_ms;  /* ms for which the primary may delay its reply to wait for changes */
-        uint64_t unfinished;    /* number of entries that the replica has not applied yet */
-        uint64_t position;      /* the replica's position in the current timeline */
+        bool full_listing;     /* send the entries of all files instead of only the changes */
+        uint32_t long_poll_ms; /* ms for which the primary may delay its reply to wait for changes */
+        uint64_t unfinished;   /* number of entries that the replica has not applied yet */
+        uint64_t position;     /* the version in the current timeline up to which the replica has caught up */
         uint32_t inline_budget; /* maximum total bytes of inline content in the reply */
 };
 struct proto_changes_end {
         /* All changes up to `version` have been sent. For each file that vanished up to the version
-         * `resolved_version`, the primary knows whether it was moved or deleted (M6). */
+         * `resolved_version`, the primary knows whether it was moved or deleted (mirror rule M6). */
         uint64_t version, resolved_version;
-        /* the reply was a full listing */
+        /* the reply listed all files, not only the changed ones */
         bool full_listing;
         /* The following fields are optional. Earlier releases neither send nor read them. */
-        uint32_t unpublished_ms; /* age of the oldest change that `version` does not cover (M20) */
-        char unpublished_reason[PROTO_REASON_SIZE]; /* why that change is not published; may be "" */
+        /* age of the oldest change that the primary has not announced yet; it counts toward the replication
+         * lag (mirror rule M20) */
+        uint32_t unpublished_ms;
+        /* why the primary has not announced its oldest change yet; may be "" */
+        char unpublished_reason[PROTO_REASON_SIZE];
 };
 struct proto_file_request {
         char dir[ITEM_PATH_SIZE], name[ITEM_NAME_SIZE];

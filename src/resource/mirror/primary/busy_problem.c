@@ -9,8 +9,9 @@
 #include <errno.h>
 #include <string.h>
 
-#define PROBLEM_CODE         "mirror-file-busy"
-#define LAG_THRESHOLD_MIN_MS 500 /* a shorter delay is normal for any file */
+#define PROBLEM_CODE "mirror-file-busy"
+/* a replication delay below this is never reported, because it is normal for any file */
+#define LAG_THRESHOLD_MIN_MS 500
 #define MARGIN_MS            3000
 #define PROBLEM_HOLD_MS      60000
 #define PATH_DISPLAY_MAX     100 /* trailing bytes of a path to show, so that the reason still fits */
@@ -58,8 +59,8 @@ struct unsendable_search {
         const struct snapshot_file *found;
 };
 
-/* Sets `found` to the first file that is published but cannot be sent: making its snapshot has failed, and a
- * replica has recently failed to fetch the file itself. */
+/* Sets `found` to the first file that was announced to the replicas but cannot be sent: making its snapshot
+ * has failed, and a replica has recently failed to fetch the file itself. */
 static void find_unsendable(void *user, struct snapshot_file *f)
 {
         struct unsendable_search *s = user;

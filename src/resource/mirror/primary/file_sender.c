@@ -22,7 +22,8 @@ static int open_in_tree(const struct mirror_tree *t, const struct proto_file_req
 
         if (fd >= 0)
                 return fd;
-        /* The complete path may be too long, or the file may be a mount point. */
+        /* Open the directory and the file in two steps. The single step fails if the complete path is too
+         * long, or if the file is a mount point. */
         int dir = tree_open_directory(t, g->dir);
         fd = dir < 0 ? -1 : openat(dir, g->name, flags);
         if (dir >= 0)

@@ -11,7 +11,7 @@ struct file_sender {
         struct snapshot_reader *snapshots;
         const uint8_t *seed;        /* the hash seed */
         bool allow_large_messages;  /* large messages may be sent (net/channel.h) */
-        _Atomic int64_t *active_ms; /* set whenever data is sent */
+        _Atomic int64_t *active_ms; /* points to a timestamp that is updated whenever data is sent */
 };
 
 /* Opens the file or its snapshot. Returns -1 if it is no longer a regular file, or is shorter than

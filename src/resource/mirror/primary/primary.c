@@ -17,28 +17,37 @@
 #include <string.h>
 #include <unistd.h>
 
-/* ms until a postponed file is tried again, and between scans during sustained writing */
+/* ms until a file that could not be read yet is scanned again; also the interval between scans during
+ * sustained writing */
 #define RESCAN_DELAY_MS        8
 #define BURST_SCAN_INTERVAL_MS 1 /* ms between scans at the start of a burst of writes */
-#define BURST_DURATION_MS                                                                                    \
-        50 /* ms for which BURST_SCAN_INTERVAL_MS applies; most writers have finished by then */
-#define QUIET_PERIOD_MS          1  /* ms without a file event after which the changes are published */
-#define COALESCE_MAX_MS          20 /* maximum ms for which changes are collected before they are published */
-#define BUSY_SCAN_INTERVAL_MS    1000  /* ms between scans of the busy files */
-#define FULL_SCAN_INTERVAL_MS    60000 /* minimum ms between full scans */
-#define POLL_SCAN_INTERVAL_MS    1000  /* replaces FULL_SCAN_INTERVAL_MS if file events are unavailable */
-#define SCANNED_FILES_PER_MS     250   /* estimated files per ms for a scan that reads no contents */
-#define SCAN_PAUSE_FACTOR        10    /* pause after a full scan, as a multiple of the scan's duration */
-#define SCAN_PAUSE_FACTOR_EVENTS 500   /* replaces SCAN_PAUSE_FACTOR if file events are available */
-#define SCAN_PAUSE_MAX_MS                                                                                    \
-        1800000 /* upper limit in ms of the pause that SCAN_PAUSE_FACTOR_EVENTS gives; see haven-mirror(5) */
-#define NEW_DATABASE_AGE_MS 60000 /* ms that the creation of a database directory may take */
-/* number of deletions to remember; a replica that missed more gets the full listing */
+/* ms for which BURST_SCAN_INTERVAL_MS applies; most writers have finished by then */
+#define BURST_DURATION_MS 50
+/* ms without a file event after which the changes are announced to the replicas */
+#define QUIET_PERIOD_MS 1
+/* maximum ms for which changes are collected before they are announced to the replicas */
+#define COALESCE_MAX_MS       20
+#define BUSY_SCAN_INTERVAL_MS 1000  /* ms between scans of the files that change continuously */
+#define FULL_SCAN_INTERVAL_MS 60000 /* minimum ms between full scans */
+/* minimum ms between full scans if the kernel provides no change notifications */
+#define POLL_SCAN_INTERVAL_MS 1000
+#define SCANNED_FILES_PER_MS  250 /* estimated files per ms for a scan that reads no contents */
+#define SCAN_PAUSE_FACTOR     10  /* pause after a full scan, as a multiple of the scan's duration */
+/* pause after a full scan, as a multiple of its duration, if the kernel provides change notifications */
+#define SCAN_PAUSE_FACTOR_EVENTS 500
+/* upper limit in ms for the pause between full scans that results from SCAN_PAUSE_FACTOR_EVENTS; see
+ * haven-mirror(5) */
+#define SCAN_PAUSE_MAX_MS 1800000
+/* a database directory younger than this many ms counts as still being created */
+#define NEW_DATABASE_AGE_MS 60000
+/* number of deletions that the manifest remembers; a replica that has missed more gets the list of all
+ * files */
 #define TOMBSTONES_MAX 100000
 
 #define SWEEP_INTERVAL_MS 200 /* ms between two checks of the files that change continuously */
 
-#define UNKNOWN_AGE_MS UINT32_MAX /* assumed age in ms of a change that the first scan finds */
+/* the first scan cannot tell when a change was made, so the replication lag assumes this age, in ms */
+#define UNKNOWN_AGE_MS UINT32_MAX
 
 static int64_t min_time(int64_t a, int64_t b)
 {
@@ -52,9 +61,10 @@ int64_t primary_unpublished_since(const struct mirror_primary *l)
         return min_time(l->unscanned_ms, oldest ? oldest->since_ms : NOTHING_UNPUBLISHED);
 }
 
-/* Reports the age of the oldest unpublished change to the replicas (M20). `idle` means that no file events
- * are queued, and that this thread is about to wait for the next one. Without `idle`, events may be waiting
- * unread, so everything since they were last read counts as possibly unpublished. */
+/* Tells the replicas the age of the oldest change that has not been announced to them, which counts toward
+ * their lag (mirror rule M20). `idle` means that no file events are queued, and that this thread is about to
+ * wait for the next one. Without `idle`, events may be waiting unread, so a change may have happened at any
+ * time since the events were last read. */
 static void report_unpublished_age(struct mirror_primary *l, bool idle)
 {
         const struct pending_file *oldest = pending_oldest(&l->scan.pending);
@@ -101,9 +111,9 @@ static void update_status(struct mirror_primary *l)
         mirror_set_role_status(l->mirror, &is);
 }
 
-/* Records that every file that vanished from its name up to `version` is accounted for (M6). If such a file
- * had only been moved, a scan would have found it by now. The replicas may then release the files that they
- * have held back for this reason (M14). */
+/* Records that the primary knows, for every file that disappeared up to `version`, whether it was renamed or
+ * deleted (mirror rule M6). If such a file had been renamed, a scan would have found it by now. The replicas
+ * may then discard the old files that they kept in case of a rename (rule M14). */
 static void advance_resolved_version(struct mirror_primary *l, uint64_t version)
 {
         if (version <= l->resolved_version)
@@ -127,8 +137,8 @@ static void schedule_early_full_scan(struct mirror_primary *l)
 }
 
 /* Runs up to two more scans after a renamed file was found, because the deletion of its old name takes
- * further scans to confirm (M6). These scans belong to the caller's transaction, so that the new name and the
- * deletion are published together (M26). */
+ * further scans to confirm (mirror rule M6). These scans belong to the caller's transaction, so that the new
+ * name and the deletion reach the replicas together (mirror rule M26). */
 static void scan_for_old_names(struct mirror_primary *l)
 {
         struct scan *k = &l->scan;
@@ -148,8 +158,8 @@ static void scan_for_old_names(struct mirror_primary *l)
         k->defer_renames = k->found_rename = false;
 }
 
-/* Scans all marked paths once, without the postponed ones if `l->skip_deferred` is set. Returns false if
- * nothing was marked. */
+/* Scans the paths that are queued as changed. If `l->skip_deferred` is set, the paths that an earlier scan
+ * postponed are left out. Returns false if no path was queued. */
 static bool scan_once(struct mirror_primary *l)
 {
         struct mirror *m = l->mirror;
@@ -171,7 +181,8 @@ static bool scan_once(struct mirror_primary *l)
                 deferred |= PENDING_BUSY;
                 l->next_busy_scan_ms = mirror_now_ms() + BUSY_SCAN_INTERVAL_MS;
         }
-        if (marks.needs_full_scan) /* that is another look's */
+        /* This function does not run the full scan; it only makes one due at once. */
+        if (marks.needs_full_scan)
                 l->next_full_scan_ms = 0;
         marks.needs_full_scan = false;
         bool any = marks.count > 0;
@@ -187,8 +198,8 @@ static bool scan_once(struct mirror_primary *l)
             !k->rescan_paths.needs_full_scan && l->next_full_scan_ms != 0 && !l->in_full_scan)
                 advance_resolved_version(l, before);
         if (k->version != before ||
-            /* A running full scan may have assigned versions, too. Store them; otherwise their entries would
-             * be sent to the replicas repeatedly. */
+            /* A full scan in progress may also have increased the version. Store it in that case too;
+             * otherwise the entries with higher versions would be sent to the replicas repeatedly. */
             l->in_full_scan)
                 manifest_set_number(m->manifest, "version", k->version);
         /* If the commit fails, the scan's results are lost. Schedule a full scan, and undo
@@ -221,9 +232,9 @@ static void publish_changes(struct mirror_primary *l)
         l->published_version = l->scan.version;
 }
 
-/* Clears the list of contents that this primary has lost, once every replica has caught up completely (M9).
- * The list tells the replicas which older files to keep. By then, each replica has checked all its older
- * files against the list, and has only files that this primary has published. */
+/* Clears the list of file versions that this primary has lost, once every replica has caught up completely
+ * (mirror rule M9). The list tells the replicas which older files to keep. By then, each replica has checked
+ * all its older files against the list, and has only files that came from this primary. */
 static void expire_missing_list(struct mirror_primary *l)
 {
         struct manifest *m = l->mirror->manifest;
@@ -245,7 +256,8 @@ bool primary_scan_and_publish(struct mirror_primary *l)
         return any;
 }
 
-/* Scans and publishes current changes between two portions of a full scan. */
+/* Called between two portions of a full scan. Scans the recently changed paths and announces the changes, so
+ * that replication continues during a long scan. */
 static bool on_full_scan_yield(void *user)
 {
         struct mirror_primary *l = user;
@@ -268,14 +280,15 @@ static int64_t full_scan_pause_ms(const struct mirror_primary *l)
         int64_t pause = SCAN_PAUSE_FACTOR * l->full_scan_duration_ms,
                 told = SCAN_PAUSE_FACTOR_EVENTS * l->full_scan_duration_ms;
 
-        /* Errors stay in the status until the next full scan, so use the shorter pause. */
+        /* After a read error, use the shorter pause, because only the next full scan can clear the error from
+         * the status. */
         if (!l->mirror->file_events || l->scan.errors > 0 || told < pause)
                 return pause;
         return told < SCAN_PAUSE_MAX_MS ? told : pause > SCAN_PAUSE_MAX_MS ? pause : SCAN_PAUSE_MAX_MS;
 }
 
-/* Returns the pause after a full scan with read errors. Replicas lag until a scan succeeds (M20). A read
- * error may be transient, so the first retry comes soon. */
+/* Returns the pause after a full scan with read errors. Replicas lag until a scan succeeds (mirror rule M20).
+ * A read error may be transient, so the first retry comes soon. */
 static int64_t pause_after_error(struct mirror_primary *l, int64_t pause)
 {
         bool first = l->retry_ms == 0;
@@ -295,7 +308,9 @@ bool primary_scan_full(struct mirror_primary *l)
 
         l->scan.changes_since_ms = since;
         l->scan.files = 0;
-        read_events(l); /* Paths that are marked from here on are scanned after this full scan (M3). */
+        /* Paths that file events report from now on are scanned separately, in addition to this full scan
+         * (mirror rule M3). */
+        read_events(l);
         l->next_full_scan_ms = INT64_MAX;
         l->scan.errors = l->scan.deferred = 0;
         l->in_full_scan = true;
@@ -352,7 +367,7 @@ static void check_busy_files(struct mirror_primary *l)
 }
 
 /* Performs the first scan. No replica is served until the whole tree has been read, without errors and
- * without postponed files (M8). */
+ * without postponed files (mirror rule M8). */
 static bool run_initial_scan(struct mirror_primary *l)
 {
         struct mirror *m = l->mirror;
@@ -372,7 +387,8 @@ static bool run_initial_scan(struct mirror_primary *l)
                 }
                 if (whole && !path_set_has_entries(&l->scan.rescan_paths) && !l->scan.deferred)
                         break;
-                /* An unreadable file must not prevent the group from leaving this node. */
+                /* Give up if the primary is asked to stop. Otherwise an unreadable file would keep this loop
+                 * running, and the group could not leave this node. */
                 if (atomic_load(&m->shutdown_requested))
                         return false;
                 mirror_wait_for_event(m, BUSY_SCAN_INTERVAL_MS);
@@ -394,8 +410,8 @@ void primary_recover_work_area(struct mirror *m)
         pthread_mutex_unlock(&m->lock);
 }
 
-/* Quarantines the files that this node held back as a replica, because the former primary can no longer
- * report where they went (M14). */
+/* Quarantines the replaced files that this node kept temporarily as a replica. The former primary can no
+ * longer report whether they were renamed or deleted (mirror rule M14). */
 static void quarantine_held_files(struct mirror_primary *l)
 {
         struct applier c = {.tree = &l->mirror->tree, .manifest = l->mirror->manifest};
@@ -436,8 +452,9 @@ int primary_begin_timeline(struct mirror_primary *l)
         history_reset_if_rebuilt(m, &l->history);
         manifest_clear_recovered_content(m->manifest);
         manifest_delete_old_tombstones(m->manifest, l->scan.timeline);
-        /* Expire the old names of vanished files only if this is a new run as primary. After a mere restart
-         * of haven-mirror they are still needed, because a power failure may yet undo part of this run. */
+        /* Expire the recorded former names of vanished files only if this node has newly become the primary.
+         * After a mere restart of haven-mirror, the names are still needed, because a power failure may yet
+         * undo changes from before the restart. */
         if (!l->continued_timeline)
                 manifest_expire_unlinked_names(m->manifest);
         manifest_content_prune(m->manifest, CONTENT_VANISHED, INT64_MAX);
@@ -465,7 +482,8 @@ bool primary_end_timeline_if_needed(struct mirror_primary *l)
         mirror_server_stop(
                 l->mirror->server,
                 "is restarting replication, because a damaged file was changed; this replica reconnects automatically");
-        /* Let the first scan of the new timeline read the changed file, even if it is busy. */
+        /* Let the first scan of the new timeline read the changed file, even if the file changes so often
+         * that reading it would normally be delayed. */
         busy_files_end_cooldowns(l->mirror->busy_files);
         l->serving = false;
         return true;
@@ -505,7 +523,8 @@ void primary_role_end(struct mirror_primary *l)
 
         mirror_server_stop(m->server, "has stopped sending files; this replica reconnects automatically");
         snapshot_discard_all(&l->scan);
-        /* Leave the marks for the next role's scans. */
+        /* Move the paths that still need scanning to `m->dirty_paths`, where the next primary or replica
+         * thread finds them. */
         path_set_move(&l->scan.rescan_paths, &m->dirty_paths);
         path_set_move(&l->scan.busy_paths, &m->dirty_paths);
         pending_clear(&l->scan.pending);
@@ -514,11 +533,11 @@ void primary_role_end(struct mirror_primary *l)
         m->fully_scanned = l->serving && m->file_events && l->next_full_scan_ms != 0;
 }
 
-/* Runs one scan of the marked paths. Scans are at least BURST_SCAN_INTERVAL_MS ms apart, or RESCAN_DELAY_MS
- * ms during sustained writing.
+/* Runs one scan of the paths that are queued as changed. Scans are at least BURST_SCAN_INTERVAL_MS ms apart,
+ * or RESCAN_DELAY_MS ms during sustained writing.
  *
  * Returns false without scanning if another directory has replaced the tree, so that the removal of the old
- * directory is not published as deletions. One check per scan suffices, because a deletion is published only
+ * directory is not replicated as deletions. One check per scan suffices, because a deletion is announced only
  * by the second scan after the name has disappeared. */
 static bool scan_rate_limited(struct mirror_primary *l)
 {
@@ -544,9 +563,9 @@ static bool scan_rate_limited(struct mirror_primary *l)
         return true;
 }
 
-/* Scans until the writes pause, and then publishes all changes together. A program that writes many files is
- * not done after the first, and a replica needs only one disk sync for changes that are published together.
- * The files are scanned as they appear, so that the last one does not wait behind the others. */
+/* Scans until the writes pause, and then announces all changes to the replicas together. Programs often write
+ * many files in a row, and a replica needs only one disk flush for changes that arrive together. Each file is
+ * still scanned as soon as it changes, so that little work is left when the writes end. */
 static void coalesce_and_publish(struct mirror_primary *l)
 {
         struct mirror *m = l->mirror;
@@ -597,11 +616,13 @@ static bool run_iteration(struct mirror_primary *l)
                 return true;
         if (atomic_load(&m->shutdown_requested)) {
                 primary_shut_down(l);
-                /* Report the final position. A later start on this node is checked against it. */
+                /* Report the final replication position to haven-core, which uses it to decide whether the
+                 * group may later start on this node. */
                 update_status(l);
                 return false;
         }
-        /* A replica knows a newer timeline: a split brain has healed, and this node remains the primary. */
+        /* A replica has followed a newer timeline than ours, so another node was primary during a split
+         * brain. Begin a new timeline with a higher number, which that replica will accept. */
         if (mirror_server_newest_timeline(m->server) > l->scan.timeline) {
                 mirror_server_stop(
                         m->server,

@@ -1,11 +1,14 @@
-/* Queues the scan and publish requests of other threads, and executes them in the primary's thread (M31). */
+/* Queues the scan and publish requests of other threads, and executes them in the primary's thread (mirror
+ * rule M31). */
 #include "resource/mirror/primary/requests.h"
 
 #include "base/text.h"
 
 #include <unistd.h>
 
-#define DELETION_SCANS 3    /* scans after which a name that has disappeared is published as deleted (M6) */
+/* number of scans that it takes until a vanished file is reported to the replicas as deleted (mirror rule
+ * M6) */
+#define DELETION_SCANS 3
 #define RETRY_MS       1000 /* minimum pause after a failed full scan */
 /* pause after a failed full scan as a multiple of the scan's duration; applies if longer than RETRY_MS */
 #define RETRY_PAUSE_FACTOR 10
@@ -61,8 +64,8 @@ void primary_request_end(struct publish_request *r)
         pthread_mutex_unlock(&requests.lock);
 }
 
-/* Scans the whole tree, because file events do not report all changes (M3). Returns the start time of the
- * scan, or 0 if it failed. */
+/* Scans the whole tree, because file events do not report all changes (mirror rule M3). Returns the start
+ * time of the scan, or 0 if it failed. */
 static int64_t scan_everything(struct mirror_primary *l)
 {
         usleep(1000); /* The scan must begin in a later millisecond than the request. */

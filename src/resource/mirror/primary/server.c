@@ -21,14 +21,15 @@
 #include <unistd.h>
 
 #define LONG_POLL_MAX_MS 2000 /* maximum ms for which a request waits for changes */
-#define SHUTDOWN_POLL_MS                                                                                     \
-        5 /* replaces LONG_POLL_MAX_MS while a stopping primary waits for the replicas to catch up */
+/* replaces LONG_POLL_MAX_MS while a stopping primary waits for the replicas to catch up */
+#define SHUTDOWN_POLL_MS 5
 
-#define REPORT_REASON_AFTER_MS                                                                               \
-        1000 /* replicas are told why a change is unpublished once it is this many ms old */
+/* once a change has remained unannounced for this many ms, the replicas are told the reason */
+#define REPORT_REASON_AFTER_MS 1000
 
 #define VERSION_SAMPLES_MAX 64
-#define SAMPLE_INTERVAL_MS  100 /* minimum ms between two entries of `samples` */
+/* minimum ms between two of the version samples from which a replica's lag is computed */
+#define SAMPLE_INTERVAL_MS 100
 
 struct mirror_server {
         struct mirror_server_config config;
@@ -36,8 +37,8 @@ struct mirror_server {
         pthread_mutex_t lock;
         pthread_cond_t cond;
         bool serving;
-        bool has_seed;                        /* `seed` is valid although `serving` is false */
-        bool draining;                        /* mirror_server_wait_for_replicas() has been called */
+        bool has_seed; /* `seed` is valid although `serving` is false */
+        bool draining; /* the primary is stopping, and is waiting for the replicas to catch up */
         char refusal_reason[TREE_ERROR_SIZE]; /* the reason for refusing replicas while `serving` is false */
         const struct mirror_tree *tree;
         char epoch[24];
@@ -49,8 +50,9 @@ struct mirror_server {
                 /* when the version was recorded, and the time up to which it includes all changes */
                 int64_t at_ms, covers_until_ms;
         } samples[VERSION_SAMPLES_MAX];
-        size_t sample_count;    /* number of entries ever added to `samples` */
-        int64_t unpublished_ms; /* set by mirror_server_set_unpublished() */
+        size_t sample_count; /* number of entries ever added to `samples` */
+        /* changes made after this time may not have been announced to the replicas yet */
+        int64_t unpublished_ms;
         char unpublished_reason[PROTO_REASON_SIZE];
         struct best_replica_progress best;
         char nodes[MIRROR_NODE_LIST_SIZE], successor[64];
@@ -137,7 +139,7 @@ void mirror_server_start(struct mirror_server *s, const struct mirror_tree *t, c
         pthread_mutex_unlock(&s->lock);
 }
 
-/* Returns the time up to which the published version covers all changes. */
+/* Returns the time up to which all local changes have been announced to the replicas. */
 static int64_t published_until(const struct mirror_server *s, int64_t now)
 {
         return s->unpublished_ms < now ? s->unpublished_ms : now;
@@ -340,16 +342,18 @@ size_t mirror_server_get_replicas(struct mirror_server *s,
 struct connection {
         struct mirror_server *server;
         struct channel *channel;
-        const struct external_receiver *external; /* NULL if the peer is a node */
+        /* the replica's configuration if it is outside the cluster; NULL for a cluster node */
+        const struct external_receiver *external;
         struct connected_replica *replica;
         const struct mirror_tree *tree;
         struct manifest *manifest;
         uint64_t timeline;
         uint8_t seed[HASH_SEED_SIZE];
-        uint64_t resolved_version; /* the value of `resolved_version` in the last reply */
-        bool sent_final_reply;     /* the last reply was sent after the stopping primary's final scan */
-        uint32_t inline_budget;    /* bytes of inline content that the current reply may still carry */
-        struct item root;          /* the root's attributes as last sent; ITEM_DELETED until then */
+        /* the last reply told the replica that all renames and deletions up to this version are known */
+        uint64_t resolved_version;
+        bool sent_final_reply;  /* the last reply was sent after the stopping primary's final scan */
+        uint32_t inline_budget; /* bytes of inline content that the current reply may still carry */
+        struct item root;       /* the root's attributes as last sent; ITEM_DELETED until then */
         struct snapshot_reader snapshots;
         uint32_t features; /* the replica's feature bits */
         struct id_map id_map;
@@ -493,9 +497,9 @@ static void record_replica_progress(struct connection *c, const struct proto_cha
         pthread_cond_broadcast(&c->server->cond);
 }
 
-/* Sends a small file's content inline with its entry, if this version introduced the content. A replica
- * already has content from earlier versions. If the file has changed meanwhile, the replica detects that by
- * the hash. */
+/* Sends a small file's content right after its metadata, which saves the replica a request. Nothing is sent
+ * if only the metadata has changed, because the replica then has the content already. If the file has changed
+ * again since the scan, the replica detects that by the hash. */
 static void send_inline_content(struct connection *c, const char *dir, const struct manifest_row *r)
 {
         static _Thread_local uint8_t bytes[PROTO_INLINE_FILE_MAX];
@@ -516,8 +520,8 @@ static void send_inline_content(struct connection *c, const char *dir, const str
         close(fd);
 }
 
-/* Sends the names of the item's owners, and returns the item in a form that this replica accepts. The caller
- * must release `*ret_copy`. */
+/* Sends the user and group names that the item needs. Returns the item, without its security attributes if
+ * this replica does not accept them. The caller must release `*ret_copy`. */
 static struct item prepare_item(struct connection *c, const struct item *is, struct item *ret_copy)
 {
         *ret_copy = (struct item){0};
@@ -578,8 +582,8 @@ static int send_changes(struct connection *c, const struct proto_changes_request
         if (!a->full_listing && s->serving && s->version <= a->after_version &&
             s->resolved_version == c->resolved_version && a->long_poll_ms > 0)
                 wait_ms(s, a->long_poll_ms < most ? a->long_poll_ms : most);
-        /* Read `sight` before the manifest. The value is still true then, because content that goes out of
-         * sight in between belongs to a later version. */
+        /* Read `resolved_version` before reading the manifest. The value stays valid, because a file that
+         * vanishes in between gets a later version. */
         told.resolved_version = c->resolved_version = s->resolved_version;
         int64_t now = clock_now_ms(CLOCK_BOOTTIME), age = now - published_until(s, now);
         told.unpublished_ms = age < UINT32_MAX ? (uint32_t)age : UINT32_MAX;
@@ -592,11 +596,12 @@ static int send_changes(struct connection *c, const struct proto_changes_request
                 return -ESHUTDOWN;
         manifest_begin(c->manifest);
         told.version = manifest_get_number(c->manifest, "version");
-        /* Send the full listing if deletions were pruned, or if the replica is ahead because this machine was
-         * reverted to a snapshot. */
+        /* Send the list of all files if the manifest no longer has all deletions that the replica has missed.
+         * Do the same if the replica is ahead, which happens when this machine was reverted to a snapshot. */
         told.full_listing |= a->after_version < manifest_get_number(c->manifest, "pruned") ||
                              a->after_version > told.version;
-        /* A replica that gets the full listing probably has most contents already. */
+        /* Send no file contents along with the list of all files, because the replica probably has most of
+         * them already. */
         c->inline_budget = told.full_listing ? 0 : a->inline_budget;
         if (c->features & PROTO_FEATURE_OWNER_NAMES)
                 id_map_send_changes(&c->id_map, c->channel, c->manifest);

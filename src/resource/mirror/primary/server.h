@@ -2,7 +2,7 @@
  * results of the scans from the manifest. Replicas are served only between mirror_server_start() and
  * mirror_server_stop().
  *
- * In these identifiers, a "receiver" is any connected replica, and a "guest" is a replica outside the
+ * A "receiver" is a replica outside the
  * cluster. */
 #pragma once
 
@@ -15,28 +15,29 @@
 
 struct mirror_server;
 
-/* Maximum number of guests. A guest may fetch files, but the epochs and timelines that it reports are
- * ignored. */
+/* Maximum number of receivers (replicas outside the cluster). A receiver may fetch files, but the epochs and
+ * timelines that it reports are ignored. */
 #define SERVER_RECEIVERS_MAX 16
 struct external_receiver {
         char name[64];
 };
 
 struct mirror_server_config {
-        const char *manifest_path; /* path of the manifest */
+        const char *manifest_path;
         size_t receiver_count;
         struct external_receiver receivers[SERVER_RECEIVERS_MAX];
-        /* the nodes' key, followed by the key of each guest */
+        /* the key of the cluster nodes, followed by the key of each entry of `receivers` */
         struct channel_secret secret[1 + SERVER_RECEIVERS_MAX];
 };
 
 /* The state of a replica, as it last reported. */
 struct connected_replica {
-        char node[64];     /* "" if the slot is unused */
-        bool is_external;  /* a replica outside the cluster; a switchover does not wait for it */
-        uint64_t position; /* the replica's position */
-        /* the replica has been told that it may release the files that it held back up to this version
-         * (M14) */
+        char node[64];    /* "" if the slot is unused */
+        bool is_external; /* a replica outside the cluster; a switchover does not wait for it */
+        /* the version up to which the replica has applied all changes and flushed them to disk */
+        uint64_t position;
+        /* up to this version, the replica has been told that it may discard the old files that it kept in
+         * case of a rename (mirror rule M14) */
         uint64_t resolved_version;
         uint64_t unfinished;     /* number of entries that the replica has not applied yet */
         int64_t last_request_ms; /* time of the last request (CLOCK_BOOTTIME) */
@@ -48,10 +49,12 @@ struct connected_replica {
         _Atomic int64_t active_ms; /* when the replica last advanced or was sent data */
 };
 
-#define NOTHING_UNPUBLISHED INT64_MAX /* the time of the oldest unpublished change when there is none */
+/* used in place of the time of the oldest unannounced change when the replicas have been told about all
+ * changes */
+#define NOTHING_UNPUBLISHED INT64_MAX
 
-/* The furthest position and the latest time of being up to date that any node has reached in this
- * timeline. */
+/* The best progress of any cluster replica in this timeline: the highest version reached, and the latest time
+ * at which a replica was up to date. */
 struct best_replica_progress {
         uint64_t position;
         int64_t caught_up_ms;
@@ -59,16 +62,17 @@ struct best_replica_progress {
 
 /* Says which nodes have reached a given version. */
 struct catch_up_status {
-        /* all connected nodes have the version, and have processed a reply that was sent after the final
-         * scan */
+        /* all connected nodes have reached the awaited version, and have processed a reply that was sent
+         * after the stopping primary's final scan */
         bool connected_caught_up;
-        bool all_caught_up; /* all nodes of the group have the version */
+        /* all nodes of the group have reached the version that the primary is waiting for */
+        bool all_caught_up;
         /* `has_successor` is true if a next primary has been named. `successor_caught_up` is true if that
-         * node has the version, or, if no particular node is named, if any node has it. */
+         * node has reached the awaited version, or, if no particular node is named, if any node has it. */
         bool has_successor, successor_caught_up;
-        bool any_successor; /* the next primary is MIRROR_ANY_SUCCESSOR */
-        /* When the next primary last made progress in fetching the version, or 0. Retries of failed files do
-         * not count. */
+        bool any_successor; /* the switchover has no particular target, so any node may be the next primary */
+        /* When the next primary last made progress in fetching the last changes, or 0. Retries of failed
+         * files do not count. */
         int64_t successor_active_ms;
 };
 
@@ -85,26 +89,28 @@ void mirror_server_set_rate_limit(struct mirror_server *s, uint64_t rate);
 /* Sets the names of the nodes that replicate the tree, each followed by a space. "" means that they are
  * unknown. */
 void mirror_server_set_nodes(struct mirror_server *s, const char *nodes);
-/* Returns true if all nodes from mirror_server_set_nodes() and all guests have been up to date at some time
- * in this timeline. Each of them has then quarantined its copies of the files that this primary has lost
- * (M9). */
+/* Returns true if all nodes from mirror_server_set_nodes() and all replicas outside the cluster have been up
+ * to date at some time in this timeline. Each of them has then quarantined its copies of the files that this
+ * primary has lost (mirror rule M9). */
 bool mirror_server_all_caught_up_once(struct mirror_server *s);
-/* Announces the hash seed before the first scan ends, so that a new replica can scan its own files at the
- * same time. */
+/* Makes the seed of the content hashes available to replicas before the primary's first scan ends, so that a
+ * new replica can scan its own files at the same time. */
 void mirror_server_announce_seed(struct mirror_server *s, const uint8_t seed[static HASH_SEED_SIZE]);
-/* Starts serving the tree for this epoch as the timeline `line`, whose first scan ended at the version
- * `floor`. `seed` is the hash seed. `before` is the same primary's timeline that this one continues, or 0. */
+/* Starts accepting replicas for the mirrored directory `t`. `line` is the new timeline, and `floor` is the
+ * version at which its first scan ended. `seed` is the seed of the content hashes. `before` is this primary's
+ * previous timeline if haven-mirror has merely restarted, and otherwise 0. */
 void mirror_server_start(struct mirror_server *s, const struct mirror_tree *t, const char *epoch,
                          const uint8_t seed[static HASH_SEED_SIZE], uint64_t line, uint64_t floor,
                          const struct timelines *history, uint64_t before);
-/* Publishes the changes up to `version`, which must be committed to the manifest. For each file that vanished
- * up to the version `sight`, the primary must know whether it was moved or deleted (M6). */
+/* Offers the replicas the changes up to `version`, which must be committed to the manifest. For each file
+ * that vanished up to the version `sight`, the primary must know whether it was moved or deleted (mirror rule
+ * M6). */
 void mirror_server_publish(struct mirror_server *s, uint64_t version, uint64_t sight);
 /* Closes all connections and waits for their threads. Until the next mirror_server_start(), replicas are
  * refused with the message `why`. */
 void mirror_server_stop(struct mirror_server *s, const char *why);
-/* Records that changes made after `since_ms` may be unpublished (M20). To be called after
- * mirror_server_publish(). */
+/* Records that changes made after `since_ms` may not have been announced yet, so that replicas include them
+ * in their lag (mirror rule M20). To be called after mirror_server_publish(). */
 void mirror_server_set_unpublished(struct mirror_server *s, int64_t since_ms, const char *why);
 struct best_replica_progress mirror_server_best_progress(struct mirror_server *s);
 /* Sets the node that is to be the next primary. MIRROR_ANY_SUCCESSOR means any node, and "" means that there

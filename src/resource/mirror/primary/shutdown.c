@@ -1,15 +1,18 @@
 /* Shuts down the primary role in an orderly way: publishes the last changes and waits for the replicas
- * (M21). */
+ * (mirror rule M21). */
 #include "resource/mirror/primary/primary.h"
 
-#define FINAL_SCANS_MAX     200 /* maximum number of scans, because programs outside the group may keep writing */
-#define FINAL_SCAN_PAUSE_MS 8    /* ms between two of these scans */
-#define CATCH_UP_POLL_MS    50   /* ms between two scans while the replicas catch up */
-#define RECONNECT_GRACE_MS  2000 /* ms that a replica may need to connect to a new timeline */
+/* maximum number of scans for last changes when the primary stops; programs outside the group may keep
+ * writing forever */
+#define FINAL_SCANS_MAX     200
+#define FINAL_SCAN_PAUSE_MS 8  /* ms between two scans for last changes when the primary stops */
+#define CATCH_UP_POLL_MS    50 /* ms between two scans while the replicas catch up */
+/* after beginning a new timeline, a stopping primary allows the next primary this many ms to reconnect */
+#define RECONNECT_GRACE_MS 2000
 
-/* Scans until all changes that were made before the call are published, or until a limit is reached. Returns
- * true if they are all published. File events do not report all changes, so a switchover begins with a scan
- * of the whole tree. A restart or a failover does not wait for that scan. */
+/* Scans until all changes that were made before the call have been announced to the replicas, or until a
+ * limit is reached. Returns true if all have been announced. File events do not report all changes, so a
+ * switchover begins with a scan of the whole tree. A restart or a failover does not wait for that scan. */
 static bool publish_final_changes(struct mirror_primary *l)
 {
         struct mirror *m = l->mirror;
@@ -77,5 +80,6 @@ void primary_shut_down(struct mirror_primary *l)
                                                .heir = complete && s.successor_caught_up,
                                                .all = complete && s.all_caught_up};
         if (!m->handover.heir)
-                primary_sync_tree(l); /* This node may have the only copy of the last changes. */
+                /* Flush to disk, because this node may have the only copy of the last changes. */
+                primary_sync_tree(l);
 }

@@ -1,11 +1,11 @@
-/* Syncs the primary's tree and manifest periodically, and records what the node must know about its position
- * after a power failure (M7, M22). */
+/* Flushes the primary's files and manifest to disk periodically, and records what the node must know about
+ * its replication position after a power failure (mirror rules M7, M22). */
 #include "resource/mirror/primary/primary.h"
 
-#define SYNC_INTERVAL_MS 30000 /* ms between two syncs of the file system */
-#define LAGGING_SYNC_INTERVAL_MS                                                                             \
-        3000 /* replaces SYNC_INTERVAL_MS while every replica lags by more than this many ms */
-#define CHECKPOINT_INTERVAL_MS 1000 /* ms between two syncs of the manifest */
+#define SYNC_INTERVAL_MS 30000 /* ms between two flushes of the file system to disk */
+/* the shorter interval between flushes to disk, used while every replica lags by more than this many ms */
+#define LAGGING_SYNC_INTERVAL_MS 3000
+#define CHECKPOINT_INTERVAL_MS   1000 /* ms between two flushes of the manifest to disk */
 
 static int persist_number(struct mirror_primary *l, const char *name, uint64_t value)
 {
@@ -37,8 +37,9 @@ void primary_sync_when_due(struct mirror_primary *l)
 
         if (unpublished != l->unpublished && persist_number(l, "unpublished", unpublished) == 0)
                 l->unpublished = unpublished;
-        /* Sync more often while the replicas lag. After a power failure, this node may be able to claim only
-         * the version of its last sync, and a lagging replica must not then appear to be ahead (M22). */
+        /* Flush to disk more often while the replicas lag. After a power failure, this node may be able to
+         * claim only the version of its last flush. If that flush were long ago, a lagging replica could
+         * appear to have newer files (mirror rule M22). */
         bool lagging = unpublished || (shared && best.caught_up_ms < now - LAGGING_SYNC_INTERVAL_MS);
         if (now >= l->next_sync_ms || (lagging && now >= l->synced_ms + LAGGING_SYNC_INTERVAL_MS)) {
                 primary_sync_tree(l);

@@ -7,10 +7,12 @@
 #include <string.h>
 #include <unistd.h>
 
-#define REPLACE_AFTER_MS                                                                                     \
-        100 /* time without upload_track_file() after which another file may be tracked instead */
-#define EXPIRE_AFTER_MS                                                                                      \
-        60000 /* Time without upload_track_file() after which the file stops being announced. This is long, because the scan that hashes the finished file does not call upload_track_file(). */
+/* Only one unfinished file is offered for prefetching. If no scan has reported that file for this many ms,
+ * another file may take its place. */
+#define REPLACE_AFTER_MS 100
+/* An unfinished file is no longer offered for prefetching if no scan has reported it for this many ms. The
+ * time is long, because the scan that hashes the finished file does not call upload_track_file(). */
+#define EXPIRE_AFTER_MS 60000
 
 static struct {
         pthread_mutex_t lock;
@@ -34,8 +36,8 @@ void upload_track_file(const char *dir, const char *name, uint64_t size)
         pthread_mutex_unlock(&upload.lock);
 }
 
-/* Returns true if an older version of the file is published. A delta transfer then probably costs less than
- * prefetching the whole file. */
+/* Returns true if the manifest has an older version of the file, which the replicas will have too. A delta
+ * transfer then probably costs less than prefetching the whole file. */
 static bool is_published(struct manifest *m, const struct proto_upload *u)
 {
         struct manifest_row r;

@@ -1,4 +1,5 @@
-/* Parses a receiver's configuration file, which `haven files --receiver` generates:
+/* Parses the configuration file of a receiver (a replica outside the cluster), which `haven files --receiver`
+ * generates:
  *
  *     receiver = web3
  *     mirror /srv/www {
@@ -49,8 +50,8 @@ static void parse_node_addresses(struct config_tree *t, const struct config_entr
         }
 }
 
-/* Returns the definition of the cluster's `mirror` setting that is called `name` in a receiver's file.
- * Returns NULL if there is none. */
+/* Looks up a keyword from the configuration file of a receiver (a replica outside the cluster). Returns the
+ * corresponding setting of the `mirror` resource, or NULL if there is none. */
 static const struct config_setting *find_option(const char *name)
 {
         const struct config_setting *w;

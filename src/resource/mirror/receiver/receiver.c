@@ -84,8 +84,8 @@ static void send_initial_commands(struct mirror_child *k)
         struct mirror_settings s = {.port = t->port, .options = t->options};
         struct mirror_desired_state w = {.goal = MIRROR_GOAL_REPLICA, .order = 1};
 
-        /* The cluster name is used only in the tree's identifying mark (M1), so a placeholder suffices. The
-         * real cluster name is part of the mirror's name. */
+        /* The cluster name is used only in the extended attribute that identifies the mirrored directory
+         * (mirror rule M1), so a placeholder suffices. The real cluster name is part of the mirror's name. */
         text_copy(s.cluster, sizeof(s.cluster), "-");
         text_copy(s.node, sizeof(s.node), self.file.receiver);
         text_copy(s.path, sizeof(s.path), t->path);

@@ -14,7 +14,7 @@ struct receiver_mirror {
         char secret[65]; /* this receiver's key for the mirror, in hexadecimal */
         /* the addresses of the nodes, each followed by a space */
         char owners[MIRROR_NODES_MAX * IP_TEXT_SIZE];
-        char first_node_address[IP_TEXT_SIZE]; /* the first of these addresses */
+        char first_node_address[IP_TEXT_SIZE]; /* the first address in `owners` */
         uint16_t port;
         struct mirror_options options;
 };
@@ -31,5 +31,5 @@ struct receiver_config {
 int receiver_config_read(const char *path, struct receiver_config *ret_file, config_error_fn *on_error,
                          void *user);
 
-/* The main function on a receiver. Returns the exit status. */
+/* The main function of haven-mirror on a replica outside the cluster. Returns the exit status. */
 int receiver_main(int argc, char **argv);

@@ -18,10 +18,11 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define PROBLEM_CODE     "mirror-on-change-failed"
-#define POLL_MS          50
-#define TIMEOUT_MS       300000
-#define MAX_DELAY_FACTOR 15 /* if changes never pause, the command runs after this multiple of the delay */
+#define PROBLEM_CODE "mirror-on-change-failed"
+#define POLL_MS      50
+#define TIMEOUT_MS   300000
+/* if changes never pause, the `on-change` command runs anyway after this multiple of its configured delay */
+#define MAX_DELAY_FACTOR 15
 #define RETRY_MIN_MS     10000
 #define RETRY_MAX_MS     600000
 #define OUTPUT_SIZE      160
@@ -34,7 +35,7 @@ struct change_hook {
         pthread_mutex_t lock; /* protects the following fields */
         pthread_cond_t cond;
         bool in_batch, overdue;
-        /* times of the first and last change since the last run began; 0 if none */
+        /* times of the first and last change since the `on-change` command was last started; 0 if none */
         int64_t first_change_ms, last_change_ms;
         int64_t retry_ms; /* when to repeat a failed run; 0 if the last run succeeded */
 };
@@ -65,8 +66,8 @@ static bool add_output(void *user, const char *bytes, size_t n)
         return true;
 }
 
-/* Runs in the child. Undoes the settings of haven-mirror, and makes the command terminate with
- * haven-mirror. */
+/* Runs in the child before exec. Resets the signal dispositions and the umask that haven-mirror has changed,
+ * and makes the command get SIGTERM when haven-mirror exits. */
 static void prepare_command(void)
 {
         signal(SIGPIPE, SIG_DFL);

@@ -12,14 +12,15 @@
 #include <string.h>
 #include <unistd.h>
 
-#define PIPELINE_REQUESTS_MAX 16 /* maximum number of outstanding requests for parts */
-#define SHIFT_THRESHOLD_DIVISOR                                                                              \
-        8 /* if more than 1/SHIFT_THRESHOLD_DIVISOR of the blocks differ, the content may have been shifted */
-#define REQUEST_BYTES_MAX (4 << 20) /* maximum size of a requested part, in bytes */
+#define PIPELINE_REQUESTS_MAX 16 /* maximum number of outstanding requests for ranges of a file */
+/* If more than 1/SHIFT_THRESHOLD_DIVISOR of a file's fixed blocks differ, an insertion may have shifted the
+ * data. The file is then compared again by content-defined chunks. */
+#define SHIFT_THRESHOLD_DIVISOR 8
+#define REQUEST_BYTES_MAX       (4 << 20) /* maximum size in bytes of a file range in one request */
 
 /* The chunks of the older file, in an open-addressing hash table that is at most half full. */
 struct chunk_table {
-        size_t count, capacity; /* `capacity`, the capacity, is a power of two */
+        size_t count, capacity; /* `capacity` is a power of two */
         struct chunk *chunk;    /* a slot with size 0 is free */
 };
 
@@ -68,7 +69,7 @@ struct range_list {
         size_t count, capacity;
         struct delta_range {
                 uint64_t offset, end;
-                /* offset in the older file, or ASK to fetch the range, or SOURCE_ZEROS for zeros */
+                /* offset in the older file, or SOURCE_FETCH to fetch the range, or SOURCE_ZEROS for zeros */
                 uint64_t source;
         } * ranges;
 };
@@ -104,7 +105,8 @@ static int add_range(struct range_list *p, uint64_t offset, uint64_t end, uint64
         return 0;
 }
 
-/* The state of a comparison. The replica chunks the older file while the primary chunks the new one. */
+/* The state of the comparison between the replica's older file and the primary's new version. Both sides
+ * split their files into chunks at the same time. */
 struct chunk_comparison {
         struct mirror_replica *replica;
         const struct queued_change *change;
@@ -113,8 +115,8 @@ struct chunk_comparison {
         bool *in_place;
         size_t count, capacity; /* count and capacity of `new_chunks`, the new file's chunks in order */
         struct chunk *new_chunks;
-        uint64_t size;   /* total size of these chunks */
-        bool list_ended; /* the primary's list has ended */
+        uint64_t size;   /* total size of the chunks in `new_chunks` */
+        bool list_ended; /* the primary's list of chunk hashes has ended */
         int error;
 };
 
@@ -338,7 +340,8 @@ struct delta_transfer {
         int base_fd, fd;
         uint64_t base_size; /* size of `base_fd` */
         bool cloned;
-        bool *in_place; /* as in struct chunk_comparison */
+        /* for each block of PROTO_BLOCK_SIZE bytes, whether the new file already has it; may be NULL */
+        bool *in_place;
 };
 
 static int chunk_old_file(struct chunk_comparison *k, int from, uint64_t size)
@@ -401,7 +404,8 @@ int replica_fetch_delta(void *user, const struct queued_change *w, int from, uin
         if (!error && (!c.in_place || missing_bytes(&parts) > size / SHIFT_THRESHOLD_DIVISOR))
                 error = find_changed_ranges(&c, PROTO_GET_CHUNK_LIST, &parts);
         /* `copy->hash` covers the first `hashed_bytes` bytes of the new file. If some of those bytes are
-         * about to be rewritten, start the hash over (M12). */
+         * about to be rewritten, start the hash over, because it must verify the final content (mirror rule
+         * M12). */
         if (parts.count > 0 && parts.ranges[0].offset < copy->hashed_bytes) {
                 hash_begin(copy->hash);
                 copy->hashed_bytes = 0;

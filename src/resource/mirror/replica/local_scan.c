@@ -1,13 +1,16 @@
-/* Scans a replica's own tree for local changes, which did not come from the primary (M3, M11). */
+/* Scans a replica's own tree for local changes, which did not come from the primary (mirror rules M3,
+ * M11). */
 #include "resource/mirror/replica/replica.h"
 
 #include "base/text.h"
 
-#define BUSY_SCAN_INTERVAL_MS    1000 /* ms between scans of the busy files */
-#define PULL_INTERVAL_MS         200  /* ms between requests to the primary during a periodic scan */
-#define SCAN_PAUSE_FACTOR        10   /* pause after a full scan, as a multiple of the scan's duration */
-#define SCAN_PAUSE_FACTOR_EVENTS 500  /* replaces SCAN_PAUSE_FACTOR if file events are available */
-#define SCAN_PAUSE_MAX_MS        1800000 /* upper limit of the pause that SCAN_PAUSE_FACTOR_EVENTS gives, in ms */
+#define BUSY_SCAN_INTERVAL_MS 1000 /* ms between scans of the files that change continuously */
+#define PULL_INTERVAL_MS      200  /* ms between requests to the primary during a periodic scan */
+#define SCAN_PAUSE_FACTOR     10   /* pause after a full scan, as a multiple of the scan's duration */
+/* pause after a full scan, as a multiple of its duration, if the kernel provides change notifications */
+#define SCAN_PAUSE_FACTOR_EVENTS 500
+/* upper limit in ms for the pause between full scans that results from SCAN_PAUSE_FACTOR_EVENTS */
+#define SCAN_PAUSE_MAX_MS 1800000
 
 static void schedule_scan(struct mirror_replica *f, int64_t took)
 {
@@ -69,7 +72,7 @@ struct periodic_scan {
 };
 
 /* Continues replication during a periodic scan. Otherwise the scan of a large tree would make the lag exceed
- * `loss`. */
+ * the setting `loss`, and this replica could not take over. */
 static bool replicate_during_scan(void *user)
 {
         struct periodic_scan *s = user;
@@ -111,8 +114,8 @@ static bool run_periodic_scan(struct mirror_replica *f)
         return !s.disconnected;
 }
 
-/* No other process should write to a replica's tree. If one has done so anyway, the replica requests the full
- * listing, which corrects the differences (M11). */
+/* No other process should write to a replica's tree. If one has done so anyway, the replica requests the list
+ * of all files from the primary, and corrects the differences (mirror rule M11). */
 bool replica_scan_tree(struct mirror_replica *f)
 {
         struct mirror *m = f->mirror;

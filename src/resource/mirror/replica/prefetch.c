@@ -1,4 +1,5 @@
-/* Fetches a large unpublished file in slices between a replica's batches. */
+/* Fetches a large file that is still being written on the primary, in slices between a replica's batches of
+ * changes. */
 #include "resource/mirror/replica/prefetch.h"
 
 #include "base/text.h"
@@ -10,13 +11,16 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#define SLICE_BYTES_MIN (64U << 10) /* minimum slice size in bytes */
+#define SLICE_BYTES_MIN (64U << 10) /* minimum size of one prefetch request, in bytes */
 #define SLICE_BYTES_MAX (16U << 20)
-#define SLICE_MS        100 /* maximum time that a slice should take */
-/* time without an announcement after which another file may be prefetched instead */
+/* maximum time that one prefetch request should take; the request size is adjusted to it */
+#define SLICE_MS 100
+/* if the primary has not offered the prefetched file for this many ms, another file may be prefetched
+ * instead */
 #define REPLACE_AFTER_MS 1000
-#define EXPIRE_AFTER_MS                                                                                      \
-        30000 /* Time without an announcement after which the data is dropped. This is long, because the primary must hash the finished file before it publishes it, perhaps under a new name. */
+/* Prefetched data is dropped if the primary has not offered its file for this many ms. The time is long,
+ * because the primary must hash the finished file before announcing it, perhaps under a new name. */
+#define EXPIRE_AFTER_MS 30000
 
 static void drop_data(struct prefetch *p)
 {
@@ -69,8 +73,8 @@ bool prefetch_is_due(const struct prefetch *p)
         return p->announced && !p->abandoned && p->upload.file.size >= p->size + SLICE_BYTES_MIN;
 }
 
-/* Returns true if the disk has room for twice the file. Prefetching must not take the space that published
- * files need. */
+/* Returns true if the disk has room for twice the file. Prefetching must not take the space that normal
+ * replication needs. */
 static bool has_free_space(const struct mirror_replica *f)
 {
         struct statvfs fs;
@@ -140,13 +144,13 @@ int prefetch_continue(struct mirror_replica *f)
                 prefetch_discard(p);
         if (f->applier.disk_full || (prefetch_is_due(p) && !has_free_space(f)))
                 abandon_prefetch(p);
-        if (f->applier.unfinished > 0) /* Published files take priority. */
+        if (f->applier.unfinished > 0) /* Do not prefetch while regular changes are waiting to be applied. */
                 p->announced = false;
         if (!prefetch_is_due(p))
                 return 0;
         int error = fetch_slice(f);
-        /* Keep the data after -ESTALE: a file that was renamed in the meantime is not announced again, but
-         * its data is still useful. */
+        /* Keep the prefetched data after -ESTALE. The file may only have been renamed, and the data can then
+         * still be used for the new name. */
         if (error)
                 p->abandoned = true;
         if (error && error != -ESTALE)

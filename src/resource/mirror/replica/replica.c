@@ -18,18 +18,20 @@
 
 #define CONNECT_TIMEOUT_MS 2000 /* connect timeout, in ms */
 #define LONG_POLL_MS       500  /* ms for which the primary may delay its reply to wait for changes */
-/* replaces LONG_POLL_MS while applied changes await a sync, which a batch that follows soon can share */
+/* The long-poll time while applied changes have not been flushed to disk. It is short so that the flush is
+ * not delayed much, but lets a batch that follows soon share the flush. */
 #define UNSYNCED_POLL_MS     50
 #define INLINE_BYTES_MAX     (4 << 20) /* maximum bytes of inline file content in one reply */
 #define RECONNECT_DELAY_MS   300       /* ms between connection attempts */
 #define DISK_FULL_RETRY_MS   3000      /* ms before a retry when the disk is full */
 #define ROLE_COMMAND_WAIT_MS 1000      /* ms to wait for haven-core to name a primary */
-/* ms after which a receiver accepts a primary with older files than its own (M10) */
+/* ms after which a replica outside the cluster accepts a primary with older files than its own (mirror rule
+ * M10) */
 #define STALE_PRIMARY_WAIT_MS 60000
-/* Replaced files stay held back while any entry is unapplied, but at most for this many ms, because some
- * entries can never be applied. */
+/* While any change is unapplied, the replica keeps the files that it has replaced, in case they were only
+ * renamed. It keeps them at most this many ms, because some changes can never be applied. */
 #define HOLD_FILES_MAX_MS  60000
-#define RENAMES_PER_PRUNE  10000 /* the former names are pruned each time this many have arrived */
+#define RENAMES_PER_PRUNE  10000 /* old rename records are pruned each time this many new ones have arrived */
 #define LAG_DROP_NOTIFY_MS 2000  /* if the lag drops by more ms than this, haven-core is notified at once */
 
 /* --- Callbacks for struct content_source --- */
@@ -109,8 +111,9 @@ static int receive_missing_list(struct mirror_replica *f)
         return error ? error : failed;
 }
 
-/* Switches to the primary's timeline if it has changed. Local files are then evaluated against the history of
- * that timeline (M10, M18). */
+/* Switches to the primary's timeline if it has changed. From then on, that timeline's history decides which
+ * local files the primary knows, and which must be quarantined when they are replaced (mirror rules M10,
+ * M18). */
 static int switch_timeline(struct mirror_replica *f, const struct proto_welcome *w)
 {
         struct applier *c = &f->applier;
@@ -127,17 +130,17 @@ static int switch_timeline(struct mirror_replica *f, const struct proto_welcome 
         apply_switch_timeline(c, again, w->continued_timeline && w->continued_timeline == seen);
         manifest_begin(f->mirror->manifest);
         manifest_set_number(f->mirror->manifest, "seen", w->timeline);
-        /* Another node has been the primary since this one. */
+        /* Another node is the primary now, so forget the timeline that this node last began as primary. */
         manifest_set_number(f->mirror->manifest, "opened", 0);
         atomic_store(&f->mirror->last_primary_timeline, 0);
         int error = manifest_commit(f->mirror->manifest);
         return error ? error : manifest_sync(f->mirror->manifest);
 }
 
-/* Refuses a primary whose timeline is older than this replica's (M10). A receiver, which is not a cluster
- * node, makes an exception: its previous primary may never return, and no node begins a new timeline for a
- * receiver's sake. After STALE_PRIMARY_WAIT_MS ms, the receiver therefore starts over and treats all its
- * files as local changes. */
+/* Refuses a primary whose timeline is older than this replica's (mirror rule M10). A receiver, which is not a
+ * cluster node, makes an exception: its previous primary may never return, and no node begins a new timeline
+ * for a receiver's sake. After STALE_PRIMARY_WAIT_MS ms, the receiver therefore starts over and treats all
+ * its files as local changes. */
 static int check_stale_primary(struct mirror_replica *f, bool older)
 {
         struct mirror *m = f->mirror;
@@ -161,8 +164,9 @@ static int check_stale_primary(struct mirror_replica *f, bool older)
         return manifest_commit(m->manifest);
 }
 
-/* Reads the hash seed from the refusal of a primary that is still scanning, so that this replica can scan its
- * own tree meanwhile. A new seed resets the manifest, so only a replica without a position adopts it. */
+/* A primary that is still scanning refuses the connection, but includes its hash seed in the refusal. Adopts
+ * that seed, so that this replica can scan its own files meanwhile. A new seed resets the manifest, so only a
+ * replica that has no replication position yet adopts it. */
 static void adopt_seed_from_refusal(struct mirror_replica *f, struct reader *r)
 {
         const uint8_t *seed =
@@ -173,7 +177,7 @@ static void adopt_seed_from_refusal(struct mirror_replica *f, struct reader *r)
 }
 
 /* Performs the handshake. Returns 0 or a negative errno: -EAGAIN if the primary is not ready or the replica
- * must scan first, and -EHOSTDOWN if a receiver should try another node. */
+ * must scan first, and -EHOSTDOWN if a replica outside the cluster should try another node. */
 static int perform_handshake(struct mirror_replica *f)
 {
         struct mirror *m = f->mirror;
@@ -266,7 +270,7 @@ static void mark_entry_skipped(const struct mirror_replica *f, struct queued_cha
         w->sort_key = 0;
 }
 
-/* Stores a file's former name, which this replica needs if it becomes the next primary (M9). */
+/* Stores a file's former name, which this replica needs if it becomes the next primary (mirror rule M9). */
 static void receive_rename(struct mirror_replica *f, struct reader *r)
 {
         struct rename_record name;
@@ -279,7 +283,8 @@ static void receive_rename(struct mirror_replica *f, struct reader *r)
                 manifest_prune_renames(f->mirror->manifest);
 }
 
-/* Receives the primary's reply to PROTO_GET_CHANGES, and stores its entries as wanted. */
+/* Receives the primary's reply to PROTO_GET_CHANGES, and adds its entries to the queue of changes to
+ * apply. */
 static int receive_changes(struct mirror_replica *f, struct proto_changes_end *ret_told)
 {
         struct manifest *m = f->mirror->manifest;
@@ -373,9 +378,10 @@ static bool has_reached_target(const struct mirror_replica *f, const struct lag_
         return d->requested_ms > 0 && newest.timeline == f->applier.timeline && newest.version >= d->version;
 }
 
-/* Updates the lag without comparing the clocks of two machines. A replica that has reached the version in a
- * reply has everything that was published when it sent the request. Several replies may arrive during one
- * sync, so the oldest target is checked if the newest has not been reached. */
+/* Updates the replication lag without comparing the clocks of two machines. Once the replica has reached the
+ * version named in a reply, it has everything that the primary had announced when the request was sent.
+ * Several replies may arrive during one disk flush, so if the newest reply's version has not been reached,
+ * the oldest outstanding one is checked. */
 static void update_lag(struct mirror_replica *f)
 {
         struct lag_target reached = {0};
@@ -393,8 +399,8 @@ static void update_lag(struct mirror_replica *f)
                 f->received_ms = reached.requested_ms;
 }
 
-/* Makes the position durable and then reports it. A position is reported only when it would survive a power
- * failure (M17). */
+/* Flushes the replication position to disk, and then reports it to haven-core. A position is reported only
+ * when it would survive a power failure (mirror rule M17). */
 static int save_position(struct mirror_replica *f)
 {
         struct version_stamp newest = timelines_newest(&f->applier.local_history);
@@ -413,8 +419,8 @@ static int save_position(struct mirror_replica *f)
         return 0;
 }
 
-/* Syncs outstanding changes and reports the resulting position, by which the cluster compares the replicas if
- * the primary has failed. */
+/* Flushes the applied changes to disk and reports the resulting replication position, by which the cluster
+ * compares the replicas if the primary has failed. */
 static int sync_and_report_position(struct mirror_replica *f)
 {
         struct mirror *m = f->mirror;
@@ -434,7 +440,7 @@ static int sync_and_report_position(struct mirror_replica *f)
         return 0;
 }
 
-/* Reports the number of wanted entries before they are applied, because the transfer may take a long time. */
+/* Reports the number of queued changes before they are applied, because the transfer may take a long time. */
 static void report_queue_length(const struct mirror_replica *f)
 {
         struct mirror *m = f->mirror;
@@ -479,8 +485,8 @@ int replica_pull_changes(struct mirror_replica *f)
         f->prefetch.announced = false;
         proto_send_changes_request(f->channel, &ask);
         int error = channel_flush(f->channel);
-        /* A failed primary never replies. If the reply is late, sync the applied changes now, so that the
-         * position is up to date for a failover. */
+        /* If the reply is late, the primary may have failed. Flush the applied changes to disk now, so that
+         * the reported replication position is up to date for a failover. */
         if (!error && owes && !channel_wait_readable(f->channel, 2 * UNSYNCED_POLL_MS))
                 error = sync_and_report_position(f);
         small_files_begin(&f->applier.small_files, &f->applier);
@@ -496,9 +502,9 @@ int replica_pull_changes(struct mirror_replica *f)
                 return error;
         if (f->applier.unfinished == 0)
                 f->all_applied_ms = now;
-        /* Keep the held-back files while entries are unfinished, unless the disk is full or HOLD_FILES_MAX_MS
-         * has elapsed. A file that was moved and changed may be gone from its old name but incomplete under
-         * its new name. */
+        /* Keep the replaced files while some changes are unapplied, unless the disk is full or
+         * HOLD_FILES_MAX_MS has elapsed. A file that was renamed and changed may already be gone from its old
+         * name but not yet exist under its new name. */
         if (f->applier.unfinished == 0)
                 apply_release_held_files(&f->applier, f->applier.resolved_version);
         else if (f->applier.disk_full || now - f->all_applied_ms > HOLD_FILES_MAX_MS)
@@ -518,8 +524,10 @@ int replica_pull_changes(struct mirror_replica *f)
                 history_clear_rebuilt_flag(f->mirror);
         }
         set_root_attributes(f);
-        update_lag(f); /* This batch's sync may have reached an earlier target. */
-                       /* Unpublished changes count as lag (M20). */
+        /* A disk flush during this batch may have completed the version of an earlier reply. */
+        update_lag(f);
+        /* Changes that the primary has not announced yet count toward the lag, so subtract
+                        * their age (mirror rule M20). */
         f->newest_target = (struct lag_target){
                 .version = told.version, .covers_until_ms = now - told.unpublished_ms, .requested_ms = now};
         text_copy(f->unpublished_reason, sizeof(f->unpublished_reason), told.unpublished_reason);
@@ -625,7 +633,7 @@ static int connect_and_replicate(struct mirror_replica *f)
         const struct ip *owner = m->node_count > 0 ? &m->nodes[f->node_index] : &m->primary_ip;
         int fd = owner->family ? connect_to_primary(m, owner) : -EAGAIN;
         int error = fd < 0 ? fd : replica_connect_primary(f, fd);
-        /* A receiver tries the next node, which may be the primary. */
+        /* A replica outside the cluster does not know which node is the primary, so it tries the next one. */
         if (error && error != -EAGAIN && m->node_count > 0)
                 f->node_index = (f->node_index + 1) % m->node_count;
         while (!error && !atomic_load(&m->stop))
@@ -661,8 +669,8 @@ static void report_error(const struct mirror_replica *f, int error)
                         m->manifest_path, strerror(-error));
                 return;
         default:
-                /* A receiver tries all nodes in turn. Report the error once per cycle, so that the log does
-                 * not repeat every node's error forever. */
+                /* A replica outside the cluster tries all nodes in turn. Report the error once per cycle, so
+                 * that the log does not repeat every node's error forever. */
                 if (f->node_index == 0)
                         mirror_set_status_text(
                                 m,
@@ -673,7 +681,7 @@ static void report_error(const struct mirror_replica *f, int error)
 
 /* Waits briefly before the replica role starts without a known primary. A restarted haven-core may be about
  * to say that this node is still the primary, and starting as a replica would prevent it from continuing its
- * timeline (M9). */
+ * timeline (mirror rule M9). */
 static void wait_for_role_command(const struct mirror *m)
 {
         for (int waited = 0; waited < ROLE_COMMAND_WAIT_MS && !atomic_load(&m->stop); waited += 50)

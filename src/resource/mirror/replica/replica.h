@@ -19,7 +19,9 @@
 struct lag_target {
         uint64_t version;
         int64_t covers_until_ms;
-        int64_t requested_ms; /* `version` covers everything that the primary had published at this time */
+        /* when the replica sent its request; `version` includes every change that the primary had announced
+         * by then */
+        int64_t requested_ms;
 };
 
 struct mirror_replica {
@@ -28,33 +30,39 @@ struct mirror_replica {
         struct scan scan;
         struct channel *channel;   /* NULL while not connected to a primary */
         uint64_t received_version; /* the primary has sent all entries up to this version */
-        bool needs_full_listing;   /* request the full listing instead of only the changes */
-        /* a full listing has arrived, and not all of its entries have been applied yet */
+        bool needs_full_listing;   /* request the list of all files instead of only the changes */
+        /* the list of all files has arrived from the primary, and has not been applied completely yet */
         bool applying_full_listing;
-        uint64_t comparison_ticket; /* ticket of the requested comparison (integrity/repair.h) */
-        int64_t comparison_ms;      /* when the listing for that comparison was processed; 0 if not yet */
-        unsigned rename_count;      /* number of renames received; old renames are pruned periodically */
-        bool supports_chunks;       /* the primary supports PROTO_GET_CHUNK_LIST */
-        int64_t caught_up_ms;       /* the replica has every change made up to this time (mirror_now_ms()) */
-        int64_t received_ms;        /* the replica has every change published up to this time */
-        char read_error[TREE_ERROR_SIZE];      /* the read error of the last periodic scan, or "" */
-        struct version_stamp durable_position; /* the position that is stored in the manifest on disk */
-        /* why the primary has not published its latest changes; may be "" */
+        /* ticket number from repair_request_comparison() for the current full comparison with the primary */
+        uint64_t comparison_ticket;
+        /* when the primary's file list for `comparison_ticket` was processed; 0 if not yet */
+        int64_t comparison_ms;
+        unsigned rename_count; /* number of renames received; old renames are pruned periodically */
+        bool supports_chunks;  /* the primary supports PROTO_GET_CHUNK_LIST */
+        int64_t caught_up_ms;  /* the replica has every change made up to this time (mirror_now_ms()) */
+        int64_t received_ms; /* the replica has every change that the primary had announced up to this time */
+        char read_error[TREE_ERROR_SIZE]; /* the read error of the last periodic scan, or "" */
+        /* the replication position that is stored in the manifest on disk */
+        struct version_stamp durable_position;
+        /* why the primary has not announced its latest changes; may be "" */
         char unpublished_reason[PROTO_REASON_SIZE];
-        /* the oldest and the newest lag target (struct lag_target) that the replica has not reached yet */
+        /* the oldest and the newest version announced by the primary that the replica has not reached yet;
+         * used to measure the lag */
         struct lag_target oldest_target, newest_target;
         struct inline_cache *inline_cache;
         struct prefetch prefetch;
         struct id_map id_map;
         struct item root; /* wanted attributes of the root directory; ITEM_DELETED until received */
         bool root_is_new;
-        int64_t all_applied_ms; /* when the replica last had no unfinished entry */
+        int64_t all_applied_ms; /* when the replica last had applied all changes that it had received */
         uint32_t long_poll_ms;  /* ms for which the primary may delay its reply to wait for changes */
         size_t node_index;      /* index in m->nodes of the node to connect to */
-        /* since when only primaries with older timelines have answered, or 0 */
+        /* since when every primary that answered has had an older timeline than this replica; 0 if that is
+         * not the case */
         int64_t stale_primary_since_ms;
         int64_t next_full_scan_ms; /* time of the next full scan (mirror_now_ms()) */
-        int64_t next_busy_scan_ms; /* time of the next scan of the resting busy files (scan/busy_files.h) */
+        /* time of the next scan of the files that change continuously (scan/busy_files.h) */
+        int64_t next_busy_scan_ms;
 };
 
 /* Initializes `f`, and cleans up after a crash or after the node's previous role. */
@@ -71,7 +79,7 @@ int replica_pull_changes(struct mirror_replica *f);
 void replica_disconnect_primary(struct mirror_replica *f);
 void replica_role_end(struct mirror_replica *f);
 
-/* --- Internal interface of follow*.c --- */
+/* --- Internal interface of this directory --- */
 
 /* Returns the feature bits that this replica announces in PROTO_HELLO (settings.c). */
 uint32_t replica_feature_flags(const struct mirror *m);
@@ -94,6 +102,7 @@ int replica_receive_message(struct mirror_replica *f, uint8_t *ret_tag, struct r
 /* Writes the data of one reply to `fd`. If `error` is set, the data is discarded instead. Returns the same
  * values as content_source.receive. */
 int replica_receive_file(struct mirror_replica *f, const struct queued_change *w, int fd, int error);
-/* Implements content_source.change (delta.c). */
+/* Builds a new version of a large file from the older file `from`, fetching only the differences. Implements
+ * content_source.fetch_delta (delta.c). */
 int replica_fetch_delta(void *user, const struct queued_change *w, int from, uint64_t size, int fd,
                         bool cloned);

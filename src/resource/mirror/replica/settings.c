@@ -7,8 +7,8 @@
 
 uint32_t replica_feature_flags(const struct mirror *m)
 {
-        /* A cluster node always accepts security attributes, because it would publish them as the next
-         * primary. */
+        /* A cluster node always accepts security attributes, because it must pass them on if it becomes the
+         * next primary. */
         bool security = m->node_count == 0 || m->options.security_attributes == MIRROR_SECURITY_REPLICATE;
 
         return PROTO_FEATURE_OWNER_NAMES | PROTO_FEATURE_PREFETCH |
@@ -36,9 +36,10 @@ void replica_translate_entry(const struct mirror_replica *f, struct queued_chang
                 id_map_translate(&f->id_map, &w->item);
                 return;
         }
-        /* The entry is excluded on this replica, so turn it into a deletion. Excluded files have no manifest
-         * row, and a deletion leaves them alone. If the name does have a row, the local entry has another
-         * type that no pattern matches, and is outdated. */
+        /* This replica excludes the entry, so turn the change into a deletion. That does not remove an
+         * excluded local file, because a deletion affects only entries with a manifest row. If the name does
+         * have a row, the local entry is of another type (for example, a file where the pattern matches only
+         * directories). That entry is outdated and should be deleted. */
         item_destroy(&w->item);
         w->item = (struct item){.type = ITEM_DELETED};
 }

@@ -1,5 +1,5 @@
-/* Answers `haven mirror list` from the backlog. On the primary, it also lists the changes that the replicas
- * have not confirmed. */
+/* Answers `haven mirror list` from the list of unreplicated paths (backlog.h). On the primary, it also lists
+ * the changes that the replicas have not confirmed. */
 #include "resource/mirror/request/list.h"
 
 #include "base/text.h"
@@ -16,11 +16,11 @@ struct list_context {
         struct mirror_request *request;
         struct mirror_tree tree;
         const char *replica; /* the replica whose unconfirmed changes are being listed */
-        size_t count;        /* number of changes listed for that replica */
+        size_t count;        /* number of changes listed for `replica` so far */
 };
 
 /* Returns true if the path no longer exists. A scan does not visit the entries below a directory that was
- * moved away, so their backlog entries can be stale. */
+ * moved away, so they can remain in the list of unreplicated paths. */
 static bool has_disappeared(const struct mirror_tree *t, const char *path)
 {
         struct stat st;

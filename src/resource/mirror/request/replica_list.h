@@ -1,5 +1,5 @@
-/* Lists, on the primary, every node and receiver that should have the files, whether or not it is
- * connected. */
+/* Lists, on the primary, every cluster node and external replica (receiver) that should have the files,
+ * whether or not it is connected. */
 #pragma once
 
 #include "resource/mirror/request/request.h"

@@ -15,8 +15,10 @@
 #include <sys/time.h>
 #include <unistd.h>
 
-#define TAG_JSON           1
-#define REQUEST_ID_MASK    0x52455155U /* distinguishes the ID for requests from the ID for replication */
+#define TAG_JSON 1
+/* XORed with the mirror ID to get the ID for request connections, which share the TCP port with
+ * replication */
+#define REQUEST_ID_MASK    0x52455155U
 #define CLIENTS_MAX        64
 #define CONNECT_TIMEOUT_MS 3000
 #define POLL_MS            200

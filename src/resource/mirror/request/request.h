@@ -1,9 +1,9 @@
 /* Serves the requests of `haven mirror`, and passes requests between the nodes (format.h).
  *
  * Each request runs in its own thread and may block. A handler must not use the tree, the manifest connection
- * or the hash in `struct mirror`, which belong to the role's thread; it can open its own. Requests between
- * nodes use the mirror's port and key with a separate mirror ID, so a release that supports no requests just
- * closes the connection. */
+ * or the hash in `struct mirror`, which belong to the primary or replica thread; it can open its own.
+ * Requests between nodes use the mirror's port and key with a separate mirror ID, so a release that supports
+ * no requests just closes the connection. */
 #pragma once
 
 #include "resource/mirror/mirror.h"
@@ -12,7 +12,8 @@
 /* The state of this node when the request arrived. */
 struct request_node_state {
         enum mirror_goal role;
-        bool tree_is_open; /* the directory is the one that was mirrored (M1) */
+        /* the mirrored directory is open, and its identity has been verified (mirror rule M1) */
+        bool tree_is_open;
         struct mirror_desired_state desired;
 };
 
@@ -39,8 +40,8 @@ void request_listen(struct mirror *m, const struct mirror_settings *settings);
 void request_set_node_state(const struct request_node_state *node);
 void request_get_node_state(struct request_node_state *ret_node);
 
-/* Sends one row of the reply, and steals the reference to `row`. Returns false if the client has
- * disconnected. */
+/* Sends one JSON object (a row) of the reply, and steals the reference to `row`. Returns false if the client
+ * has disconnected. */
 bool request_reply(struct mirror_request *r, json_t *row);
 /* Sets the error that is sent when the handler returns. Always returns false. */
 bool request_fail(struct mirror_request *r, const char *format, ...) __attribute__((format(printf, 2, 3)));
@@ -54,7 +55,8 @@ bool request_open_tree(struct mirror_request *r, struct mirror_tree *ret_tree);
  * failure, returns NULL with the reason in `why`. */
 struct channel *request_open_remote(const struct mirror *m, const char *address, const json_t *arguments,
                                     char why[static MIRROR_REQUEST_ERROR_SIZE]);
-/* Returns the next row, which the caller must release. Returns NULL at the end of the reply; `why` is then ""
- * if the operation has succeeded. The wait ends early if `origin`, which may be NULL, is cancelled. */
+/* Returns the next JSON object (row) of another node's reply, which the caller must release. Returns NULL at
+ * the end of the reply; `why` is then "" if the operation has succeeded. The wait ends early if `origin`,
+ * which may be NULL, is cancelled. */
 json_t *request_next_remote_row(struct channel *call, struct mirror_request *origin,
                                 char why[static MIRROR_REQUEST_ERROR_SIZE]);

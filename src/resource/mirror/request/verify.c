@@ -9,8 +9,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#define PROGRESS_INTERVAL_MS 1000 /* ms between progress rows */
-/* ms without a connection after which a replica is verified without a comparison */
+#define PROGRESS_INTERVAL_MS 1000 /* ms between two progress reports to `haven mirror verify` */
+/* If a replica has no connection to the primary for this many ms, its files are verified without comparing
+ * its file list with the primary's. */
 #define DISCONNECT_TIMEOUT_MS 10000
 #define POLL_US               50000
 
@@ -19,8 +20,9 @@ struct verification {
         struct checker checker;
         int64_t reported_ms;
         uint64_t files, bytes, skipped;
-        uint64_t unlisted;  /* mismatches that did not fit into the list of damaged files */
-        json_t *mismatches; /* a row for each mismatch, with the member "inode" */
+        uint64_t unlisted; /* mismatches that did not fit into the list of damaged files */
+        /* a JSON object for each file with a wrong checksum; its member "inode" identifies the file */
+        json_t *mismatches;
 };
 
 static bool send_row(const struct verification *v, const char *type, json_t *row)
@@ -46,8 +48,8 @@ static bool report_progress(void *user, uint64_t bytes)
         return send_row(v, "progress", json_pack("{s:I}", "files", (json_int_t)v->files));
 }
 
-/* Waits for a full scan and comparison. Returns false if this replica's entries could not be compared with
- * the primary's. */
+/* Requests a full scan and, on a replica, a comparison of all entries with the primary's, and waits for the
+ * result. Returns false if this replica's entries could not be compared with the primary's. */
 static bool compare_entries(struct verification *v, uint64_t *ret_missing)
 {
         uint64_t ticket = repair_request_comparison();
@@ -64,7 +66,7 @@ static bool compare_entries(struct verification *v, uint64_t *ret_missing)
         return true;
 }
 
-/* Verifies one file, and releases the row. */
+/* Verifies one file against its checksum, counts the result, and frees the manifest row `r`. */
 static void check_row(struct verification *v, const char *dir, struct manifest_row *r)
 {
         struct damaged_file d, listed;

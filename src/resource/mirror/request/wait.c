@@ -1,5 +1,5 @@
-/* Runs `haven mirror wait` on the primary: has all changes published, and polls until the replicas have
- * confirmed them (M31). */
+/* Runs `haven mirror wait` on the primary: makes the primary announce all changes, and polls until the
+ * replicas have confirmed them (mirror rule M31). */
 #include "resource/mirror/request/wait.h"
 
 #include "base/duration.h"
@@ -14,15 +14,18 @@
 
 struct wait_progress {
         int64_t connected_ms; /* when the replica was last seen connected */
-        /* time of its first request for changes after the publication; 0 if none yet */
+        /* time of the replica's first request after the primary had announced the awaited changes; 0 if none
+         * yet */
         int64_t first_request_ms;
-        bool applied; /* the replica had no unfinished entry after it was sent the target version */
+        bool applied; /* the replica has received the awaited version, and had no change left to apply */
         bool current;
 };
 
 struct wait_context {
         struct mirror_request *request;
-        struct version_stamp target; /* `timeline` is 0 until the changes have been published */
+        /* the replication position to wait for; `timeline` is 0 until the primary has announced all earlier
+         * changes */
+        struct version_stamp target;
         int64_t published_ms;
         char unpublished_reason[TREE_ERROR_SIZE];
         size_t count;
@@ -30,9 +33,9 @@ struct wait_context {
         struct wait_progress progress[MIRROR_REPLICAS_MAX];
 };
 
-/* Checks whether a replica is up to date. A position covers neither failed deletions nor the attributes of
- * the root directory. The replica must therefore also have processed a reply that was sent after the
- * publication, with no entry left unfinished. */
+/* Checks whether a replica has all awaited changes. Its replication position is not enough, because the
+ * position reflects neither failed deletions nor the attributes of the root directory. The replica must also
+ * have processed a reply that was sent after those changes were announced, and have nothing left to apply. */
 static void update_progress(const struct wait_context *w, const struct connected_replica *is,
                             struct wait_progress *p)
 {
@@ -60,7 +63,7 @@ static size_t poll_replicas(struct wait_context *w, int64_t now)
                         update_progress(w, &w->replica[i].state, p);
                 }
                 /* Give up on a disconnected replica after OFFLINE_TIMEOUT_MS. That time must also have passed
-                 * since the changes were published, because a replica cannot connect before the primary's
+                 * since the changes were announced, because a replica cannot connect before the primary's
                  * first scan has ended. */
                 awaited += !p->current && (now - p->connected_ms < OFFLINE_TIMEOUT_MS ||
                                            now - w->published_ms < OFFLINE_TIMEOUT_MS);

@@ -1,5 +1,5 @@
 /* The handler of the request `wait` (request.h) on the primary. It returns when every replica has all changes
- * that were made before the request (M31).
+ * that were made before the request (mirror rule M31).
  *
  * The argument "timeout_ms" limits the wait. The reply has one row for each replica, with "node", "current"
  * and "text". */

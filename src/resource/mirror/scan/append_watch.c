@@ -1,4 +1,5 @@
-/* Uses fanotify and /proc/PID/fdinfo to determine whether all writers of a file only append to it (M25). */
+/* Uses fanotify and /proc/PID/fdinfo to determine whether all writers of a file only append to it (mirror
+ * rule M25). */
 #include "resource/mirror/scan/append_watch.h"
 
 #include "base/text.h"
@@ -12,8 +13,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define WRITERS_MAX     256 /* maximum number of processes to examine */
-#define EVENT_READS_MAX 64  /* maximum number of read() calls; a busy file never runs out of events */
+#define WRITERS_MAX 256 /* maximum number of processes to examine */
+/* maximum number of reads of the fanotify queue per check; a file that is written continuously never stops
+ * producing events */
+#define EVENT_READS_MAX 64
 
 struct writers {
         pid_t pid[WRITERS_MAX];

@@ -1,22 +1,30 @@
-/* Keeps the waiting times and rest periods of busy files in a fixed-size table, which scans consult. */
+/* Records, for each continuously changing file, how long its read has been postponed and until when scans
+ * skip it. The table has a fixed size. */
 #include "resource/mirror/scan/busy_files.h"
 
 #include "base/text.h"
 
 #include <stdlib.h>
 
-#define SLOT_COUNT            4096
-#define PROBE_LENGTH          8           /* number of consecutive slots in which a file may be stored */
-#define DEFER_MAX_NS          300000000LL /* ns for which reading a file may be postponed */
-#define NEW_FILE_NS_PER_BYTE  100 /* additional postponement for a new file, in ns per byte of its size */
-#define NEW_FILE_DEFER_MAX_NS 10000000000U /* upper limit of that additional time, in ns */
-#define COOLDOWN_MIN_NS       1000000000LL /* minimum rest period, in ns */
-#define COOLDOWN_FACTOR       10           /* rest period as a multiple of the time that the read took */
+#define SLOT_COUNT   4096
+#define PROBE_LENGTH 8 /* number of consecutive hash table slots that are searched for a file */
+/* a file that keeps changing is read anyway after it has been postponed for this many ns */
+#define DEFER_MAX_NS 300000000LL
+/* reading a new file that is still being written may be postponed longer, by this many ns per byte of its
+ * size */
+#define NEW_FILE_NS_PER_BYTE 100
+/* upper limit in ns for the additional delay that NEW_FILE_NS_PER_BYTE gives */
+#define NEW_FILE_DEFER_MAX_NS 10000000000U
+/* minimum time in ns for which scans skip a continuously changing file after reading it */
+#define COOLDOWN_MIN_NS 1000000000LL
+/* after reading a continuously changing file, scans skip it for this multiple of the time that the read
+ * took */
+#define COOLDOWN_FACTOR 10
 
 struct busy_files {
         struct slot {
-                /* Hash of the path, or 0 if the slot is free. A collision only makes two files rest
-                 * together. */
+                /* Hash of the path, or 0 if the slot is free. A collision only makes two files share one
+                 * cooldown period. */
                 uint32_t id;
                 int64_t since, cooldown_until, last_used;
         } slot[SLOT_COUNT];
@@ -63,7 +71,7 @@ static const struct slot *find_slot(const struct busy_files *b, uint32_t id)
 }
 
 /* Returns the slot for `id`, evicting another file if necessary. The evicted file's waiting time restarts,
- * which only delays its publication a little. */
+ * which only delays its replication a little. */
 static struct slot *acquire_slot(struct busy_files *b, uint32_t id, int64_t now)
 {
         struct slot *s = &b->slot[find_slot_index(b, id)];

@@ -1,6 +1,6 @@
 /* Tracks busy files: files such as logs, which are written so often that every scan finds them just modified.
  * A scan normally postpones such a file. When the file has been postponed for too long, it is read anyway, up
- * to its current size. Scans then skip the file for some time, its rest period, so that it is not read
+ * to its current size. Scans then skip the file for some time, its cooldown, so that it is not read
  * continuously. */
 #pragma once
 
@@ -17,13 +17,16 @@ void busy_files_free(struct busy_files *b);
  * completed. */
 bool busy_files_record_deferral(struct busy_files *b, const char *dir, const char *name, int64_t now_ns,
                                 uint64_t size);
-/* Records that the file was read while busy, which took `took_ns`, and starts its rest period. */
+/* Records that a continuously changing file was read, which took `took_ns`. Scans then skip the file for a
+ * cooldown period that grows with that time. */
 void busy_files_start_cooldown(struct busy_files *b, const char *dir, const char *name, int64_t now_ns,
                                int64_t took_ns);
-/* Returns true if the file's rest period has not ended yet. */
+/* Returns true if scans must still skip this continuously changing file, because it was read only
+ * recently. */
 bool busy_files_in_cooldown(const struct busy_files *b, const char *dir, const char *name, int64_t now_ns);
-/* Ends all rest periods, for example because the writers may have stopped. */
+/* Lets the next scan read all continuously changing files without waiting for their cooldown, for example
+ * because the writers may have stopped. */
 void busy_files_end_cooldowns(struct busy_files *b);
-/* Removes a file from the table. Called when the file did not change while it was read, and so is not
- * busy. */
+/* Removes a file from the table of continuously changing files. Called when the file did not change while it
+ * was read, and so is not busy. */
 void busy_files_remove(struct busy_files *b, const char *dir, const char *name);

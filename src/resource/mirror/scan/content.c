@@ -1,5 +1,5 @@
 /* Hashes files for a scan, and decides whether a file can be read now or must be postponed because it is
- * changing (M4). */
+ * changing (mirror rule M4). */
 #include "resource/mirror/scan/content.h"
 
 #include "base/clock.h"
@@ -24,10 +24,10 @@
 /* If reading a file that is open for writing takes more ns than this, scans skip the file for a while
  * (busy_files.h). */
 #define SLOW_READ_NS 10000000LL
-#define LARGE_FILE_BYTES                                                                                     \
-        (1 << 20) /* minimum size of a new file that is not read until its writer has finished */
-#define READAHEAD_BYTES (1 << 17) /* bytes of readahead to request; the kernel continues from there */
-#define HOLE_STEP_BYTES (1 << 30) /* maximum bytes of a hole to hash between checks of the stop flag */
+/* minimum size of a new file that is not read until its writer has finished */
+#define LARGE_FILE_BYTES (1 << 20)
+#define READAHEAD_BYTES  (1 << 17) /* bytes of readahead to request; the kernel continues from there */
+#define HOLE_STEP_BYTES  (1 << 30) /* maximum bytes of a hole to hash between checks of the stop flag */
 /* Number of pairs of test writes in content_detect_fine_timestamps(). A clock tick may fall between the two
  * writes of one pair by chance, but not between those of every pair. */
 #define TIMESTAMP_TEST_COUNT 100
@@ -38,7 +38,8 @@
  * timestamps, provided that a stat() came between them. */
 static bool has_fine_timestamps;
 
-/* Linux 6.13 and later provide fine-grained timestamps on most file systems. */
+/* Tests whether two writes in quick succession get different timestamps. Linux 6.13 and later provide such
+ * fine-grained timestamps on most file systems. */
 bool content_detect_fine_timestamps(int dir)
 {
         int fd = openat(dir, ".", O_RDWR | O_TMPFILE | O_CLOEXEC, 0600);
@@ -196,7 +197,7 @@ bool content_has_writer(int fd)
  *
  * `seen` is the inode that the name had a moment ago. If another file has taken the name since, the result is
  * CONTENT_DEFERRED. Otherwise the new file's content would be recorded for the old inode, which has moved
- * elsewhere and may have the same timestamp (M5). */
+ * elsewhere and may have the same timestamp (mirror rule M5). */
 static enum content_result read_stable_file(struct scan *l, int fd, uint64_t seen, struct item *i,
                                             int64_t *ret_ctime)
 {
@@ -208,8 +209,8 @@ static enum content_result read_stable_file(struct scan *l, int fd, uint64_t see
         if (before.st_ino != seen)
                 return CONTENT_DEFERRED;
         enum writer_state writer =
-                /* This must follow the stat: a write() that had begun by then has either finished or still
-                 * holds the file open. */
+                /* Check for writers only after the stat. A write() that began before the stat has then either
+                 * finished, or its process still has the file open and is detected. */
                 detect_writer(fd);
         if (is_recently_changed(item_timespec_ns(&before.st_ctim)) &&
             (writer != WRITER_NONE || !has_fine_timestamps))
@@ -233,8 +234,8 @@ static enum content_result read_stable_file(struct scan *l, int fd, uint64_t see
         return CONTENT_OK;
 }
 
-/* Reads a file that has only grown, even while it is being written (M25). Returns false if the file must be
- * read in the normal way. */
+/* Reads a file that has only grown, even while it is being written (mirror rule M25). Returns false if the
+ * file must be read in the normal way. */
 static bool read_appended_file(struct scan *l, int fd, const char *dir, const char *name, uint64_t seen,
                                struct item *i, int64_t *ret_ctime)
 {
@@ -247,7 +248,8 @@ static bool read_appended_file(struct scan *l, int fd, const char *dir, const ch
         bool closed = detect_writer(fd) == WRITER_NONE,
              fresh = is_recently_changed(ctime) && (!closed || !has_fine_timestamps);
         if (fresh && !busy_files_record_deferral(l->busy_files, dir, name, clock_now_ns(CLOCK_MONOTONIC), 0))
-                return false; /* The writer may be about to finish. */
+                /* The file has just changed. Postpone the read, because the writer may be about to finish. */
+                return false;
         if (!growing_files_hash(l, fd, dir, name, &before, i->hash))
                 return false;
         fill_item_from_stat(&before, i);
@@ -297,11 +299,11 @@ static bool set_found_flag(void *user, const struct content_record *c)
         return false;
 }
 
-/* Returns the file's size if it is a large new file, which should be published only once its writer has
- * finished. Returns 0 if there is no reason to wait: the file is small, or has at most doubled in size since
- * it was published, like a log. Also returns 0 if waiting would hold up other work: the replicas are waiting
- * for this scan (M8), or some content has vanished from its old name and may have been moved to this one
- * (M6). */
+/* Returns the file's size if it is a large new file, which should be replicated only once its writer has
+ * finished. Returns 0 if the file is small, or has at most doubled in size since it was last replicated, like
+ * a log. Also returns 0 if waiting would hold up other work. That is the case if the replicas are waiting for
+ * this scan (mirror rule M8), or if another file has vanished and may have been renamed to this one (rule
+ * M6). */
 static uint64_t large_new_file_size(struct scan *l, int fd, const char *dir, const char *name)
 {
         bool awaited = l->has_waiters;
@@ -323,7 +325,7 @@ static uint64_t large_new_file_size(struct scan *l, int fd, const char *dir, con
 }
 
 /* Returns true if a large new file is still being written, so that its partial content should not be
- * published yet. A primary offers such a file for prefetching. */
+ * replicated yet. A primary lets the replicas fetch the beginning of such a file in advance. */
 static bool is_partially_written(struct scan *l, int fd, const char *dir, const char *name, int64_t now)
 {
         uint64_t size = large_new_file_size(l, fd, dir, name);

@@ -1,5 +1,5 @@
 /* Reads a file's content hash and metadata for a scan, and detects whether the file changed during the read
- * (M4). */
+ * (mirror rule M4). */
 #pragma once
 
 #include "resource/mirror/scan/scan.h"
@@ -7,7 +7,8 @@
 enum content_result {
         CONTENT_OK,
         CONTENT_DEFERRED, /* the file changed a moment ago or during the read */
-        CONTENT_PARTIAL,  /* a large new file that is still being written; it does not count as lag yet */
+        /* a large new file that is still being written; it does not count toward the replication lag yet */
+        CONTENT_PARTIAL,
         CONTENT_GONE,
         CONTENT_ACTIVE_VM_IMAGE, /* the disk image of a running virtual machine */
         CONTENT_ERROR            /* the error message is in scan->error_text */
@@ -16,8 +17,9 @@ enum content_result {
 /* Tests whether the file system of the directory `dir` gives every change a distinct timestamp, and remembers
  * and returns the result. Until this call, coarse timestamps are assumed. */
 bool content_detect_fine_timestamps(int dir);
-/* Returns the time in ns that must pass after a change before the file can be read (M4). This is two ticks of
- * the timestamp clock, or 0 with fine-grained timestamps. A file that is open for writing always needs two
+/* Returns the time in ns that must pass after a change before the file can be read. A second change within
+ * that time might get the same timestamp and go unnoticed (mirror rule M4). This is two ticks of the
+ * timestamp clock, or 0 with fine-grained timestamps. A file that is open for writing always needs two
  * ticks. */
 int64_t content_settle_time_ns(void);
 
@@ -31,7 +33,8 @@ int content_hash_range(struct scan *l, int fd, uint64_t from, uint64_t to);
 /* Starts readahead of the beginning of a file that will be read soon. */
 void content_readahead(int fd, const char *name);
 
-/* Returns true if the file `name` in the directory `fd` begins with the complete content of `with`. */
+/* Returns true if the file `name` in the directory `fd` begins with the content whose size and hash are in
+ * `with`. */
 bool content_starts_with(struct scan *l, int fd, const char *name, const struct item *with);
 
 /* Hashes the first `size` bytes of an open file. Returns 0 or a negative errno. */

@@ -1,4 +1,5 @@
-/* Matches paths against the exclude patterns, and updates the manifest when the patterns change (M29). */
+/* Matches paths against the exclude patterns, and updates the manifest when the patterns change (mirror rule
+ * M29). */
 #include "resource/mirror/scan/exclude.h"
 
 #include "base/text.h"
@@ -114,9 +115,9 @@ int exclude_apply_patterns(struct exclude_patterns *e, struct manifest *m, const
                 delete_excluded_rows(&now, m, (char[ITEM_PATH_SIZE]){""});
         }
         /* Some paths may have stopped being excluded, and the replication position says nothing about them
-         * (M29). Set the same flag as after a rebuild of the manifest. A replica then compares all its
-         * entries with the primary's, and a primary makes the replicas quarantine the files that it does not
-         * have. */
+         * (mirror rule M29). Set the same flag as after a rebuild of the manifest. A replica then compares
+         * all its entries with the primary's, and a primary makes the replicas quarantine the files that it
+         * does not have. */
         if (!still_excludes(&now, before.local) || !still_excludes(&now, before.primary))
                 manifest_set_number(m, "rebuilt", 1);
         int error = manifest_commit(m);

@@ -1,7 +1,7 @@
 /* Decides which paths a node excludes from replication (setting `exclude`).
  *
- * An excluded path has no entry in the manifest, so it is never published, replaced or deleted (M29). A
- * replica applies both its own patterns and those of the primary, because the two differ while a new
+ * An excluded path has no entry in the manifest, so it is never replicated, replaced or deleted (mirror rule
+ * M29). A replica applies both its own patterns and those of the primary, because the two differ while a new
  * configuration is being installed. */
 #pragma once
 
@@ -20,10 +20,12 @@ bool exclude_matches(const struct exclude_patterns *e, const char *dir, const ch
 bool exclude_matches_descendant(const struct exclude_patterns *e, const struct mirror_tree *t,
                                 const char *dir);
 
-/* Puts the patterns into effect and removes the excluded paths from the manifest. If `primary` is NULL, the
- * primary's last known patterns are used. Must be called outside of a transaction. Returns 1 if the patterns
- * have changed and the tree must be scanned, 0 if not, or a negative errno. */
+/* Puts this node's and the primary's `exclude` patterns into effect and removes the excluded paths from the
+ * manifest. If `primary` is NULL, the primary's last known patterns are used. Must be called outside of a
+ * transaction. Returns 1 if the patterns have changed and the tree must be scanned, 0 if not, or a negative
+ * errno. */
 int exclude_apply_patterns(struct exclude_patterns *e, struct manifest *m, const char *own,
                            const char *primary);
-/* Reads the primary's patterns as they were last applied. */
+/* Reads the primary's `exclude` patterns from the manifest, where exclude_apply_patterns() has stored
+ * them. */
 void exclude_read_primary_patterns(struct manifest *m, char ret_patterns[static MIRROR_EXCLUDE_BYTES]);

@@ -1,4 +1,4 @@
-/* Translates fanotify events into marks, which tell the next scan which paths to examine (M3). */
+/* Translates fanotify events into a set of paths for the next scan to examine (mirror rule M3). */
 #include "resource/mirror/scan/file_events.h"
 
 #include "base/system/privilege.h"
@@ -36,12 +36,13 @@ struct file_events {
         size_t last_handle_size; /* size of `last_handle`; 0 if no handle is cached */
         /* file handle of the directory in the previous event */
         uint8_t last_handle[sizeof(struct file_handle) + MAX_HANDLE_SZ];
-        char dir[ITEM_PATH_SIZE]; /* that directory's path in the tree */
-        bool dir_in_tree;         /* that directory is in the tree */
+        /* path of the directory in `last_handle`, relative to the mirrored directory */
+        char dir[ITEM_PATH_SIZE];
+        bool dir_in_tree; /* the directory in `last_handle` is inside the mirrored directory */
 };
 
-/* Makes the kernel suppress events from the work area, where a replica causes about a dozen for each file.
- * Kernels before 6.0 cannot do that, so there the events are read and discarded. */
+/* Makes the kernel suppress events from the work area (.haven), where a replica causes about a dozen events
+ * for each file. Kernels before 6.0 cannot do that, so there the events are read and discarded. */
 static void ignore_work_area(const struct file_events *w, const struct mirror_tree *t)
 {
 #ifdef FAN_MARK_IGNORE_SURV
@@ -123,8 +124,9 @@ bool file_events_wait(const struct file_events *w, span most)
         return ppoll(&p, 1, &t, NULL) > 0;
 }
 
-/* Caches the directory at the absolute `path` if it is in the tree. Also marks the directory's own entry,
- * because changes in a directory alter its timestamps. */
+/* Stores the absolute `path` of an event's directory in `w->dir` as a relative path, if it is inside the
+ * mirrored directory. Also queues that directory's own entry for a scan, because changes in a directory alter
+ * its timestamps. */
 static void cache_directory(struct file_events *w, const char *path, struct path_set *marks)
 {
         char above[ITEM_PATH_SIZE];
@@ -174,7 +176,8 @@ static void resolve_directory_handle(struct file_events *w, struct file_handle *
         close(fd);
 }
 
-/* Marks all remaining names of the file that `info` identifies, if it has at least `least` links. */
+/* Queues a scan of all remaining hard links of the file that `info` identifies, if it has at least `least`
+ * links. */
 static void mark_inode_dirty(const struct file_events *w, struct fanotify_event_info_fid *info, nlink_t least,
                              struct path_set *marks)
 {
@@ -188,9 +191,10 @@ static void mark_inode_dirty(const struct file_events *w, struct fanotify_event_
         close(fd);
 }
 
-/* Marks the other hard links of a file whose name was removed. A program may create a link, write through it
- * and remove it again between two scans. That name never gets into the manifest, so only the inode leads to
- * the other names. `info` is the event's record for the directory; the record for the file follows it. */
+/* Queues a scan of the other hard links of a file whose name was removed. A program may create a link, write
+ * through it and remove it again between two scans. That name never gets into the manifest, so only the inode
+ * leads to the other names. `info` is the event's record for the directory; the record for the file follows
+ * it. */
 static void mark_other_hard_links(const struct file_events *w, const struct fanotify_event_metadata *e,
                                   struct fanotify_event_info_fid *info, struct path_set *marks)
 {
@@ -211,8 +215,9 @@ static void handle_event(struct file_events *w, const struct fanotify_event_meta
                 marks->needs_full_scan = true;
         if (e->pid == w->ignored_pid || e->event_len < sizeof(*e) + sizeof(*info))
                 return;
-        /* FAN_ATTRIB may mean that the file's link count has changed, so mark its remaining names. This is
-         * the only event that identifies a file after another file was renamed over one of its names. */
+        /* FAN_ATTRIB may mean that the file's link count has changed, so queue its remaining hard links for a
+         * scan. When a rename replaces one of a file's hard links, this is the only event that identifies the
+         * replaced file. */
         if (info->hdr.info_type == FAN_EVENT_INFO_TYPE_FID && e->mask & FAN_ATTRIB)
                 mark_inode_dirty(w, info, 1, marks);
         if (info->hdr.info_type != FAN_EVENT_INFO_TYPE_DFID &&

@@ -1,6 +1,6 @@
 /* Receives file events for the tree from the kernel (fanotify(7), for the whole file system). Events only say
- * where to scan without delay; the scan determines what has changed (M3). Changes that this process makes
- * itself are not reported. */
+ * where to scan without delay; the scan determines what has changed (mirror rule M3). Changes that this
+ * process makes itself are not reported. */
 #pragma once
 
 #include "base/instant.h"
@@ -10,7 +10,8 @@
 
 struct file_events;
 
-/* Starts watching. Returns NULL with `errno` set if file events are unavailable. */
+/* Starts watching the mirrored directory for changes with fanotify. Returns NULL with `errno` set if file
+ * events are unavailable. */
 struct file_events *file_events_new(const struct mirror_tree *t);
 void file_events_free(struct file_events *w);
 /* Reports this process's own changes as well. For tests that change the tree themselves. */
@@ -21,7 +22,8 @@ int file_events_fd(const struct file_events *w);
 int file_events_pending(const struct file_events *w);
 /* Waits at most `most`, which must be less than a second. Returns true if events are queued. */
 bool file_events_wait(const struct file_events *w, span most);
-/* Returns the record of writes in the whole file system, as far as their events have been read. */
+/* Returns the table that records when files on this file system were last written. It includes only the
+ * events that file_events_read() has read so far. */
 const struct write_tracker *file_events_write_tracker(const struct file_events *w);
 /* Reads all queued events, and adds the affected paths to `marks`. */
 void file_events_read(struct file_events *w, struct path_set *marks);

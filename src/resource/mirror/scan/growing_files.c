@@ -1,5 +1,5 @@
-/* Hashes growing files, such as logs, on the primary without rereading their old part where possible
- * (M25). */
+/* Hashes growing files, such as logs, on the primary without rereading their old part where possible (mirror
+ * rule M25). */
 #include "resource/mirror/scan/growing_files.h"
 
 #include "resource/mirror/integrity/damage.h"
@@ -10,17 +10,21 @@
 #include <string.h>
 #include <unistd.h>
 
-#define FILE_SIZE_MIN         (1 << 20) /* minimum file size in bytes */
-#define WATCHED_FILES_MAX     32     /* maximum number of watched files; each needs its own fanotify group */
-#define FULL_READ_INTERVAL_MS 300000 /* interval after which a log is read completely again */
-#define TAIL_SIZE             256    /* number of trailing bytes that are remembered */
+/* minimum size in bytes of a file for which only the appended part is hashed */
+#define FILE_SIZE_MIN     (1 << 20)
+#define WATCHED_FILES_MAX 32 /* maximum number of watched files; each needs its own fanotify group */
+/* a growing file is read completely after this many ms, to verify that its old part is unchanged */
+#define FULL_READ_INTERVAL_MS 300000
+/* number of bytes remembered from the end of a growing file, to detect that it was truncated and rewritten */
+#define TAIL_SIZE 256
 
 static struct watched_file {
         int watch_fd;
         dev_t device;
         uint64_t inode;
         uint8_t hash[MIRROR_HASH_SIZE]; /* hash of the content that was read last */
-        /* the last bytes of that content; if they change, the file was truncated and rewritten */
+        /* the final bytes of the file at the last read; if they change, the file was truncated and
+         * rewritten */
         uint8_t tail[TAIL_SIZE];
         int64_t full_read_ms; /* when the file was last read completely */
 } watched_files[WATCHED_FILES_MAX];
@@ -86,14 +90,14 @@ static bool hash_appended_part(struct scan *l, int file, const struct watched_fi
                          read_tail(file, old->size, ending) && memcmp(ending, g->tail, TAIL_SIZE) == 0;
 
         /* Call append_watch_is_append_only() after reading, so that its answer covers the data just read.
-         * Call it even if the whole file must be read anyway, because that consumes the events from before
-         * the complete read. */
+         * Call it even if the whole file must be read anyway, because the call discards the old write events,
+         * which must not affect the next check. */
         *ret_untouched = append_watch_is_append_only(g->watch_fd, file) && continues;
         return *ret_untouched && hashed;
 }
 
-/* Records possible damage if the old part of a log has changed although the log was only appended to (M27). A
- * write through a memory mapping could also explain the change. */
+/* Records possible damage if the old part of a log has changed although the log was only appended to (mirror
+ * rule M27). A write through a memory mapping could also explain the change. */
 static void record_suspected_damage(struct scan *l, int file, const char *dir, const struct manifest_row *old)
 {
         struct damaged_file d = {.inode = old->inode,

@@ -1,4 +1,5 @@
-/* Recognizes hard links and moved files during a scan, so that their content need not be read again (M5). */
+/* Recognizes hard links and moved files during a scan, so that their content need not be read again (mirror
+ * rule M5). */
 #include "resource/mirror/scan/hard_links.h"
 
 #include "resource/mirror/fs/attributes.h"
@@ -8,7 +9,9 @@ struct link_search {
         struct scan *scan;
         int64_t ctime;
         uint64_t hard_link_id;
-        bool moved; /* `item` holds the recorded item of another name of the unchanged file */
+        /* the manifest already has this file, unchanged, under another name; `item` is a copy of that
+         * entry */
+        bool moved;
         struct item item;
 };
 
@@ -70,9 +73,9 @@ enum content_result hard_links_read_file(struct scan *l, int fd, const char *dir
         } else {
                 item_destroy(&links.item);
                 r = content_read_file(l, fd, dir, name, st->st_ino, i, ret_ctime);
-                /* The file's other hard links have changed too, so mark those with outdated rows for the next
-                 * scan (M5). This happens only when the file has stopped changing, and only for the first
-                 * name that is read. */
+                /* The file's other hard links have changed too, so queue those with outdated manifest rows
+                 * for the next scan (mirror rule M5). This happens only when the file has stopped changing,
+                 * and only for the first name that is read. */
                 if (r == CONTENT_OK && *ret_ctime != 0)
                         manifest_find_by_inode(l->manifest, st->st_ino, mark_stale, &links);
         }

@@ -1,4 +1,4 @@
-/* Lets a scan read a file only once, however many hard links it has (M5). */
+/* Lets a scan read a file only once, however many hard links it has (mirror rule M5). */
 #pragma once
 
 #include "resource/mirror/scan/content.h"

@@ -1,5 +1,5 @@
 /* Records renames and missing files by path hash, so that replicas keep the older versions of a lost file
- * under its former names (M9). */
+ * under its former names (mirror rule M9). */
 #include "resource/mirror/scan/name_history.h"
 
 #include <string.h>
@@ -33,9 +33,10 @@ void name_history_record_new_name(struct scan *l, const char *dir, const struct 
                 manifest_resolve_renames(l->manifest, &f, r->inode);
 }
 
-/* If the manifest already has the file under another name, this records a rename to that name. One other name
- * suffices, because a content is lost under all of its names at once. Otherwise the old name is remembered
- * until name_history_record_new_name() finds the file. */
+/* If the manifest already has the file under another name, this records a rename to that name. The record is
+ * needed only if the file's content is later lost. Such a loss affects all hard links at once, so recording
+ * one of them is enough. Otherwise the old name is remembered until name_history_record_new_name() finds the
+ * file. */
 void name_history_record_unlink(struct scan *l, const char *dir, const struct manifest_row *r)
 {
         struct content_record c = {.version = l->version, .origin = r->inode};

@@ -1,4 +1,4 @@
-/* Tracks the former names of files (M9). Scans call these functions within a transaction. */
+/* Tracks the former names of files (mirror rule M9). Scans call these functions within a transaction. */
 #pragma once
 
 #include "resource/mirror/scan/scan.h"
@@ -10,5 +10,6 @@ void name_history_mark_missing(struct scan *l, const char *dir, const struct man
  * that is recorded as a rename. The replicas receive the renames, because one of them will be the next
  * primary. */
 void name_history_record_new_name(struct scan *l, const char *dir, const struct manifest_row *r);
-/* Records that a file has lost its name on the primary. */
+/* Records that the file `r` has disappeared from its path on the primary, because it was deleted or
+ * renamed. */
 void name_history_record_unlink(struct scan *l, const char *dir, const struct manifest_row *r);

@@ -1,4 +1,4 @@
-/* Checks by their creation times whether all published files below a directory are new. */
+/* Checks by their creation times whether all files in the manifest below a directory are new. */
 #include "resource/mirror/scan/new_database.h"
 
 #include "base/clock.h"

@@ -1,4 +1,4 @@
-/* Recognizes a database directory that has just been created. Some of its files were published before a scan
+/* Recognizes a database directory that has just been created. Some of its files were replicated before a scan
  * could identify the directory as a database. */
 #pragma once
 

@@ -21,7 +21,7 @@ static int compare_by_path(const void *a, const void *b)
         return order ? order : strcmp(path_set_entry_name(x), path_set_entry_name(y));
 }
 
-/* Returns true if the last mark already covers this directory and name. */
+/* Returns true if the last entry of the set is this path, or stands for its whole directory. */
 static bool is_covered(const struct path_set *m, const char *dir, const char *name)
 {
         const char *last = m->count > 0 ? m->dir[m->count - 1] : NULL;

@@ -1,4 +1,5 @@
-/* A set of paths that need to be scanned (M3). Each mark is a directory, or a single name in a directory. */
+/* A set of paths that need to be scanned (mirror rule M3). Each entry is a directory, or a single name in a
+ * directory. */
 #pragma once
 
 #include <stdbool.h>
@@ -13,15 +14,17 @@ struct path_set {
 
 void path_set_add_dir(struct path_set *m, const char *dir);
 void path_set_add_name(struct path_set *m, const char *dir, const char *name);
-/* The pseudo-directory under which path_set_add_inode() marks all names of an inode. No real directory in the
- * tree begins with a slash. */
+/* A special directory name in a path set. An entry with this directory has an inode number as its name, and
+ * stands for all hard links of that inode. Real directories are relative paths, so none begins with a
+ * slash. */
 #define PATH_SET_INODE_DIR "/"
 void path_set_add_inode(struct path_set *m, uint64_t inode);
-/* Returns the name that is stored after the directory of a mark, or "" if the whole directory is marked. */
+/* Returns the file name of a path set entry, which is stored after the null byte of `dir`. Returns "" if the
+ * entry stands for the whole directory. */
 const char *path_set_entry_name(const char *dir);
-/* Sorts the marks. Removes duplicates, and the names in a directory that is marked as a whole. */
+/* Sorts the paths. Removes duplicates, and single names whose whole directory is also in the set. */
 void path_set_sort(struct path_set *m);
-/* Moves all marks from `from` to `to`. */
+/* Moves all paths from `from` to `to`. */
 void path_set_move(struct path_set *from, struct path_set *to);
 void path_set_clear(struct path_set *m);
 bool path_set_has_entries(const struct path_set *m);

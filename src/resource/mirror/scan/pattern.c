@@ -72,8 +72,8 @@ static bool match_byte(struct substring *p, unsigned char c)
         return *p->at++ == '?' || match_bracket_expression(p, c);
 }
 
-/* Matches one path component. Only the last asterisk is ever retried, so no name can make the time grow
- * exponentially. */
+/* Matches one path component against a pattern. Backtracking returns only to the most recent asterisk, so
+ * matching never takes exponential time. */
 static bool match_name(struct substring p, struct substring name)
 {
         const char *star = NULL, *retry = NULL;
@@ -111,7 +111,8 @@ static bool is_double_star(struct substring component)
         return component.end - component.at >= 2 && component.at + strspn(component.at, "*") >= component.end;
 }
 
-/* Matches a whole path in the same way as match_name(), with components in place of bytes. */
+/* Matches a whole path against a pattern, one component at a time. A double asterisk matches any number of
+ * components, with the same backtracking as in match_name(). */
 static bool match_path(struct substring p, struct substring path)
 {
         const char *star = NULL;

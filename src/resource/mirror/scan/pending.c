@@ -1,4 +1,5 @@
-/* Keeps the primary's files with unpublished changes in a hash table (M20). */
+/* A hash table of the primary's files whose changes are not yet recorded in the manifest. The table is used
+ * to measure replication lag (mirror rule M20). */
 #include "resource/mirror/scan/pending.h"
 
 #include "base/text.h"

@@ -1,4 +1,4 @@
-/* Detects renamed and replaced files during the primary's scans (M25, M26). */
+/* Detects renamed and replaced files during the primary's scans (mirror rules M25, M26). */
 #include "resource/mirror/scan/renames.h"
 
 #include "resource/mirror/apply/in_place.h"
@@ -21,8 +21,8 @@ static bool store_first_row(void *user, const char *dir, const struct manifest_r
         return false;
 }
 
-/* Finds the row of a renamed file. Files with several hard links are ignored, because a replica links to
- * those anyway. */
+/* Looks up the inode in the manifest, to find the previous name of a renamed file. Files with several hard
+ * links are ignored, because a replica creates their new names as links and fetches nothing. */
 static bool find_old_name(struct scan *l, uint64_t inode, uint64_t size, struct old_name_search *f)
 {
         if (l->timeline && !l->after_promotion)

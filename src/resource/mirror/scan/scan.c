@@ -1,4 +1,5 @@
-/* Scans a tree and records the differences in its manifest, on the primary and on replicas (M2 to M6). */
+/* Scans a tree and records the differences in its manifest, on the primary and on replicas (mirror rules M2
+ * to M6). */
 #include "resource/mirror/scan/scan.h"
 
 #include "base/clock.h"
@@ -45,8 +46,8 @@ static bool is_inherited(const struct scan *l, const struct manifest_row *r)
         return is_from_other_timeline(l, r) || r->stamp.version == 1;
 }
 
-/* Returns true if the file still begins with its recorded content, which is then not lost. For example, a log
- * may have grown while no primary was scanning it. */
+/* Returns true if the file still begins with the content that its manifest row describes. Data was then only
+ * appended, and nothing is lost. For example, a log may have grown while no primary was scanning it. */
 static bool has_grown(struct scan *l, const char *dir, const struct manifest_row *r)
 {
         int fd = tree_open_directory(l->tree, dir);
@@ -57,9 +58,10 @@ static bool has_grown(struct scan *l, const char *dir, const struct manifest_row
         return grown;
 }
 
-/* Records that the content of `r` is gone from its name. The primary lists the content as "out of sight",
- * because it may have moved to a name that this scan has not seen yet (M6). The content counts as lost (M9)
- * if this node is a replica, or a new primary whose first scan does not find an inherited content. */
+/* Records that the file `r` no longer has the content that the manifest lists. The primary adds the content's
+ * hash to CONTENT_VANISHED, because the file may have moved to a name that this scan has not seen yet (mirror
+ * rule M6). The content is recorded as lost (mirror rule M9) in two cases: this node is a replica, or this is
+ * a new primary's first scan and the content dates from before the promotion. */
 static void record_vanished_content(struct scan *l, const char *dir, const struct manifest_row *r)
 {
         struct content_record c = {.version = l->version,
@@ -99,8 +101,8 @@ static void record_unlink(struct scan *l, const char *dir, const struct manifest
 
 static void record_deletion(struct scan *l, const char *dir, struct manifest_row *r);
 
-/* Removes the rows below a directory. If `told` is false, no deletions are published, so the replicas keep
- * their files. */
+/* Removes the manifest rows of everything below a directory. If `told` is false, the replicas are not
+ * informed of any deletion, so they keep their files. */
 static void delete_rows_below(struct scan *l, const char *dir, const char *name, bool told)
 {
         char path[ITEM_PATH_SIZE];
@@ -121,7 +123,8 @@ static void delete_rows_below(struct scan *l, const char *dir, const char *name,
         manifest_rows_free(&rows);
 }
 
-/* Clears the reports that the path is not replicated, because the path has changed. */
+/* Removes the "not replicated" messages about this path from the backlog and the status. Called when the path
+ * has changed. */
 static void clear_skipped_report(struct scan *l, const char *dir, const char *name)
 {
         char path[ITEM_PATH_SIZE];
@@ -159,9 +162,10 @@ static void record_deletion(struct scan *l, const char *dir, struct manifest_row
         manifest_put(l->manifest, dir, r);
 }
 
-/* Handles a name that has disappeared. Only the next scan publishes the deletion, because the file may have
- * been moved (M6). If the file was moved and its change is withheld (integrity/damage_filter.h), the deletion
- * also waits for the next timeline. */
+/* Handles a name that is in the manifest but no longer on disk. The primary records the deletion only in the
+ * next scan, because the file may have moved to a name that was not scanned yet (mirror rule M6). If
+ * integrity/damage_filter.h postpones the moved file until the next timeline, the deletion is postponed
+ * too. */
 static void handle_vanished_name(struct scan *l, const char *dir, struct manifest_row *r)
 {
         if (r->missing)
@@ -248,9 +252,9 @@ static void report_unreadable(struct scan *l, const char *dir, const char *name)
         backlog_set(BACKLOG_SCAN, dir, name, BACKLOG_FAILED, "cannot be read: %s", why);
 }
 
-/* Reads the current state of an entry. `*ret_ctime` is the ctime for which the item is valid, or 0 if the
- * entry may still change without a new ctime. A symbolic link also gets its ctime, which determines the order
- * in which replicas apply it (M15). */
+/* Reads the current state of a directory entry into `*ret_item`. The item stays valid as long as the entry's
+ * ctime equals `*ret_ctime`. That value is 0 if the entry may still change without getting a new ctime. For a
+ * symbolic link, the ctime determines the order in which replicas apply the change (mirror rule M15). */
 static enum content_result read_entry(struct scan *l, int fd, const char *dir, const char *name,
                                       const struct stat *st, struct item *ret_item, int64_t *ret_ctime)
 {
@@ -278,7 +282,8 @@ static enum content_result read_entry(struct scan *l, int fd, const char *dir, c
                 i.type = ITEM_SYMLINK;
                 i.mode = 0777;
                 r = read_symlink_target(fd, name, &i);
-                *ret_ctime = item_timespec_ns(&st->st_ctim); /* M15 */
+                /* Replicas apply changes in ctime order (mirror rule M15). */
+                *ret_ctime = item_timespec_ns(&st->st_ctim);
         }
         if (r == CONTENT_ERROR && damage_filter_check_unreadable(fd, dir, name, st, &i)) {
                 r = CONTENT_OK;
@@ -294,7 +299,7 @@ static enum content_result read_entry(struct scan *l, int fd, const char *dir, c
         return r;
 }
 
-/* Works like read_entry(), but prevents damaged content from being published (M27). */
+/* Works like read_entry(), but also keeps corrupted file content from being replicated (mirror rule M27). */
 static enum content_result read_entry_checked(struct scan *l, int fd, const char *dir, const char *name,
                                               const struct manifest_row *old, const struct stat *st,
                                               struct item *ret_item, int64_t *ret_ctime)
@@ -324,9 +329,9 @@ static bool is_new_directory(const struct manifest_row *old, const struct stat *
                (!old || old->item.type != ITEM_DIRECTORY || old->missing || old->inode != st->st_ino);
 }
 
-/* If a database directory has just been created, publishes the files in it as deleted and returns true.
- * Otherwise the replicas would keep the files that were published before the directory was recognized as a
- * database. */
+/* If a database directory has just been created, tells the replicas to delete the files in it and returns
+ * true. Database directories are not replicated, but some files may have been sent before the directory was
+ * recognized as one. */
 static bool unpublish_new_database(struct scan *l, const char *dir, const char *name,
                                    const struct manifest_row *old)
 {
@@ -346,7 +351,8 @@ static void report_stat_error(struct scan *l, const char *dir, const char *name)
         l->errors++;
 }
 
-/* Records that the file has a change that this scan does not publish (M20). */
+/* Records that this scan leaves a change of the file for later, so that the change counts as replication lag
+ * (mirror rule M20). */
 static void defer_change(struct scan *l, const char *dir, const char *name, enum pending_type kind)
 {
         if (l->timeline && !pending_add(&l->pending, dir, name, kind, l->changes_since_ms))
@@ -356,8 +362,8 @@ static void defer_change(struct scan *l, const char *dir, const char *name, enum
                             "is being written, and the primary has not read its latest changes yet");
 }
 
-/* Returns true if the file may differ from its row. A file that is open for writing has no recorded ctime,
- * but may still have its published content. */
+/* Returns true if the file may differ from its manifest row. The row of a file that was open for writing has
+ * no ctime. Such a file counts as unchanged if its size and mtime still match. */
 static bool has_changed(const struct manifest_row *r, const struct stat *st)
 {
         return r->ctime != 0 || r->item.size != (uint64_t)st->st_size ||
@@ -373,8 +379,9 @@ static void recheck_attributes(struct scan *l, int fd, const char *dir, const ch
                 record_change(l, dir, name, old, &is, st, old->ctime);
 }
 
-/* Copies into a replica's scanned item `is` the published values of those properties that may differ locally
- * without being a change. For example, adding an entry changes a directory's mtime. */
+/* Used on a replica, where some properties may differ from the primary's without being a local change. For
+ * example, adding an entry changes a directory's mtime. Copies these properties from the primary's item
+ * `published` into the scanned item `is`. */
 static void keep_published_attributes(const struct item *published, struct item *is)
 {
         is->hard_link_id = published->hard_link_id;
@@ -384,8 +391,8 @@ static void keep_published_attributes(const struct item *published, struct item 
 
 static bool scan_name(struct scan *l, int fd, const char *dir, const char *name);
 
-/* Compares one entry with its row `old`, which is NULL if there is none. Returns true for a new directory,
- * whose contents must be scanned. */
+/* Compares one directory entry with its manifest row `old`, which is NULL if there is none. Returns true for
+ * a new directory, whose contents must be scanned. */
 static bool scan_entry(struct scan *l, int fd, const char *dir, const char *name, struct manifest_row *old)
 {
         char database[ITEM_NAME_SIZE];
@@ -410,7 +417,9 @@ static bool scan_entry(struct scan *l, int fd, const char *dir, const char *name
                 return false;
         }
         if (exclude_matches(l->exclude, dir, name, S_ISDIR(st.st_mode))) {
-                if (old) /* The row is for an entry of another type, which was not excluded and is gone. */
+                /* The excluded entry has replaced one of another type (file or directory) that was
+                 * replicated. */
+                if (old)
                         handle_vanished_name(l, dir, old);
                 return false;
         }
@@ -424,8 +433,9 @@ static bool scan_entry(struct scan *l, int fd, const char *dir, const char *name
                         return false;
                 }
         }
-        /* Skip a busy file during its rest period (busy_files.h), but only if it has the same inode. Another
-         * file that was moved here must be read, because its content may exist nowhere else (M6). */
+        /* A continuously written file is not read again during its cooldown (busy_files.h). This applies only
+         * while the inode is the same. Another file that was moved to this name must be read, because its
+         * content may exist nowhere else (mirror rule M6). */
         bool runs = old && old->item.type == ITEM_SKIPPED && old->item.size == ITEM_VM_IMAGE_MARKER;
         if (old && (old->item.type == ITEM_FILE || runs) && old->inode == st.st_ino &&
             busy_files_in_cooldown(l->busy_files, dir, name, clock_now_ns(CLOCK_MONOTONIC))) {
@@ -439,8 +449,8 @@ static bool scan_entry(struct scan *l, int fd, const char *dir, const char *name
         switch (read_entry_checked(l, fd, dir, name, old, &st, &is, &ctime)) {
         case CONTENT_ACTIVE_VM_IMAGE:
                 path_set_add_name(&l->busy_paths, dir, name);
-                /* Scan the disk image periodically, because the event for its closing may name another hard
-                 * link. */
+                /* Poll the disk image. When the VM closes the image, the file event may be reported for
+                 * another hard link, and not for this name. */
                 break;
         case CONTENT_OK: break;
         case CONTENT_ERROR: l->errors++; return false;
@@ -554,7 +564,7 @@ static void scan_directory(struct scan *l, const char *dir, bool all, struct pat
         close(fd);
 }
 
-/* Scans only the names in the first `count` marks, which all belong to one directory. */
+/* Scans the `count` names in the array `mark`, which are all in the same directory. */
 static void scan_names(struct scan *l, char *const *mark, size_t count, struct path_set *below)
 {
         const char *dir = mark[0];
@@ -574,13 +584,13 @@ static void scan_names(struct scan *l, char *const *mark, size_t count, struct p
         close(fd);
 }
 
-/* Removes and returns the last mark, which the caller must free. */
+/* Removes and returns the last path of the set, which the caller must free. */
 static char *pop_path(struct path_set *m)
 {
         return m->count > 0 ? m->dir[--m->count] : NULL;
 }
 
-/* Scans the first `count` marks, which all belong to one directory. */
+/* Scans the `count` path set entries in the array `mark`, which are all for the same directory. */
 static void scan_paths_in_directory(struct scan *l, char *const *mark, size_t count,
                                     char verified[static ITEM_PATH_SIZE])
 {
@@ -605,8 +615,8 @@ static void scan_paths_in_directory(struct scan *l, char *const *mark, size_t co
         path_set_clear(&below);
 }
 
-/* Marks the remaining names of the files that have lost a hard link. This is done once per file, however many
- * of its names are gone. */
+/* For each file that has lost a hard link, queues the remaining names for the next scan. This is done once
+ * per file, however many of its names are gone. */
 static void mark_remaining_names(struct scan *l)
 {
         path_set_sort(&l->unlinked_inodes);

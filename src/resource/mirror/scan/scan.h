@@ -1,8 +1,8 @@
-/* The scan ("look" in identifiers), which compares a tree with its manifest. Scans alone determine what has
- * changed (M2 to M6).
+/* A scan compares the mirrored directory tree with its manifest, the database that lists every file. Scans
+ * alone determine what has changed (mirror rules M2 to M6).
  *
- * On the primary, a scan assigns a version to each change, which publishes it. On a replica, a scan finds
- * local changes, which belong to no timeline. */
+ * On the primary, a scan assigns a version to each change, which makes the change available to the replicas
+ * ("publishes" it). On a replica, a scan finds local changes, which belong to no timeline. */
 #pragma once
 
 #include "resource/mirror/fs/tree.h"
@@ -19,30 +19,32 @@ struct scan {
         struct manifest *manifest;
         struct hasher *hash;
         struct file_events *file_events; /* the primary's source of file events; may be NULL */
-        /* with `file_events`: receives the events that are read during a scan */
+        /* if `file_events` is set, collects the paths of the file events that are read during a scan */
         struct path_set *event_paths;
         const atomic_bool *stop; /* aborts the scan when set; may be NULL */
         uint64_t timeline;       /* the timeline in which versions are assigned; 0 on a replica */
         uint64_t version;        /* the newest version assigned */
-        /* first scan after a promotion: content that is in the manifest but not in the tree was lost, and is
-         * recorded as missing (M9) */
+        /* This is the first scan since the node became primary. File content that the manifest lists but the
+         * tree lacks is recorded as missing (mirror rule M9). */
         bool after_promotion;
-        bool has_waiters; /* the replicas or a request are waiting for this scan to end (M8) */
+        bool has_waiters; /* the replicas or a request are waiting for this scan to end (mirror rule M8) */
         bool is_initial;  /* the first scan of a timeline is running */
-        /* a change is withheld until the next timeline begins (integrity/damage_filter.h) */
+        /* a change must not be offered to the replicas until a new timeline begins (see
+         * integrity/damage_filter.h) */
         bool needs_timeline;
-        bool found_rename;  /* a file was found under a new name (M26) */
+        bool found_rename;  /* a file was found under a new name (mirror rule M26) */
         bool defer_renames; /* this scan postpones large renamed files (scan_should_defer_rename()) */
         struct path_set rescan_paths;    /* the paths that the next scan must examine */
         struct path_set unlinked_inodes; /* during a scan: the inodes that have lost one of several names */
-        struct path_set busy_paths;      /* the busy files, which are scanned again in a second */
+        struct path_set busy_paths; /* the continuously written files, which are scanned again in a second */
 
         const struct exclude_patterns *exclude; /* may be NULL */
         /* a full scan has checked the extended attributes of unchanged files, so later scans need not */
         bool attributes_reviewed;
         struct busy_files *busy_files;
         struct snapshot_table *snapshots; /* NULL on a replica */
-        /* on the primary: the files in `rescan_paths` and `busy_paths` that have unpublished changes */
+        /* on the primary: the files in `rescan_paths` and `busy_paths` that have changes not yet recorded in
+         * the manifest */
         struct pending_files pending;
         int64_t changes_since_ms; /* the changes that this scan finds were made after this time */
         /* if all files in a database directory are at most this many ns old, it counts as just created
@@ -51,14 +53,16 @@ struct scan {
 
         /* The scans add to these statistics, and the caller resets them. */
         uint64_t files, changes;
-        uint64_t deferred; /* files postponed because they changed a moment ago (M4) */
-        uint64_t errors;   /* entries that could not be read, and whose state is therefore unknown (M2) */
-        char error_text[TREE_ERROR_SIZE];   /* message for the last such error */
-        char skipped_text[TREE_ERROR_SIZE]; /* message about a skipped path, since the last full scan began */
+        uint64_t deferred; /* files postponed because they changed a moment ago (mirror rule M4) */
+        /* entries that could not be read, and whose state is therefore unknown (mirror rule M2) */
+        uint64_t errors;
+        char error_text[TREE_ERROR_SIZE]; /* message for the last such error */
+        /* status message about a path that is not replicated; cleared when a full scan begins */
+        char skipped_text[TREE_ERROR_SIZE];
 };
 
-/* Scans the marked paths and any new directories below them, and empties `marks`. Must be called between
- * manifest_begin() and manifest_commit(). */
+/* Scans the paths in the set `marks` and any new directories below them, and empties `marks`. Must be called
+ * between manifest_begin() and manifest_commit(). */
 void scan_dirty_paths(struct scan *l, struct path_set *marks);
 /* Scans the whole tree. `between` may be NULL; it is called periodically outside of a transaction, and
  * returns false to abort the scan. Returns false if the scan did not complete. */

@@ -29,8 +29,8 @@ const char *scan_skip_reason(const struct scan *l, int fd, const char *dir, cons
 
 void scan_report_skipped(struct scan *l, const char *dir, const char *name, const char *why)
 {
-        /* The status has room for one notice. A special file holds no data, so it does not displace another
-         * notice. */
+        /* The status can name only one skipped path. A socket, FIFO or device holds no data, so its message
+         * does not replace a message about another path. */
         if (why != special_file_reason || !l->skipped_text[0])
                 text_format(l->skipped_text, sizeof(l->skipped_text), "%.*s%s%s%s %s", PATH_DISPLAY_MAX, dir,
                             strlen(dir) > PATH_DISPLAY_MAX ? "..." : "", dir[0] ? "/" : "", name, why);
@@ -59,8 +59,8 @@ bool scan_is_skipped(const struct scan *l, const char *dir)
         return left;
 }
 
-/* Opens `dir`, and closes `fd`, which is a subdirectory of `dir` or negative. Going through ".." avoids
- * resolving the whole path at each level. */
+/* Opens the directory `dir`. If `fd` is not negative, it is an open subdirectory of `dir`, and this function
+ * closes it. Opening ".." from there avoids resolving the whole path at each level. */
 static int open_parent(const struct scan *l, int fd, const char *dir)
 {
         if (fd < 0)
@@ -84,8 +84,8 @@ bool scan_is_in_skipped_dir(struct scan *l, const char *dir, char verified[stati
                 if (!skipped && fd >= 0 && detect_database_directory(fd, ".")) {
                         scan_mark_directory_dirty(
                                 l,
-                                /* The directory must be published as a database before any of its
-                                             * files are published. */
+                                /* Record the directory as an unreplicated database before any of its files
+                                 * can be sent. */
                                 path);
                         skipped = true;
                 }

@@ -7,7 +7,8 @@
  * replicated. */
 const char *scan_skip_reason(const struct scan *l, int fd, const char *dir, const char *name,
                              const struct stat *st);
-/* Reports a skipped entry in the status and in the backlog. */
+/* Reports that an entry is not replicated, both in the mirror's status and in the backlog (the list of
+ * unreplicated paths). */
 void scan_report_skipped(struct scan *l, const char *dir, const char *name, const char *why);
 /* Returns true if the manifest records the directory as not replicated (ITEM_SKIPPED). */
 bool scan_is_skipped(const struct scan *l, const char *dir);

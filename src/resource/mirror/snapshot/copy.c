@@ -1,5 +1,5 @@
 /* Makes a consistent copy of a file that is being written on the primary, without delaying or locking out the
- * writer (M23). */
+ * writer (mirror rule M23). */
 #include "resource/mirror/snapshot/snapshot.h"
 
 #include "base/clock.h"
@@ -20,19 +20,20 @@
 
 #define COPY_BLOCK_SIZE 65536
 #define PASSES_MIN      3   /* minimum number of passes over the file */
-#define RETRY_WINDOW_MS 150 /* further passes are made until this time has elapsed */
-/* time to wait for an SQLite commit to finish, before the copy is rolled back with the journal instead */
+#define RETRY_WINDOW_MS 150 /* an inconsistent copy is retried until this time has elapsed */
+/* How long to wait for a running SQLite commit to finish. After this time the database is copied anyway, and
+ * the journal is used to undo the partial commit in the copy. */
 #define COMMIT_WAIT_MS  40
 #define RETRY_SLEEP_US  1000
-#define RESERVE_DIVISOR 20           /* a copy leaves 1/RESERVE_DIVISOR of the disk to the applications */
-#define RESERVE_MAX     (1ULL << 30) /* upper limit of that reserve, in bytes */
+#define RESERVE_DIVISOR 20 /* a snapshot must leave 1/RESERVE_DIVISOR of the disk free for the applications */
+#define RESERVE_MAX     (1ULL << 30) /* upper limit of the disk space that snapshots leave free, in bytes */
 
 struct copy_attempt {
         const struct snapshot_job *job;
         int copy_fd;
         bool cloned; /* the last pass made a reflink, which is atomic */
-        /* the copy already holds a complete earlier state, so a pass may be aborted as soon as it cannot
-         * succeed */
+        /* The whole file has been copied at least once. Later passes only update the copy, so they may be
+         * aborted as soon as the file changes. */
         bool filled;
         bool differed;
 };
@@ -78,8 +79,8 @@ static bool is_unchanged(int fd, const struct stat *before)
                now.st_size == before->st_size;
 }
 
-/* Writes the blocks that differ to the copy. If `unchanged` is not NULL, the pass ends with -EAGAIN as soon
- * as the file no longer matches it. */
+/* Compares the file with its copy, and rewrites the blocks of the copy that differ. If `unchanged` is not
+ * NULL, returns -EAGAIN as soon as the file's ctime or size differs from `*unchanged`. */
 static int update_blocks(struct copy_attempt *a, uint64_t size, const struct stat *unchanged)
 {
         static _Thread_local uint8_t live[COPY_BLOCK_SIZE], own[COPY_BLOCK_SIZE];
@@ -129,8 +130,9 @@ static int copy_once(struct copy_attempt *a, const struct stat *file, bool must_
         return error;
 }
 
-/* Makes one pass over an ordinary file. A reflink is atomic. Otherwise the copy is consistent if a whole pass
- * finds no difference, because the file then had this content when the pass began. */
+/* Makes one attempt to copy a file that is not an SQLite database. A reflink is atomic, and therefore
+ * consistent. A block-wise copy is consistent only if a whole pass finds no difference between file and copy,
+ * because the file then had this content when the pass began. Returns -EAGAIN if another pass is needed. */
 static int try_copy_file(struct copy_attempt *a, struct sqlitedb *ret_state)
 {
         struct stat after;
@@ -146,8 +148,8 @@ static int try_copy_file(struct copy_attempt *a, struct sqlitedb *ret_state)
         return same ? 0 : -EAGAIN;
 }
 
-/* Returns true if the file changed so recently that, with coarse timestamps, its next change may leave no
- * trace (M4). */
+/* Returns true if the file changed so recently that another write could get the same ctime, because
+ * timestamps are coarse. Such a write would go unnoticed (mirror rule M4). */
 static bool is_recently_changed(const struct stat *st)
 {
         int64_t age = clock_now_ns(CLOCK_REALTIME_COARSE) - item_timespec_ns(&st->st_ctim);

@@ -1,5 +1,5 @@
-/* Decides during a scan which files need a snapshot, and handles the sidecar files of SQLite databases (M23,
- * M24). */
+/* Decides during a scan which files need a snapshot, and handles the sidecar files of SQLite databases
+ * (mirror rules M23, M24). */
 #include "resource/mirror/snapshot/scan.h"
 
 #include "base/clock.h"
@@ -14,7 +14,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#define QUIET_MS        10000 /* time without a change after which a file is sent directly again */
+#define QUIET_MS        10000 /* a file that has not changed for this long is sent without a snapshot again */
 #define WRITE_SETTLE_MS 2000  /* time after which a write is assumed to have ended */
 /* after a replica has failed to fetch a file, the file is sent through snapshots for this long */
 #define FETCH_FAILURE_EXPIRY_MS 600000
@@ -136,8 +136,8 @@ static int copy_and_hash(struct scan *l, const struct snapshot_job *job, struct 
         return error ? error : content_hash(l, (*copy)->fd, (*copy)->size, (*copy)->hash);
 }
 
-/* Takes a snapshot and describes it in `r->item`. Scans then skip the file for a multiple of the time that
- * this took. */
+/* Takes a snapshot and describes it in `r->item`. To limit the load, scans then skip the file for a cooldown
+ * that is proportional to the duration of the copy. */
 static bool take_snapshot(struct read_context *r)
 {
         struct scan *l = r->scan;
@@ -219,7 +219,7 @@ enum change_pattern { CHANGE_SLOW, CHANGE_IN_PLACE, CHANGE_REPLACED };
 
 /* Determines whether a file changes too often for a direct transfer and, if so, whether it is overwritten in
  * place or replaced. Returns CHANGE_SLOW if the file can be sent directly. That includes a file that only
- * grows, because it can always be sent up to its published size. */
+ * grows, because it can always be sent up to the size recorded in the manifest. */
 static enum change_pattern classify_change_pattern(struct read_context *r)
 {
         struct scan *l = r->scan;
@@ -252,7 +252,7 @@ static bool is_unchanged(const struct read_context *r)
                item_timespec_ns(&now.st_ctim) == item_timespec_ns(&r->state.file.st_ctim);
 }
 
-/* Reads an ordinary file, or a database that was consistent without a log when the read began. */
+/* Reads an ordinary file, or an SQLite database that had no journal or WAL to apply when the read began. */
 static enum content_result read_file(struct read_context *r)
 {
         const struct snapshot_target *t = r->target;
@@ -300,8 +300,8 @@ static enum content_result read_database(struct read_context *r, const struct sn
 
 /* --- Sidecar files --- */
 
-/* Returns true if the file came from a primary. Sidecar files that a primary of an earlier release has sent
- * are treated as ordinary files. */
+/* Returns true if this file was replicated from a primary. Older releases of haven replicated SQLite's
+ * journal and WAL files. Those that arrived in this way are treated as ordinary files. */
 static bool is_from_primary(struct scan *l, const char *dir, const char *name)
 {
         struct manifest_row r;
@@ -313,8 +313,8 @@ static bool is_from_primary(struct scan *l, const char *dir, const char *name)
         return received;
 }
 
-/* Merges the log into a database on a former primary. The result is one file, which either equals the
- * published one or is quarantined. */
+/* On a former primary, merges a leftover journal or WAL into its SQLite database. The resulting single file
+ * either equals the current primary's version or is quarantined later. */
 static bool recover_database(struct scan *l, int dir_fd, const char *dir, const char *database)
 {
         char name[ITEM_NAME_SIZE], same[ITEM_NAME_SIZE];
@@ -352,7 +352,8 @@ bool snapshot_handle_sqlite_sidecar(struct scan *l, int dir_fd, const char *dir,
                 update_sidecar_backlog(dir, name, type, ret_database);
         if (type == SQLITEDB_UNRELATED)
                 return false;
-        if (!l->timeline) /* A cleared journal cannot be identified with certainty, so it stays in place. */
+        /* A journal with a zeroed header could also be an unrelated file, so it is not removed. */
+        if (!l->timeline)
                 return type == SQLITEDB_CLEARED_JOURNAL ? !is_from_primary(l, dir, name)
                                                         : recover_database(l, dir_fd, dir, ret_database);
         if (!manifest_get(l->manifest, dir, ret_database, &r))
@@ -390,15 +391,15 @@ enum content_result snapshot_read(struct scan *l, const struct snapshot_target *
         if (tree_stat(l->tree, t->fd, "", &st) == -1)
                 return CONTENT_ERROR;
         if (st.st_ino != t->expected_inode)
-                return CONTENT_DEFERRED; /* Another file has taken the name (M5). */
+                return CONTENT_DEFERRED; /* Another file has taken the name (mirror rule M5). */
         int error = read_file_state(t->dir_fd, t->name, t->fd, r.is_sqlite, &r.state);
         if (error) {
                 errno = -error;
                 return CONTENT_ERROR;
         }
         enum content_result result = r.is_sqlite ? read_database(&r, f) : read_file(&r);
-        /* If the file has become an SQLite journal or WAL during the read, treat it as gone. Published as an
-         * ordinary file, it would corrupt the database on a replica. */
+        /* If the file has become an SQLite journal or WAL during the read, treat it as gone. If it were
+         * replicated as an ordinary file, it would corrupt the database on a replica. */
         return result == CONTENT_OK &&
                                sqlitedb_classify_sidecar(t->dir_fd, t->name, database) != SQLITEDB_UNRELATED
                        ? CONTENT_GONE
@@ -472,8 +473,8 @@ static void sweep_file(void *user, struct snapshot_file *f)
         if (same)
                 snapshot_release(snapshots_take_spare(f));
         if (same && state.log_type != SQLITEDB_NO_LOG)
-                /* Keep the snapshot: the database has a log, so only the snapshot has the published
-                 * content. */
+                /* Keep the snapshot. The content offered to the replicas is the database with its journal or
+                 * WAL applied, and only the snapshot has that content. */
                 return;
         path_set_add_name(&l->rescan_paths, dir, name);
         if (gone || same || (!f->current && !f->read_failed))

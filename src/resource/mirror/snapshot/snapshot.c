@@ -1,4 +1,5 @@
-/* Keeps the primary's table of snapshots, and pins snapshots while a replica fetches them (M23). */
+/* Keeps the primary's table of snapshots, and pins snapshots while a replica fetches them (mirror rule
+ * M23). */
 #include "resource/mirror/snapshot/snapshot.h"
 
 #include "base/text.h"
@@ -227,7 +228,8 @@ static void record_latency(struct snapshot_table *s, const struct snapshot_pin *
         int64_t took = mirror_now_ms() - pin->snapshot->since_ms;
 
         pthread_mutex_lock(&s->lock);
-        /* A file that has not changed since the snapshot causes no lag, however late a replica fetched it. */
+        /* Count the delay as lag only if the file has a newer snapshot by now. Otherwise the replica has the
+         * latest content, however late it fetched the file. */
         const struct snapshot_file *f = snapshots_find(s, pin->path);
         if (f && f->current != pin->snapshot && took > s->slowest_ms) {
                 s->slowest_ms = took;

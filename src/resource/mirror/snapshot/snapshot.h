@@ -1,5 +1,5 @@
 /* Snapshots are private copies of files that change faster than they can be sent, and of SQLite databases
- * that have a journal or WAL (M23, M24).
+ * that have a journal or WAL (mirror rules M23, M24).
  *
  * The primary publishes the hash of the snapshot, and sends the snapshot instead of the file. Replicas notice
  * no difference. A snapshot is an unnamed open file in the work area, so it disappears with the process.
@@ -30,18 +30,21 @@ struct snapshot {
         _Atomic unsigned references;
 };
 
-/* Identifies a state of a file and of its SQLite log. */
+/* The stat values of a file, and of its SQLite journal or WAL, when a snapshot was taken. Used to detect
+ * later changes. */
 struct snapshot_source {
         uint64_t inode, size, log_inode, log_size;
         int64_t ctime, log_ctime;
 };
 
-/* The table's entry for one file. Only the scanning thread modifies entries, and it changes `current` and
- * `read_failed` only through snapshots_set_current(). */
+/* The snapshot table's entry for one file. Only the scanning thread modifies entries, and it changes
+ * `current` and `read_failed` only through snapshots_set_current(). */
 struct snapshot_file {
         struct snapshot_file *next;
-        struct snapshot *current; /* the published snapshot; may be NULL */
-        struct snapshot *spare;   /* the previous snapshot, which the next copy updates; may be NULL */
+        struct snapshot *current; /* the snapshot that is offered to the replicas; may be NULL */
+        /* the previous snapshot, kept so that the next one only needs to rewrite the changed blocks; may be
+         * NULL */
+        struct snapshot *spare;
         struct snapshot_source source;
         /* no write was in progress during the copy, so the snapshot is current as long as `source` is
          * unchanged */
@@ -51,7 +54,7 @@ struct snapshot_file {
         /* result of the last copy attempt; -EAGAIN if the file changed too often, -ENODATA if it is
          * truncated */
         int error;
-        int64_t used_ms; /* the time of that attempt */
+        int64_t used_ms; /* when the file was last read by a scan or checked by snapshot_sweep() */
         char path[];
 };
 
@@ -69,25 +72,26 @@ struct snapshot_file *snapshots_find(struct snapshot_table *s, const char *path)
 /* Finds or adds the entry. Returns NULL if out of memory. */
 struct snapshot_file *snapshots_add(struct snapshot_table *s, const char *path);
 void snapshots_remove(struct snapshot_table *s, struct snapshot_file *f);
-/* Makes `snapshot` current, and takes over the caller's reference. NULL keeps the current snapshot and marks
- * the file as stuck. */
+/* Makes `snapshot` the one that is sent to replicas, and takes over the caller's reference. NULL means that
+ * no snapshot could be taken: the current one is kept, and `f->read_failed` is set. */
 void snapshots_set_current(struct snapshot_table *s, struct snapshot_file *f, struct snapshot *snapshot);
-/* Removes the spare snapshot from the entry. Returns the snapshot if it may be updated, and otherwise
- * NULL. */
+/* Detaches the previous snapshot (`f->spare`) from the entry. Returns that snapshot if it can be overwritten
+ * to make the next one. Otherwise releases it and returns NULL. */
 struct snapshot *snapshots_take_spare(struct snapshot_file *f);
 /* Calls `visit` for each entry. `visit` may remove the entry that it is given. */
 void snapshots_for_each(struct snapshot_table *s, void (*visit)(void *user, struct snapshot_file *f),
                         void *user);
 /* Raises the process's limit of open files, because each snapshot needs a descriptor. */
 void snapshots_raise_fd_limit(void);
-/* Returns true if the table has used up its share of descriptors. */
+/* Returns true if no more files can get snapshots, because snapshots may use only half of the process's file
+ * descriptors. */
 bool snapshots_are_full(const struct snapshot_table *s);
 /* Returns the ms since a replica last failed to fetch the file because it had changed again, or INT64_MAX if
  * that never happened. */
 int64_t snapshots_fetch_failure_age(struct snapshot_table *s, const char *path);
 void snapshots_clear_fetch_failure(struct snapshot_table *s, const char *path);
-/* Returns the longest time in ms that a change took to reach a replica through a snapshot since the last
- * call, or 0. `ret_path` receives that file's path. */
+/* Returns the longest time in ms that a change took to reach a replica through a snapshot, or 0, and resets
+ * this maximum. `ret_path` receives the path of the slowest file. */
 int64_t snapshots_take_max_latency(struct snapshot_table *s, char ret_path[static ITEM_PATH_SIZE]);
 
 /* The snapshots that one connection has pinned. A replica fetches a file in several requests, which must all
@@ -95,9 +99,9 @@ int64_t snapshots_take_max_latency(struct snapshot_table *s, char ret_path[stati
 struct snapshot_reader {
         struct snapshot_table *snapshots;
         struct snapshot_pin *pin[SNAPSHOT_BUCKETS];
-        /* IDs of the paths that the replica has requested in this batch */
+        /* hashes of the paths that the replica has requested in this batch */
         uint32_t requested[SNAPSHOT_REQUEST_SLOTS];
-        /* IDs of the paths requested in earlier, incomplete batches */
+        /* hashes of the paths requested in earlier batches that the replica could not complete */
         uint32_t failed[SNAPSHOT_REQUEST_SLOTS];
 };
 

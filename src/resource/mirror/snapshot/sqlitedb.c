@@ -1,5 +1,5 @@
-/* Parses SQLite's file formats in order to recognize databases and their sidecar files, and to apply a WAL or
- * rollback journal (M24). */
+/* Parses SQLite's file formats in order to recognize databases and their -journal, -wal and -shm files, and
+ * to apply a WAL or rollback journal (mirror rule M24). */
 #include "resource/mirror/snapshot/sqlitedb.h"
 
 #include "base/io.h"
@@ -29,7 +29,7 @@
 #define PAGE_NUMBER_MAX (1U << 24) /* limit for a plausible page number in a journal's first record */
 #define SHM_VERSION     3007000
 #define SHM_REGION_SIZE 32768
-#define SHM_LOCK_OFFSET 128 /* the byte that every connection locks */
+#define SHM_LOCK_OFFSET 128 /* offset of the byte in the -shm file that every SQLite connection locks */
 #define SHM_ZEROS_MAX   (16 << 20)
 
 enum { SIDECAR_JOURNAL, SIDECAR_WAL };
@@ -168,8 +168,8 @@ static bool is_journal_header(const uint8_t *header)
         return memcmp(header, journal_magic, sizeof(journal_magic)) == 0 && has_valid_journal_sizes(header);
 }
 
-/* Restores the page in one journal record. Returns 1 on success, 0 at the end of the journal, or a negative
- * errno. */
+/* Writes the original database page from one journal record back to `copy`. Returns 1 on success, 0 at the
+ * end of the journal, or a negative errno. */
 static int restore_page(const struct sqlitedb *db, uint8_t *record, uint64_t offset, uint32_t nonce, int copy)
 {
         uint32_t size = load_be32(db->header + 24), sum = nonce;
@@ -188,7 +188,8 @@ static int restore_page(const struct sqlitedb *db, uint8_t *record, uint64_t off
         return error ? error : 1;
 }
 
-/* Rolls back the copy. The journal consists of segments, each of which has a header in its own sector. */
+/* Uses the rollback journal to undo the unfinished transaction in `copy`, a copy of the database. The journal
+ * consists of segments, each of which has a header in its own sector. */
 static int apply_journal(const struct sqlitedb *db, uint8_t *buffer, int copy)
 {
         uint32_t sector = load_be32(db->header + 20), size = load_be32(db->header + 24);
@@ -220,8 +221,8 @@ static bool has_super_journal(const struct sqlitedb *db)
 
 /* --- The database --- */
 
-/* Opens the sidecar file if it has a valid header. Returns a descriptor or a negative errno. `ret_stat` is
- * zeroed if the file is missing. */
+/* Opens the database's journal or WAL if it has a valid header. Returns a descriptor or a negative errno.
+ * `ret_stat` is zeroed if the file is missing. */
 static int open_log(int dir, const char *database, size_t sidecar, struct stat *ret_stat,
                     uint8_t ret_header[static WAL_HEADER_SIZE])
 {
@@ -283,7 +284,8 @@ bool sqlitedb_is_truncated(int fd)
         if (read_at(fd, header, sizeof(header), 0) != 1 || fstat(fd, &st) == -1 ||
             memcmp(header, file_magic, sizeof(file_magic)) != 0)
                 return false;
-        uint32_t size = (uint32_t)header[16] << 8 | (uint32_t)header[17] << 16; /* 1 stands for 65536 */
+        /* the page size; a stored value of 1 means 65536 */
+        uint32_t size = (uint32_t)header[16] << 8 | (uint32_t)header[17] << 16;
         bool count_is_valid = memcmp(header + 24, header + 92, 4) == 0;
         return count_is_valid && (uint64_t)st.st_size < (uint64_t)load_be32(header + 28) * size;
 }
@@ -352,8 +354,9 @@ int sqlitedb_apply_log(const struct sqlitedb *db, int copy)
         free(buffer);
         if (error)
                 return error;
-        /* The copy is valid only if the log is still the same one. SQLite replaces the log's header, or
-         * removes the log, before it writes anything that this log does not cover. */
+        /* The copy is valid only if SQLite has not restarted or removed the journal or WAL during the copy.
+         * SQLite does one of the two before it writes any database page that this log does not cover, so an
+         * unchanged header is sufficient proof. */
         bool same = read_at(db->log_fd, header, sizeof(header), 0) == 1 &&
                     memcmp(header, db->header, sizeof(header)) == 0 && fstat(db->log_fd, &st) == 0 &&
                     st.st_nlink > 0;
@@ -369,7 +372,8 @@ int64_t sqlitedb_mtime(const struct sqlitedb *db)
 
 /* --- Sidecar files --- */
 
-/* Classifies a -journal file. Until a journal is synced, its magic number and record count are zero. */
+/* Classifies a -journal file. Until SQLite has flushed a journal to disk, the journal's magic number and
+ * record count are zero. */
 static enum sqlitedb_sidecar_type classify_journal(const uint8_t *start, size_t n)
 {
         if (n < JOURNAL_HEADER_SIZE)
@@ -385,8 +389,9 @@ static enum sqlitedb_sidecar_type classify_journal(const uint8_t *start, size_t 
         return SQLITEDB_UNRELATED;
 }
 
-/* Returns true if the file is SQLite's shared memory file. SQLite locks that file before it writes the
- * header. The file is never synced, so a power failure can leave only zeros. */
+/* Returns true if the file is SQLite's shared memory file (-shm). Besides a valid header, two signs are
+ * accepted. One is SQLite's lock, which is taken before the header is written. The other is a file of only
+ * zeros, which a power failure can leave because the file is never flushed to disk. */
 static bool is_shared_memory(int fd, off_t size)
 {
         struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET, .l_start = SHM_LOCK_OFFSET, .l_len = 1};
@@ -465,8 +470,8 @@ static bool remove_sidecar(int dir, const char *database, size_t sidecar)
                errno == ENOENT;
 }
 
-/* Applies and removes the log, if there is one. The log is removed only after the file is on disk, so a crash
- * leaves a database that can be recovered again. */
+/* Applies the journal or WAL, if there is one, to the database file and then removes that log. The database
+ * is flushed to disk first, so that the recovery can be repeated after a crash. */
 static bool merge_log(int dir, const char *name, int fd)
 {
         struct sqlitedb db;

@@ -1,4 +1,4 @@
-/* Finds the committed state of an SQLite database in the mirrored directory (M24).
+/* Finds the committed state of an SQLite database in the mirrored directory (mirror rule M24).
  *
  * A database file alone may be inconsistent: its rollback journal undoes a partly written transaction, and
  * its write-ahead log (WAL) has the latest commits. This module calls either of them the log, and applies it
@@ -17,8 +17,8 @@ extern const char *const sqlitedb_suffixes[SQLITEDB_SIDECAR_COUNT];
 
 enum sqlitedb_log_type { SQLITEDB_NO_LOG, SQLITEDB_JOURNAL, SQLITEDB_WAL };
 
-/* The relation of a file to the database next to it. The content decides, because any file can have a
- * sidecar's name. */
+/* Says whether a file is the journal, WAL or shared memory file ("sidecar") of an SQLite database in the same
+ * directory. The file's content is checked too, because an unrelated file can have such a name. */
 enum sqlitedb_sidecar_type {
         SQLITEDB_UNRELATED, /* there is no such database, or SQLite has not written this file */
         SQLITEDB_ABSENT,
@@ -28,14 +28,15 @@ enum sqlitedb_sidecar_type {
 };
 
 struct sqlitedb {
-        struct stat file, log_file; /* `log_file` is zero without a log */
+        struct stat file, log_file; /* `log_file` is zero if there is no journal or WAL */
         enum sqlitedb_log_type log_type;
-        int log_fd;         /* descriptor of the log, or -1 */
-        uint8_t header[32]; /* the log's header */
-        bool committing;    /* the file may be partly written, and no log can repair it */
+        int log_fd;         /* descriptor of the journal or WAL, or -1 */
+        uint8_t header[32]; /* the header of the journal or WAL */
+        /* a commit may have partly written the database, and no journal or WAL can repair it */
+        bool committing;
 };
 
-/* Returns true if the open file, which is `name` in the directory `dir`, is a database. */
+/* Returns true if the open file, which is `name` in the directory `dir`, is an SQLite database. */
 bool sqlitedb_is_database(int dir, const char *name, int fd);
 /* Returns true if the file is shorter than its header says, for example during an upload. */
 bool sqlitedb_is_truncated(int fd);
@@ -43,7 +44,8 @@ bool sqlitedb_is_truncated(int fd);
  * unless the result is SQLITEDB_UNRELATED. */
 enum sqlitedb_sidecar_type sqlitedb_classify_sidecar(int dir, const char *name,
                                                      char ret_database[static ITEM_NAME_SIZE]);
-/* Builds the name of a sidecar file. Returns false if the name would be too long. */
+/* Builds the name of the database's -journal, -wal or -shm file; `suffix` is an index into sqlitedb_suffixes.
+ * Returns false if the name would be too long. */
 bool sqlitedb_sidecar_name(const char *database, size_t suffix, char ret_name[static ITEM_NAME_SIZE]);
 
 /* Returns true if this sidecar file is a journal or WAL that SQLite would apply to the database, or if it
@@ -54,9 +56,9 @@ bool sqlitedb_has_log(int dir, const char *database, size_t suffix);
  * cases. */
 int sqlitedb_read_state(int dir, const char *name, int fd, struct sqlitedb *ret_db);
 void sqlitedb_close(struct sqlitedb *db);
-/* Applies the log to `copy`, which was copied from the database after sqlitedb_read_state(). The database may
- * have changed during the copy. Returns 0 if the copy is now a committed state, -EAGAIN if the log was
- * restarted or removed, or another negative errno. */
+/* Applies the journal or WAL (the log) to `copy`, which was copied from the database after
+ * sqlitedb_read_state(). The database may have changed during the copy. Returns 0 if the copy is now a
+ * committed state, -EAGAIN if the log was restarted or removed, or another negative errno. */
 int sqlitedb_apply_log(const struct sqlitedb *db, int copy);
 /* Returns the time of the last change of the database or its WAL, in ns. */
 int64_t sqlitedb_mtime(const struct sqlitedb *db);

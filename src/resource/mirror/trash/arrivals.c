@@ -1,4 +1,5 @@
-/* Stores the entries that a replica has received recently in two generations of hash tables. */
+/* Remembers the files that a replica has received recently, in order to recognize renames. There are two hash
+ * tables, so that old entries can be expired by discarding the older table. */
 #include "resource/mirror/trash/arrivals.h"
 
 #include <stdbool.h>

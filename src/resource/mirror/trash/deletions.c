@@ -1,5 +1,5 @@
 /* Distinguishes deletions from renames on a replica, moves deleted files to the trash, and detects mass
- * deletions (M30). */
+ * deletions (mirror rule M30). */
 #include "resource/mirror/trash/deletions.h"
 
 #include "base/log.h"
@@ -18,10 +18,12 @@
 #define PROBLEM_CODE        "mirror-mass-deletion"
 #define PROBLEM_LIFETIME_MS 3600000
 /* minimum time for which a received entry is remembered as the possible new name of a renamed file */
-#define RENAME_WINDOW_MS      2000
-#define RENAME_WINDOW_HELD_MS 60000 /* replaces RENAME_WINDOW_MS while replaced files are held back (M14) */
-#define COUNT_INTERVAL_MS     1000  /* minimum interval between counts of the tree's files */
-#define COUNT_PAUSE_FACTOR    100   /* counting may use at most 1/100 of the time */
+#define RENAME_WINDOW_MS 2000
+/* used instead of RENAME_WINDOW_MS while removed files still wait in the work area (mirror rule M14) */
+#define RENAME_WINDOW_HELD_MS 60000
+#define COUNT_INTERVAL_MS     1000 /* minimum interval between counts of the tree's files */
+/* after counting the tree's files, wait this many times as long as the count took */
+#define COUNT_PAUSE_FACTOR 100
 /* Maximum number of files with the same content to examine in search of a deleted file's new name. If there
  * are more, the file is assumed to have been renamed. */
 #define RENAME_CANDIDATES_MAX 100
@@ -33,8 +35,8 @@ struct deletion_tracker {
         struct arrivals arrivals;
         int64_t arrivals_expired_ms, next_count_ms, warn_ms;
         uint64_t deleted, arrived; /* files deleted and received since the last count_files() */
-        uint64_t dropped;          /* deleted files that could not be kept, since the last warning */
-        pthread_mutex_t lock;      /* protects `mass_deletion` */
+        uint64_t dropped;     /* deleted files that could not be kept in the trash, since the last warning */
+        pthread_mutex_t lock; /* protects `mass_deletion` */
         struct mass_deletion mass_deletion;
 };
 
@@ -50,7 +52,8 @@ struct deletion_tracker *deletions_new(struct trash *trash, int64_t keep_ms)
         return d;
 }
 
-/* Returns a key for the content and the mtime, both of which a rename preserves. */
+/* Returns a hash of the file's content and mtime. A rename preserves both, so the old and the new name get
+ * the same key. */
 static uint64_t content_key(const struct item *is)
 {
         uint64_t seed = (uint64_t)is->mtime * ITEM_TYPE_COUNT + is->type;
@@ -60,8 +63,8 @@ static uint64_t content_key(const struct item *is)
         return XXH3_64bits_withSeed(is->hash, is->type == ITEM_FILE ? MIRROR_HASH_SIZE : 0, seed);
 }
 
-/* Returns a key for the inode. A large file that was renamed and then extended keeps its inode on the
- * replica. */
+/* Returns a key for struct arrivals that is based on the inode. This recognizes a large file that was renamed
+ * and then extended: its content has changed, but its inode on the replica has not. */
 static uint64_t inode_key(uint64_t inode)
 {
         return XXH3_64bits(&inode, sizeof(inode));
@@ -103,7 +106,8 @@ static bool check_rename_candidate(void *user, const char *dir, const struct man
         return !s->found;
 }
 
-/* Returns true if the same entry has recently arrived under another name and still exists there. */
+/* Returns true if the deleted `path` was only renamed, that is, if an identical file has recently arrived
+ * from the primary under another name and still exists there. */
 static bool was_renamed(struct applier *c, const char *path, const struct item *is)
 {
         struct rename_search s = {.applier = c, .path = path, .key = content_key(is)};

@@ -6,16 +6,17 @@
 
 #define MASS_DELETION_WINDOW_MS 600000
 
-/* A zeroed struct has seen no deletion. */
+/* The counters for detecting a mass deletion. A zeroed struct is the initial state. */
 struct mass_deletion {
         int64_t window_start_ms; /* start of the current time window, or 0 */
-        uint64_t peak;           /* the greatest number of files in that window */
-        uint64_t deleted;        /* files deleted in that window */
-        uint64_t lost;           /* net number of files that the directory has lost through deletions */
-        uint64_t reported;       /* `lost` at the time `raised_ms` */
-        int64_t raised_ms;       /* when the mass deletion last grew, or 0 if there is none */
+        uint64_t peak;    /* the greatest number of files that the directory had in the current time window */
+        uint64_t deleted; /* files deleted in the current time window */
+        uint64_t lost;    /* net number of files that the directory has lost through deletions */
+        uint64_t reported; /* the value that `lost` had at `raised_ms` */
+        /* when a mass deletion was detected or was last found to have grown; 0 if there is none */
+        int64_t raised_ms;
 };
 
-/* Updates the state. `deleted` files were deleted since the last call, and the directory has `files` files
- * now. */
+/* Updates the counters, and sets or clears `d->raised_ms`, which indicates a mass deletion. `deleted` files
+ * were deleted since the last call, and the directory has `files` files now. */
 void mass_deletion_update(struct mass_deletion *d, int64_t now_ms, uint64_t deleted, uint64_t files);

@@ -8,10 +8,12 @@
 #include <string.h>
 #include <sys/xattr.h>
 
-#define RECORD_SIZE    2048 /* maximum size of the record; the last IDs of a very long ACL are omitted */
-#define KEY_SIZE       16
-#define FD_PATH_SIZE   32
-#define AMBIGUOUS_NAME ":" /* cannot be a valid name */
+/* maximum size of TRASH_OWNERS_XATTR; the last IDs of a very long ACL are omitted */
+#define RECORD_SIZE  2048
+#define KEY_SIZE     16
+#define FD_PATH_SIZE 32
+/* stored for a local ID to which several of the primary's IDs map; ":" cannot be a valid name */
+#define AMBIGUOUS_NAME ":"
 
 struct owner_record {
         char text[RECORD_SIZE];
@@ -32,7 +34,8 @@ static size_t format_key(const struct identity *i, char key[static KEY_SIZE])
         return text_format(key, KEY_SIZE, "%c %u ", i->is_group ? 'g' : 'u', i->id);
 }
 
-/* Sets the name of `i` from the record. Returns false if the record has no line for that ID. */
+/* Looks up the user or group ID of `i` in `text`, the value of TRASH_OWNERS_XATTR, and sets `i->name`.
+ * Returns false if the ID is not listed. */
 static bool find_recorded_name(const char *text, struct identity *i)
 {
         char key[KEY_SIZE];

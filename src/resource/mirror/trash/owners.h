@@ -10,10 +10,10 @@
 
 #define TRASH_OWNERS_XATTR "trusted.haven.owners"
 
-/* Writes the record for the entry that trash_open_entry() has returned as `fd` and `is`. `replica` is the ID
- * mapping of the connection to the primary. */
+/* Stores the user and group names of a file in the trash in its attribute TRASH_OWNERS_XATTR. `fd` and `is`
+ * come from trash_open_entry(). `replica` is the ID mapping of the connection to the primary. */
 void trash_record_owners(struct id_map *replica, int fd, const struct item *is);
-/* Sends a PROTO_OWNER_NAME message for each ID of the entry. An ID that is not in the record is sent with its
- * current name. Returns 0, -ENOTUNIQ if the owner is ambiguous, or -EAGAIN if the name service does not
- * answer. */
+/* Sends a PROTO_OWNER_NAME message for each user and group ID of a file in the trash. An ID that is not
+ * listed in TRASH_OWNERS_XATTR is sent with its current name. Returns 0, -ENOTUNIQ if the owner is ambiguous,
+ * or -EAGAIN if the name service does not answer. */
 int trash_send_owners(struct channel *w, int fd, const struct item *is);

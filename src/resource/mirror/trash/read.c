@@ -29,8 +29,9 @@ static int open_directory(const struct mirror_tree *tree, bool create)
         return fd == -1 ? -errno : fd;
 }
 
-/* Returns true if only this process's user can write to the directory. A user who can write to the directory
- * above the work area could replace the work area, and so forge deleted files. */
+/* Returns true if only this process's user can write to the trash directory `fd`. The check is needed because
+ * a user with write access to the work area's parent could substitute a work area of their own, with forged
+ * files that a restore would then install. */
 static bool is_trusted(int fd)
 {
         struct stat st;
@@ -122,8 +123,8 @@ bool trash_first_generation(int trash, const char *after, char name[static TRASH
         return i < count;
 }
 
-/* Reads the deletion time and mtime from a directory's attribute. The directory's own timestamps are useless,
- * because adding entries changes them. */
+/* Reads the deletion time and mtime from an extended attribute of a directory in the trash. The directory's
+ * own timestamps are useless, because adding entries changes them. */
 static bool read_times_xattr(int fd, const char *attribute, int64_t *ret_deleted_ns, int64_t *ret_mtime)
 {
         char text[64], *end;
@@ -142,8 +143,9 @@ struct walk_state {
         const char *top;
         trash_entry_fn *on_entry;
         void *user;
-        int64_t latest_ns; /* the end of the current generation's minute */
-        char **stack;      /* the directories that have not been visited yet */
+        /* the latest possible deletion time in the per-minute directory (generation) that is being walked */
+        int64_t latest_ns;
+        char **stack; /* the directories that have not been visited yet */
         size_t count, capacity;
         bool stopped;
         int error;
@@ -187,7 +189,8 @@ static void visit_name(struct walk_state *w, int fd, const char *dir, const char
                 push_directory(w, id);
         } else if (below) {
                 /* The ctime is the time of the deletion, but removing another hard link later changes it too.
-                 * Limit it to the end of the generation's minute. */
+                 * The trash has one directory per minute of deletion, so limit the time to the end of that
+                 * minute. */
                 int64_t ctime = item_timespec_ns(&e.st.st_ctim);
 
                 e.deleted = true;

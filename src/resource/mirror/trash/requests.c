@@ -23,8 +23,8 @@ static int is_held_file(const struct dirent *e)
         return e->d_name[0] != '.';
 }
 
-/* Waits briefly until no files are held back. A file that was deleted a moment ago is still held back (M14),
- * and reaches the trash soon. */
+/* Waits briefly until the work area's directory WORK_DIR_HELD is empty. A file that was deleted a moment ago
+ * waits there in case it was only renamed (mirror rule M14), and is not in the trash yet. */
 static void await_held_files(const struct mirror_tree *tree)
 {
         for (int64_t until = mirror_now_ms() + HELD_FILES_WAIT_MS; mirror_now_ms() < until; usleep(POLL_US)) {

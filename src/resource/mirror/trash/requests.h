@@ -21,8 +21,8 @@ enum trash_message_tag {
  * - "parents" adds the directories that were not deleted themselves but held deleted entries. Their rows have
  *   the member "parent". */
 void trash_handle_list_request(struct mirror_request *r);
-/* Handles `fetch-deleted`: sends kept entries to another node. Each object in the array "entries" selects one
- * entry by its "id". */
+/* Handles `fetch-deleted`: sends files from this node's trash to another node. Each object in the array
+ * "entries" selects one entry by its "id". */
 void trash_handle_fetch_request(struct mirror_request *r);
 /* Handles the request `restore` on the primary (restore.c), which restores the deleted entries below the
  * path. The argument "nodes" lists the nodes from which the entries can be fetched, each with "name" and

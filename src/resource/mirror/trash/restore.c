@@ -1,5 +1,5 @@
 /* Handles `haven mirror restore` on the primary. The primary asks every node which deleted files it keeps,
- * chooses one version of each path, and fetches those that do not exist.
+ * chooses one version of each path, and fetches the paths that are missing from its tree.
  *
  * The reply has a row for each such path, with "path", "node", "state" (restored, exists or failed) and, if
  * the administrator has to act, "reason". */
@@ -14,14 +14,16 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define BATCH_BYTES 8000 /* maximum total size of the IDs in one request; they may grow fourfold as JSON */
+/* maximum total bytes of the trash paths in one `fetch-deleted` request; JSON encoding may make them four
+ * times as long */
+#define BATCH_BYTES 8000
 #define ID_OVERHEAD 8
 
-/* A deleted entry that one node keeps and that might be restored. */
+/* A file or directory in one node's trash that might be restored. */
 struct restore_candidate {
         char *id;
         const char *path; /* points into `id` */
-        size_t node;      /* index into the argument "nodes" */
+        size_t node;      /* index into the request's array "nodes" of the node that has the file */
         bool directory;
         bool optional; /* a directory that was not deleted; it is needed only for entries below it */
         int64_t deleted_ns, mtime, inode;
@@ -153,8 +155,8 @@ static struct restore_candidate *find_candidate(const struct restore_job *s, con
         return bsearch(path, s->candidate, s->count, sizeof(*s->candidate), compare_path);
 }
 
-/* Drops the optional directories that have nothing to restore below them. Iterating backward visits a
- * directory's entries before the directory. */
+/* Drops the candidates that are mere parent directories (`optional`) and have nothing to restore below them.
+ * The sorted array is traversed backward, so that a directory's entries are seen before the directory. */
 static void drop_unneeded_parents(struct restore_job *s)
 {
         char path[ITEM_PATH_SIZE];
@@ -243,8 +245,9 @@ static void report_result(struct restore_job *s, struct restore_candidate *c, in
                                    : describe_error(error));
 }
 
-/* Creates the missing parent directories whose attributes are unknown. A directory whose restore has failed
- * is not created, so that a later restore can still create it with its own attributes. */
+/* Creates the missing parent directories of `c` whose owner and mode no node has recorded. A directory whose
+ * restore has just failed is left missing, so that a later restore can still create it with its recorded
+ * attributes. */
 static void make_unknown_parents(struct restore_job *s, const struct restore_candidate *c)
 {
         char path[ITEM_PATH_SIZE];

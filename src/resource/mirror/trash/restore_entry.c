@@ -125,7 +125,8 @@ static uint8_t receive_owners(struct channel *call, struct id_map *owners, struc
         return 0;
 }
 
-/* Writes the entry's content to `fd`. Reads to the end of the entry even after an error. */
+/* Receives a file's content from a `fetch-deleted` reply and writes it to `fd`. Consumes all of the file's
+ * messages even after an error, so that the next file can be read. */
 static int receive_content(struct channel *call, int fd, int error)
 {
         struct reader message;

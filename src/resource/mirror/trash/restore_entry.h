@@ -1,4 +1,4 @@
-/* Creates restored entries in the primary's tree. An existing entry is never replaced (M30).
+/* Creates restored entries in the primary's tree. An existing entry is never replaced (mirror rule M30).
  *
  * The functions return 0 or a negative errno; -EEXIST means that the name is in use. */
 #pragma once
@@ -27,5 +27,5 @@ int restore_hard_link(struct mirror *m, const struct mirror_tree *tree, const ch
                       const struct restored_file *file, const char *path);
 /* Creates a directory whose owner and mode are unknown. Only root can enter it. */
 int restore_private_directory(struct mirror *m, const struct mirror_tree *tree, const char *path);
-/* Returns true if the name is in use. */
+/* Returns true if any type of file exists at `path` in the mirrored directory. */
 bool restore_path_exists(const struct mirror_tree *tree, const char *path);

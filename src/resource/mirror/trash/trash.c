@@ -1,5 +1,5 @@
 /* Moves deleted files into a replica's trash, and removes them again when they expire or space runs out
- * (M30). */
+ * (mirror rule M30). */
 #include "resource/mirror/trash/trash.h"
 
 #include "base/clock.h"
@@ -21,28 +21,32 @@
 
 #define NS_PER_SECOND     1000000000LL
 #define CHECK_INTERVAL_US 500000
-/* interval at which the used space is counted again, because an administrator may remove kept files */
+/* interval at which the used space is counted again, because an administrator may remove files from the
+ * trash */
 #define RECOUNT_INTERVAL_NS    (3600 * NS_PER_SECOND)
 #define GENERATIONS_PER_MINUTE 10 /* maximum number of deletions of one path that are kept per minute */
 /* maximum size of a file that is copied if it can be neither moved nor reflinked */
 #define COPY_BYTES_MAX  (4 << 20)
-#define RESERVE_DIVISOR 20           /* 1/20 of the file system stays free */
-#define RESERVE_MAX     (8ULL << 30) /* upper limit of that reserve in bytes */
-#define RESERVE_INODES  200000       /* upper limit of that reserve in inodes */
+#define RESERVE_DIVISOR 20           /* the trash must leave 1/20 of the file system free */
+#define RESERVE_MAX     (8ULL << 30) /* upper limit of the bytes that the trash must leave free */
+#define RESERVE_INODES  200000       /* upper limit of the inodes that the trash must leave free */
 
 struct trash {
         int64_t keep_ns, limit;
         pthread_mutex_t lock; /* protects the following fields and all changes to the directory */
-        int dir;              /* -1 if not attached */
+        int dir;              /* descriptor of the trash directory, or -1 if it is not open */
         /* total space in use, and the part of it that was added since the last recount began */
         struct trash_usage used, added;
         int64_t recount_ns;
-        int64_t oldest_ns; /* nothing was deleted before this time; INT64_MAX if the trash is empty */
+        /* no file in the trash was deleted before this time; INT64_MAX if the trash is empty */
+        int64_t oldest_ns;
 
-        struct trash_queue queue; /* the next entries to expire, all from the oldest minute */
+        /* the next entries to expire, all of which were deleted in the same minute */
+        struct trash_queue queue;
         char minute[TRASH_GENERATION_SIZE];
-        bool made_progress; /* one of the queued entries could be removed */
-        /* expiry skips the generations up to this one, because their entries could not be removed */
+        bool made_progress; /* at least one entry of `queue` was removed successfully */
+        /* expiry skips the per-minute directories whose names sort up to this one, because their entries
+         * could not be removed */
         char skip_through[TRASH_GENERATION_SIZE];
 };
 
@@ -64,8 +68,8 @@ static void subtract_usage(struct trash *t, const char *id, const struct stat *s
         trash_usage_subtract(&t->added, id, st);
 }
 
-/* Returns true if `bytes` more fit without touching the reserve. A file system that reports no size or no
- * number of inodes has no such limit. */
+/* Returns true if the file system can take `bytes` more and still has the free space and inodes that the
+ * trash must leave. A file system that reports no size or no number of inodes has no such limit. */
 static bool has_free_space(const struct trash *t, uint64_t bytes)
 {
         struct statvfs fs;
@@ -121,8 +125,8 @@ static bool remove_oldest(struct trash *t, int64_t until_ns)
         return false;
 }
 
-/* Removes one entry before it expires, to make room for a new entry of `cost` bytes in the given share
- * (usage.h). Returns false if there is none to remove. */
+/* Removes one entry before it expires, to make room for a new entry of `cost` bytes. `share` identifies the
+ * new entry's user and top-level directory (usage.h). Returns false if there is nothing to remove. */
 static bool evict_entry(struct trash *t, size_t share, int64_t cost)
 {
         return (t->dir != -1 && trash_usage_evict(&t->used, t->dir, share, cost)) ||
@@ -277,7 +281,7 @@ static void record_owners(const struct trash *t, const struct entry_origin *o, c
         close(fd);
 }
 
-/* Gives the kept directory `id` the attributes `is`, and marks it with TRASH_DELETED_XATTR or
+/* Gives the directory `id` in the trash the attributes `is`, and marks it with TRASH_DELETED_XATTR or
  * TRASH_PARENT_XATTR. */
 static void store_directory_attributes(struct trash *t, const struct entry_origin *o, int fd, const char *id,
                                        const struct item *is, const char *attribute)
@@ -342,8 +346,8 @@ static int make_directories(struct trash *t, const struct entry_origin *o, const
         return fd;
 }
 
-/* Opens the directory `dir` in one generation of the current minute, and sets `id` to its path in the
- * trash. */
+/* Opens or creates `dir` below the trash directory for the current minute. A minute has several such
+ * directories (generations), and `digit` selects one. Sets `id` to the path relative to the trash. */
 static int open_generation(struct trash *t, const struct entry_origin *o, int digit, const char *dir,
                            char id[static ITEM_PATH_SIZE])
 {
@@ -356,8 +360,8 @@ static int open_generation(struct trash *t, const struct entry_origin *o, int di
                 t->oldest_ns = now / 60 * 60 * NS_PER_SECOND;
         if (strcmp(generation, t->skip_through) <= 0)
                 t->skip_through[0] = '\0';
-        /* A directory that is queued for removal may gain entries here, so that its removal fails. That must
-         * not make fill_queue() skip the generation. */
+        /* A directory that is queued for removal may gain entries here, and its removal then fails. Claim
+         * progress, because fill_queue() would otherwise skip this minute's files as impossible to remove. */
         t->made_progress = true;
         return make_directories(t, o, id);
 }
@@ -393,8 +397,8 @@ static int copy_file_to(int at, const char *file, int dir, const char *name)
         return error;
 }
 
-/* Stores the file in the generation with this digit. In the last generation of a minute, it replaces an
- * earlier deletion of the same path. */
+/* Moves or copies the file into the trash directory for the current minute and `digit`. Fails if the path
+ * already exists there, except with the highest digit, where the file replaces the earlier one. */
 static int store_file(struct trash *t, const struct entry_origin *o, int digit, int at, const char *file,
                       const char *path, bool copy)
 {
@@ -426,7 +430,8 @@ static bool is_name_conflict(int error)
         return error == -EEXIST || error == -ENOTDIR || error == -ELOOP;
 }
 
-/* Makes room for an entry, and returns false if it cannot be kept. The caller holds the lock. */
+/* Removes old files from the trash until the new entry fits. Returns false if the entry cannot be kept. The
+ * caller holds the lock. */
 static bool make_space_for_entry(struct trash *t, const struct mirror_tree *tree, const char *path,
                                  const struct stat *st)
 {

@@ -1,4 +1,4 @@
-/* The trash holds the deleted files that this node keeps (M30; settings keep-deleted and
+/* The trash holds the deleted files that this node keeps (mirror rule M30; settings keep-deleted and
  * keep-deleted-size).
  *
  * The files are in the directory `deleted` of the work area as GENERATION/PATH, with their own owner, mode
@@ -22,31 +22,36 @@ struct trash;
 /* Creates the trash and starts its thread. If `keep_ms` is 0, nothing is kept, and files that were kept
  * earlier are removed. Returns NULL if memory or threads are exhausted. */
 struct trash *trash_new(int64_t keep_ms, int64_t size_limit);
-/* Attaches the trash to the tree's current work area, or detaches it if the tree is closed. The call does
- * nothing if another thread holds the trash's lock, so it must be repeated regularly. */
+/* Opens the trash directory in the tree's current work area, or closes that directory if the tree is closed.
+ * The call does nothing if another thread holds the trash's lock, so it must be repeated regularly. */
 void trash_attach(struct trash *t, const struct mirror_tree *tree);
 
-/* Keeps `file` in the directory `at` as the deleted `path`. With `copy`, the file has other names that are in
- * use, so it is copied instead of moved. `owners` is the ID mapping of the connection to the primary, and may
- * be NULL. Returns false if the file is not kept. In either case, the caller removes `file` if it still
- * exists. */
+/* Moves `file` from the directory `at` to the trash, under its former tree path `path`. With `copy`, the file
+ * has other names that are in use, so it is copied instead of moved. `owners` is the ID mapping of the
+ * connection to the primary, and may be NULL. Returns false if the file is not kept. In either case, the
+ * caller removes `file` if it still exists. */
 bool trash_add_file(struct trash *t, const struct mirror_tree *tree, struct id_map *owners, int at,
                     const char *file, const char *path, bool copy);
 void trash_add_directory(struct trash *t, const struct mirror_tree *tree, struct id_map *owners,
                          const char *path, const struct item *is);
 
-/* Removes kept files until the file system has room for `bytes` more. Removes nothing if even an empty trash
- * would not give enough room, as can happen for the nominal size of a large sparse file. `t` may be NULL. */
+/* Removes files from the trash until the file system has room for `bytes` more. Removes nothing if even an
+ * empty trash would not give enough room, as can happen for the nominal size of a large sparse file. `t` may
+ * be NULL. */
 void trash_reclaim_space(struct trash *t, uint64_t bytes);
-/* Removes at least half of the kept data after a write has failed for lack of space. Returns false if the
- * trash was empty. `t` may be NULL. */
+/* Removes at least half of the data in the trash after a write has failed for lack of space. Returns false if
+ * the trash was empty. `t` may be NULL. */
 bool trash_shrink(struct trash *t);
 
 /* --- read.c --- */
 
 struct trash_entry {
-        const char *id;   /* GENERATION/PATH */
-        const char *path; /* the PATH part of `id`; "" for the generation itself */
+        /* path relative to the trash directory: GENERATION/PATH, where GENERATION names the minute of
+         * deletion */
+        const char *id;
+        /* the former path in the mirrored directory; points into `id`; "" for a top-level directory of the
+         * trash */
+        const char *path;
         struct stat st;
         bool deleted;              /* false for a directory that only holds deleted entries */
         bool has_attributes;       /* a directory whose owner and mode are known */
@@ -59,21 +64,24 @@ typedef bool trash_entry_fn(void *user, const struct trash_entry *e); /* returns
 #define TRASH_PARENT_XATTR  "trusted.haven.parent"
 
 /* Opens the trash directory. Returns a descriptor or a negative errno. If another user can write to the
- * directory, it is quarantined first. */
+ * directory, its contents cannot be trusted, and it is first moved to the quarantine directory. */
 int trash_open(const struct mirror_tree *tree, bool create);
 /* Opens the directory `id` below `trash` without following symbolic links. Returns a descriptor or a negative
  * errno. */
 int trash_open_directory(int trash, const char *id);
-/* Formats the name of the generation for this time and digit. */
+/* Formats the name of a generation, the trash subdirectory for the files deleted in one minute. `digit`
+ * distinguishes repeated deletions of the same path in that minute. */
 void trash_format_generation(int64_t seconds, int digit, char name[static TRASH_GENERATION_SIZE]);
-/* Returns the start of a generation in seconds since 1970, or -1 if `name` is not a generation. */
+/* Parses the name of a per-minute trash directory (generation). Returns the start of that minute in seconds
+ * since 1970, or -1 if `name` has another format. */
 int64_t trash_generation_start(const char *name);
-/* Visits the generations whose names begin with `prefix`, oldest first. In each, visits the directories above
- * `top`, `top` itself, and everything below it. A directory precedes its entries. Returns 0, or a negative
- * errno if something could not be read. */
+/* Visits the per-minute trash directories (generations) whose names begin with `prefix`, oldest first. In
+ * each, visits the directories above `top`, `top` itself, and everything below it. A directory precedes its
+ * entries. Returns 0, or a negative errno if something could not be read. */
 int trash_walk(int trash, const char *prefix, const char *top, trash_entry_fn *on_entry, void *user);
-/* Finds the first generation that sorts after `after`. Returns false if there is none. */
+/* Finds the first per-minute trash directory (generation) whose name sorts after `after`. Returns false if
+ * there is none. */
 bool trash_first_generation(int trash, const char *after, char name[static TRASH_GENERATION_SIZE]);
-/* Opens an entry and reads its attributes. Returns a descriptor, which is readable if the entry is a file, or
- * a negative errno. */
+/* Opens the trash entry with the path `id`, and reads its attributes. Returns a descriptor, which is readable
+ * if the entry is a file, or a negative errno. */
 int trash_open_entry(int trash, const char *id, struct item *ret_item);

@@ -1,4 +1,5 @@
-/* Counts the trash's space per user and top-level directory, and evicts entries from the largest share. */
+/* Counts the trash's space for each pair of user and top-level directory (a "share"), and evicts entries from
+ * the share that uses the most. */
 #include "resource/mirror/trash/usage.h"
 
 #include <errno.h>
@@ -119,7 +120,8 @@ void trash_usage_clear(struct trash_usage *u)
 
 /* --- Removing entries --- */
 
-/* No symbolic link is followed, because the kept directories belong to their users. */
+/* No symbolic link is followed, because the directories in the trash keep their original owners, who are not
+ * trusted. */
 bool trash_usage_remove(struct trash_usage *u, int trash, const char *id)
 {
         char dir[ITEM_PATH_SIZE];
@@ -163,8 +165,9 @@ static bool enqueue_if_selected(void *user, const struct trash_entry *e)
         return !l->selected[share] || trash_queue_add(&l->usage->share[share].queue, e);
 }
 
-/* Fills the queue of the largest share from its oldest minute. Shares of a similar size are likely to be
- * next, so the same walk fills their queues too. */
+/* Queues for eviction the oldest files of `largest`, the share (user and top-level directory) that uses the
+ * most space. Shares of a similar size will probably be evicted from next, so the same directory walk fills
+ * their queues too. */
 static void fill_eviction_queues(struct trash_usage *u, int trash, const struct trash_share *largest)
 {
         struct share_selection l = {.usage = u};

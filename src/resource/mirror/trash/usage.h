@@ -16,7 +16,8 @@ struct trash_victim {
         bool directory;
 };
 
-/* The next entries to be removed, all from one minute. A zeroed struct is empty. */
+/* The next entries to be removed from the trash, all of which were deleted in the same minute. A zeroed
+ * struct is empty. */
 struct trash_queue {
         struct trash_victim *victim;
         size_t count, capacity, next;
@@ -25,45 +26,47 @@ struct trash_queue {
 /* Adds an entry to `queue`, which is a struct trash_queue. This is a trash_entry_fn. */
 bool trash_queue_add(void *queue, const struct trash_entry *e);
 /* Sorts the queue for removal: files in the order of their deletion, and directories from the bottom up. If
- * the queue has any file, its directories are dropped from it, because files that are kept later may need the
- * attributes of those directories. */
+ * the queue has any file, its directories are dropped from it, because files that enter the trash later may
+ * need the attributes of those directories. */
 void trash_queue_sort(struct trash_queue *q);
 void trash_queue_clear(struct trash_queue *q);
 
 struct trash_share {
         int64_t bytes;
-        /* the oldest minute (in seconds since 1970) that may have removable entries of this share; 0 if there
-         * is none */
+        /* the earliest minute of deletion (in seconds since 1970) for which the trash may have removable
+         * entries of this user and directory; 0 if there is none */
         int64_t oldest_minute;
-        bool queue_valid; /* the entries of that minute have not changed since `queue` was filled */
+        bool queue_valid; /* the entries of `oldest_minute` have not changed since `queue` was filled */
         struct trash_queue queue;
 };
 
-/* A zeroed struct is empty. */
+/* The space that the trash uses, in total and per share (a user's files below one top-level directory). A
+ * zeroed struct is empty. */
 struct trash_usage {
         int64_t bytes;
         struct trash_share share[TRASH_SHARE_COUNT];
 };
 
-/* Returns the number of bytes that an entry counts as. */
+/* Returns the number of bytes that a file or directory counts toward the trash's size limit. */
 int64_t trash_entry_cost(const struct stat *st);
-/* Returns the index of the share for the entry that was `path` in the mirrored directory. */
+/* Returns the index in trash_usage.share to which a deleted file is charged. The index is a hash of the
+ * file's owner and of the top-level directory of `path`. */
 size_t trash_share_index(const char *path, const struct stat *st);
 
-/* Counts an entry. `id` is as in struct trash_entry. */
+/* Adds an entry's size to the space in use. `id` is the entry's path relative to the trash directory. */
 void trash_usage_add(struct trash_usage *u, const char *id, const struct stat *st);
 void trash_usage_subtract(struct trash_usage *u, const char *id, const struct stat *st);
 void trash_usage_merge(struct trash_usage *to, const struct trash_usage *from);
 void trash_usage_clear(struct trash_usage *u);
 
-/* Removes the entry from the directory `trash`, and subtracts its cost. Returns false if the entry still
- * exists. */
+/* Removes the entry from the directory `trash`, and subtracts its size from `u`. Returns false if the entry
+ * still exists. */
 bool trash_usage_remove(struct trash_usage *u, int trash, const char *id);
-/* Returns true if a new entry of `cost` bytes may be kept in `share`. The entry must fit within `limit`, if
- * necessary after evicting other entries. For this purpose, no other share may be reduced to less than `cost`
- * bytes. */
+/* Returns true if a new entry of `cost` bytes can fit within the trash's size `limit`, if necessary after
+ * evicting other entries. `share` identifies the entry's user and top-level directory. Every other share may
+ * keep up to `cost` bytes, so that one large file cannot displace all files of other users. */
 bool trash_usage_can_fit(const struct trash_usage *u, size_t share, int64_t cost, int64_t limit);
-/* Tries to remove the oldest entry of the largest share. When the shares are compared, the `cost` of the
- * entry that is about to be added is counted toward `share`. Returns false if there is nothing left to
- * try. */
+/* Tries to remove the oldest entry of the share (user and top-level directory) that uses the most space. In
+ * this comparison, `share` is also charged `cost` bytes for the entry that is about to be added. Returns
+ * false if there is nothing left to try. */
 bool trash_usage_evict(struct trash_usage *u, int trash, size_t share, int64_t cost);

@@ -15,8 +15,9 @@
 struct address_resource {
         struct resource r;
         struct address *address;
-        struct bgp_announcement *bgp;      /* NULL unless the address is announced by BGP. */
-        struct address_provider *provider; /* NULL without the setting `provider`. */
+        struct bgp_announcement *bgp; /* NULL unless the address is announced by BGP. */
+        /* The cloud provider that routes the address. NULL unless the setting `provider` is present. */
+        struct address_provider *provider;
 };
 
 static const struct problem_type address_conflict = {
@@ -66,7 +67,8 @@ static void update_bgp_announcement(struct resource *r, enum address_event event
         }
 }
 
-/* Handles the events that concern a start with a provider. Returns false for all others. */
+/* Starts assigning the address at the cloud provider when the address has been added to its interface, and
+ * stops when it is removed. Returns true if the caller must not process the event further. */
 static bool handle_provider_start_event(struct resource *r, enum address_event event, const char *text)
 {
         struct address_provider *p = as_address_resource(r)->provider;
@@ -92,7 +94,8 @@ static void on_address_event(void *user, struct address *a, enum address_event e
         if (!text)
                 text = "";
         if (r->config.address.bgp.daemon) {
-                /* Eligibility depends on the BGP sessions, not on the carrier of lo. */
+                /* A BGP address is on the loopback interface, so ignore carrier events. The BGP sessions
+                 * determine whether this node can run the group. */
                 if (event == ADDRESS_EV_CARRIER_LOST || event == ADDRESS_EV_CARRIER_RESTORED)
                         return;
                 update_bgp_announcement(r, event);
@@ -145,8 +148,9 @@ static struct address_routes routes_from_config(const struct config_resource *c)
                                        .table = (uint32_t)c->address.table};
 }
 
-/* Outgoing traffic has the node's own MAC address, so switches learn a virtual MAC address only from ARP and
- * neighbor discovery. They typically forget it after five minutes. */
+/* Default interval for announcing an address that has a virtual MAC address. Outgoing traffic uses the node's
+ * own MAC address, so switches learn the virtual one only from ARP and neighbor discovery. They typically
+ * forget it after five minutes. */
 #define MAC_ANNOUNCE_INTERVAL span_s(30)
 
 static struct address_options options_from_config(const struct config_resource *c)
@@ -160,7 +164,8 @@ static struct address_options options_from_config(const struct config_resource *
                                         .announce_repeat = c->address.announce_repeat};
 }
 
-/* Sets the mark from which the routing daemon announces the address in the current epoch
+/* Passes the BGP MED for the group's current epoch to the routing daemon: as the address's metric for FRR, or
+ * as the metric of a kernel route for BIRD. The daemon announces the address with that MED
  * (resource/types/address/bgp_announcement.h). */
 static void mark_for_bgp(struct resource *r)
 {
@@ -179,8 +184,8 @@ static void mark_for_bgp(struct resource *r)
 
 static int init_bgp(struct resource *r)
 {
-        /* At startup, the node is ineligible until the routing daemon has been queried. A node that has the
-         * address already must not lose it for that reason. */
+        /* When haven-core starts, the node may not run the group until the routing daemon has been queried. A
+         * node that already has the address is exempt, because it would otherwise lose the address. */
         r->ineligible = !r->context->loop_running && !address_is_in_kernel(as_address_resource(r)->address);
         return bgp_announcement_new(r, &as_address_resource(r)->bgp);
 }
@@ -272,8 +277,8 @@ static void vip_resource_probe(struct resource *r)
 }
 
 /* Returns true if the expiry of the start timeout must be ignored, which is the case while the address waits
- * for its network interface to appear. An interface can take minutes to appear, and that is not a failure.
- * A start that waits for a provider has its own time limit. */
+ * for its network interface to appear. An interface can take minutes to appear, and that is not a failure. A
+ * start that waits for a cloud provider has its own time limit. */
 static bool vip_resource_on_timeout(struct resource *r)
 {
         if (as_address_resource(r)->provider &&

@@ -1,5 +1,5 @@
-/* Connects an `address` resource to its cloud provider: reports the result of the start, the provider's view
- * and the problems.
+/* Connects an `address` resource to its cloud provider: reports the result of the start, the machine to which
+ * the provider routes the address, and the problems.
  *
  * An API that does not answer is never a failure of the resource, because a restart would not help. If the
  * address is not obtained in time, this node merely becomes less preferred. Only a refusal fails the
@@ -17,15 +17,18 @@
 #include <stdlib.h>
 
 #define ASSIGNMENT_TEXT_SIZE 128
-/* After an assignment has timed out, the node is avoided for this many times `provider-timeout`. A passed
- * check alone does not prove that the next assignment would work. */
-#define AVOID_TIMEOUT_FACTOR     5
-#define SWITCHOVER_TRIES         2
-#define SWITCHOVER_CHECK_TIMEOUT span_s(30) /* The time limit of the check before a switchover. */
-/* The node declines a switchover by being ineligible for this long. The group then stays where it is. */
+/* If the cloud provider does not assign the address to this node in time, other nodes are preferred for this
+ * many times `provider-timeout`. A successful API check does not end this period early, because it does not
+ * prove that the next assignment would work. */
+#define AVOID_TIMEOUT_FACTOR 5
+#define SWITCHOVER_TRIES     2
+/* Time limit for testing the provider's API before a switchover to this node. */
+#define SWITCHOVER_CHECK_TIMEOUT span_s(30)
+/* To cancel a switchover to this node, the resource reports for this long that the node cannot run the group.
+ * The group then stays on its current node. */
 #define DECLINE_TIME span_ms(500)
 
-/* The stages of a switchover to this node. */
+/* The stages of the test of the provider's API that precedes a switchover to this node. */
 enum switchover_stage { SWITCHOVER_NONE, SWITCHOVER_CHECKING, SWITCHOVER_PASSED, SWITCHOVER_DECLINING };
 
 struct address_provider {
@@ -35,11 +38,15 @@ struct address_provider {
         struct readiness_check check;
         struct loop_timer *timer; /* Calls on_report_timer(). */
         instant started_at;
-        bool was_confirmed; /* The provider has confirmed the address in `confirmed_epoch`. */
+        /* The provider has confirmed, during the group's epoch `confirmed_epoch`, that it routes the address
+         * to this node. */
+        bool was_confirmed;
         struct engine_epoch confirmed_epoch;
         bool loss_reported;
 
-        bool avoided; /* Other nodes should be preferred. */
+        /* Other nodes should be preferred for the group, because an assignment or an API test has failed
+         * here. */
+        bool avoided;
         instant avoided_until;
         char avoid_reason[CLOUD_ERROR_SIZE + 128];
         uint32_t recheck;
@@ -103,7 +110,8 @@ static const char *describe_assignment(const struct reconcile_state *s,
         return text;
 }
 
-/* Returns why the address is not confirmed: the latest error, or else the provider's view. */
+/* Returns a message that explains why the address is not known to be routed to this node: the latest API
+ * error, or else where the provider says the address is. */
 static const char *unconfirmed_reason(const struct address_provider *p,
                                       char text[static ASSIGNMENT_TEXT_SIZE])
 {
@@ -112,7 +120,8 @@ static const char *unconfirmed_reason(const struct address_provider *p,
         return error[0] ? error : describe_assignment(&p->cloud.state, text);
 }
 
-/* Passes on what can change at any time, and lets the account send the next request. */
+/* Copies the current interface name, maintenance mode and polling interval into `p->cloud`, and reschedules
+ * the next request to the provider's API. */
 static void refresh_cloud_request(struct address_provider *p)
 {
         struct cloud_vip *s = &p->cloud.request.vip;
@@ -130,7 +139,8 @@ static void refresh_cloud_request(struct address_provider *p)
 
 /* --- Events for the group --- */
 
-/* Returns the time at which the node should give way to others, or INSTANT_NEVER. */
+/* Returns the time by which the provider must have assigned the address to this node. After that time, other
+ * nodes are preferred. Returns INSTANT_NEVER if no such deadline applies. */
 static instant assignment_deadline(const struct address_provider *p)
 {
         const struct reconcile_state *s = &p->cloud.state;
@@ -189,7 +199,8 @@ static void decline_switchover(struct address_provider *p, const char *cause)
         deprioritize_node(p, p->switchover.deadline, "cannot be assigned to this node", cause);
 }
 
-/* Ends the current stage of a switchover, whose deadline has come. */
+/* Moves the API test that precedes a switchover to its next stage. Called when `p->switchover.deadline` is
+ * reached. */
 static void advance_switchover(struct address_provider *p)
 {
         if (p->switchover.stage == SWITCHOVER_CHECKING) {
@@ -222,8 +233,8 @@ static void set_report_timer(struct address_provider *p, instant now)
                 loop_timer_set(p->timer, span_between(now, next));
 }
 
-/* Reports the first change that the group does not know yet, and sets the timer for the next one. The report
- * comes last, because the group might react by freeing the resource. */
+/* Reports one pending change of the provider's state to the group, and sets the timer to handle any further
+ * changes. Nothing may follow the report, because the group might react by freeing the resource. */
 static void on_report_timer(void *user)
 {
         struct address_provider *p = user;
@@ -355,7 +366,8 @@ int address_provider_new(struct resource *r, struct address_provider **ret_provi
         reconcile_init(&p->cloud.state, r->config.address.provider.interval);
         *ret_provider = p;
         int error = p->timer ? address_provider_reconfigure(p, &r->config) : -ENOMEM;
-        /* The strings belong to the configuration, which a reload frees. */
+        /* Keep only the provider's type. The other settings point into the configuration, which a reload
+         * frees. */
         r->config.address.provider = (struct config_provider){.type = r->config.address.provider.type};
         return error;
 }
@@ -381,9 +393,9 @@ static void request_assignment(struct address_provider *p)
 void address_provider_start(struct address_provider *p)
 {
         request_assignment(p);
-        /* A frozen group resumes in the same epoch, and the provider probably still routes the address to
-         * this node. Waiting for the confirmation would keep the services frozen during an outage of the
-         * API. */
+        /* If the provider has already confirmed the address in this epoch, the group is only resuming after a
+         * freeze, and the address is probably still routed here. Report success at once. Waiting for a new
+         * confirmation would keep the services frozen during an outage of the API. */
         if (p->was_confirmed && is_same_epoch(p->confirmed_epoch, p->r->epoch))
                 report_started(p);
 }
@@ -417,7 +429,8 @@ void address_provider_verify(struct address_provider *p)
 
 bool address_provider_delays_switchover(struct address_provider *p, struct engine_epoch epoch)
 {
-        /* If a node that is being avoided is chosen nevertheless, no other node can run the group. */
+        /* Test the API only once per switchover. Also skip the test if this node has already asked that
+         * others be preferred: it was chosen anyway, so no other node can run the group. */
         if (p->avoided || is_same_epoch(p->switchover.epoch, epoch))
                 return p->switchover.stage != SWITCHOVER_NONE;
         p->switchover.epoch = epoch;

@@ -7,28 +7,34 @@
 
 struct address_provider;
 
-/* Returns 0 or a negative errno. `r` must already have its address object. */
+/* Creates the cloud provider state of an address resource. Returns 0 or a negative errno. The struct address
+ * of `r` must already exist. */
 int address_provider_new(struct resource *r, struct address_provider **ret_provider);
 void address_provider_free(struct address_provider *p);
 /* Applies the settings of a reloaded configuration. Returns 0 or a negative errno. */
 int address_provider_reconfigure(struct address_provider *p, const struct config_resource *config);
 
-/* Has the provider assign the address, which is now on its interface, and reports the result of the start. */
+/* Asks the cloud provider to route the address to this node, and later reports the outcome as the result of
+ * the resource's start. The address must already be on its interface. */
 void address_provider_start(struct address_provider *p);
-/* Returns true if a start is waiting for the provider. */
+/* Returns true if the resource's start is waiting for the cloud provider to assign the address. */
 bool address_provider_is_starting(const struct address_provider *p);
 /* Takes over an address that an earlier haven-core has left on its interface. Returns false if that
  * haven-core had not completed the start. */
 bool address_provider_adopt(struct address_provider *p);
-/* Stops assigning the address. The provider's assignment stays as it is. */
+/* Stops trying to assign the address to this node. An existing assignment at the cloud provider is not
+ * undone. */
 void address_provider_stop(struct address_provider *p);
-/* Verifies the assignment at once, because another node might have changed it. */
+/* Checks at once that the cloud provider still routes the address to this node, because another node might
+ * have reassigned it. */
 void address_provider_verify(struct address_provider *p);
 /* Returns true while the switchover to this node must wait for a check of the provider's API. */
 bool address_provider_delays_switchover(struct address_provider *p, struct engine_epoch epoch);
-/* Returns true while this node declines a switchover, because that check has failed. */
+/* Returns true while this node refuses to be the target of a switchover, because its test of the cloud
+ * provider's API has failed. */
 bool address_provider_is_declining(const struct address_provider *p);
 
 void address_provider_report_problems(struct address_provider *p, const struct problem_sink *to);
-/* Returns the status text, with the provider's view and its age. The string is valid until the next call. */
+/* Returns the status text, which says where the cloud provider last reported the address to be, and how long
+ * ago. The string is valid until the next call. */
 const char *address_provider_status_text(struct address_provider *p);

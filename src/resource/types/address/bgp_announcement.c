@@ -17,18 +17,22 @@
 /* How long the daemon may take to export a route to an established session. */
 #define EXPORT_TIMEOUT span_s(5)
 
-/* Above these bits, an epoch's `n` counts the versions of the replicated state within its term. */
+/* The number of low bits of an epoch's `n` that identify the leader that issued the epoch. The higher bits
+ * count the versions of the replicated state within the term. */
 #define EPOCH_AUTHOR_BITS 6
 
 struct bgp_announcement {
         struct resource *r;
         struct bgp_client client;
-        instant missing_since; /* Since when an established session has lacked the route, or INSTANT_NEVER. */
-        /* The daemon has failed to export the route. A standby cannot test that again, so the flag stays set
-         * until the route is exported or the readiness checks are repeated on request. */
+        /* The time since which the route has not been exported although a BGP session is established, or
+         * INSTANT_NEVER. */
+        instant missing_since;
+        /* The routing daemon has failed to export the route. A standby node has no route to test with, so the
+         * flag stays set until the route is exported or an operator requests a recheck. */
         bool export_failed;
-        bool withheld; /* The route is queried only to confirm that it is not announced. */
-        bool logged;   /* The current announcement has been logged. */
+        /* The anycast address must not be announced. The daemon is queried only to confirm that it is not. */
+        bool withheld;
+        bool logged; /* The current announcement has been logged. */
         uint32_t recheck;
         char text[PROBLEM_TEXT_SIZE];
 };
@@ -83,7 +87,8 @@ static const struct problem_type med_missing = {
 
 uint32_t bgp_med_for_epoch(enum bgp_daemon_type daemon, struct engine_epoch epoch)
 {
-        /* The result fits in 31 bits. FRR ignores the metric of an address if it needs more than 20 bits. */
+        /* Choose the ranges so that the MED fits in 31 bits for BIRD, and in 20 bits for FRR, which ignores a
+         * larger address metric. */
         uint32_t terms = daemon == BGP_BIRD ? 20000 : 1000, versions = daemon == BGP_BIRD ? 100000 : 1000;
 
         return (terms - epoch.term % terms) * versions - (epoch.n >> EPOCH_AUTHOR_BITS) % versions;
@@ -204,7 +209,8 @@ static bool find_pending_event(struct bgp_announcement *b, enum resource_event *
         bool lesser = counts && (!get_sessions(b) || b->export_failed);
         bool unfit = counts && get_sessions(b) && !has_session(b);
 
-        /* A change for the worse comes first, so that the node never looks better than it is. */
+        /* Report ineligibility first and eligibility last, so that between two events the node never appears
+         * more suitable for the group than it is. */
         if (unfit && !r->ineligible)
                 *ret_event = RESOURCE_EV_INELIGIBLE;
         else if (lesser != r->less_preferred)
@@ -218,7 +224,8 @@ static bool find_pending_event(struct bgp_announcement *b, enum resource_event *
         return true;
 }
 
-/* Reports at most one event, because the group's reaction can free the resource. */
+/* Called when the routing daemon's state has changed. Reports at most one event per call, because the group
+ * might react by freeing the resource. */
 static void on_daemon_report(void *user)
 {
         struct bgp_announcement *b = user;

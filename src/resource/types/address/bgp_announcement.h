@@ -23,18 +23,21 @@ int bgp_announcement_new(struct resource *r, struct bgp_announcement **ret_annou
 void bgp_announcement_free(struct bgp_announcement *b);
 /* Applies the reloaded settings. Returns 0 or a negative errno. */
 int bgp_announcement_reconfigure(struct bgp_announcement *b, const struct config_bgp *config);
-/* Records that the address is marked with this MED, or with 0 that it is not marked. */
+/* Records that the routing daemon should now announce the address with this MED (multi-exit discriminator). 0
+ * means that no announcement is expected. */
 void bgp_announcement_expect_med(struct bgp_announcement *b, uint32_t med);
-/* Records that the anycast address is present, but must not be announced. */
+/* Records that the anycast address is on the loopback interface, but must not be announced because the health
+ * checks have not passed. */
 void bgp_announcement_withhold(struct bgp_announcement *b);
 /* Returns the status text, which is valid until the next call for `b`. */
 const char *bgp_announcement_status_text(struct bgp_announcement *b);
 /* Implements the `report_problems` operation of struct resource_ops. */
 void bgp_announcement_report_problems(struct bgp_announcement *b, const struct problem_sink *to);
 
-/* Returns the MED for a virtual IP in this epoch, which is never 0. Routers prefer the lowest MED, so a later
- * epoch has a lower one, except when the value wraps around. */
+/* Returns the BGP MED (multi-exit discriminator) with which the group's owner in `epoch` announces a virtual
+ * IP. The MED is never 0. Routers prefer the lowest MED, so a later epoch gets a lower one, except when the
+ * value wraps around. */
 uint32_t bgp_med_for_epoch(enum bgp_daemon_type daemon, struct engine_epoch epoch);
-/* Removes all of BIRD's marks from the address of `r`, including those of earlier epochs. Returns 0 or a
- * negative errno. */
+/* Removes the kernel routes that make BIRD announce the address of `r`, including those of earlier epochs.
+ * Returns 0 or a negative errno. */
 int bgp_remove_routes(const struct resource *r);

@@ -12,7 +12,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* The delay before the next run. It lets all addresses of a group start before the daemon is queried. */
+/* The delay before the next run of haven-bgp. It lets all addresses of a group start before the daemon is
+ * queried. */
 #define QUERY_DELAY       span_ms(10)
 #define ERROR_RETRY_DELAY span_s(1)
 #define FIXED_ARGS        5
@@ -72,7 +73,8 @@ static void publish_report(struct bgp_daemon *d, const struct bgp_report *report
         loop_timer_set(d->timer, report->status == BGP_STATUS_ERROR ? ERROR_RETRY_DELAY : QUERY_DELAY);
 }
 
-/* Repeats a failed run once before reporting it, because an unknown state can make the group move. */
+/* Handles a failure of haven-bgp. The first failure only causes a retry, because reporting the BGP state as
+ * unknown can make the group move. */
 static void handle_helper_failure(struct bgp_daemon *d, const char *what, const char *why)
 {
         struct bgp_report report;
@@ -106,7 +108,8 @@ static void on_helper_done(void *user, const struct action_result *result)
         }
 }
 
-/* Returns true if an address has no result yet, so that haven-bgp must report even an unchanged state. */
+/* Returns true if haven-bgp must report at once instead of waiting for a change. That is the case before the
+ * first report, and while the export status of an address is unknown. */
 static bool needs_report(const struct bgp_daemon *d)
 {
         for (const struct bgp_client *c = d->clients; d->report.status == BGP_STATUS_OK && c; c = c->next)
@@ -119,7 +122,8 @@ static bool needs_report(const struct bgp_daemon *d)
 static int start_helper(struct bgp_daemon *d, char **argv, char (*routes)[ARG_SIZE])
 {
         char path[PROGRAM_PATH_SIZE], hash[12], ip[IP_TEXT_SIZE];
-        /* The last query can begin after one full pause, and can then wait for a reply. */
+        /* The timeout allows for the worst case, in which haven-bgp begins its last query only after a full
+         * BGP_REPORT_INTERVAL and then waits BGP_REPLY_TIMEOUT for the daemon. */
         const struct action_request want = {
                 .argv = argv,
                 .env = (char *[]){"LC_ALL=C", NULL},
@@ -164,7 +168,8 @@ static void on_query_timer(void *user)
                 handle_helper_failure(d, "cannot be started", strerror(-error));
 }
 
-/* Replaces a running haven-bgp, because its arguments are outdated. Without one, the timer is already set. */
+/* Kills a running haven-bgp, so that it is started again with the current list of addresses. If none is
+ * running, the timer for the next run is already set. */
 static void restart_helper(struct bgp_daemon *d)
 {
         if (d->action && !d->outdated)

@@ -16,7 +16,9 @@
 
 #define ADDRESS_LIFETIME_S 10
 #define REFRESH_INTERVAL   span_s(1)
-#define ANYCAST_BGP_MED    100 /* The same on all nodes, so that a router can spread the traffic over them. */
+/* The BGP MED of an anycast route. It is the same on all nodes, so that a router can spread the traffic over
+ * them. */
+#define ANYCAST_BGP_MED 100
 
 struct anycast_resource {
         struct resource r;
@@ -42,7 +44,8 @@ static void anycast_destroy(struct resource *r)
 static void set_advertised(struct resource *r, bool marked)
 {
         if (marked != as_anycast_resource(r)->advertised)
-                resource_set_seen_running(r, marked); /* A restarted haven-core continues from this state. */
+                /* Save the flag, so that a restarted haven-core knows whether the address was announced. */
+                resource_set_seen_running(r, marked);
         as_anycast_resource(r)->advertised = marked;
         if (marked)
                 bgp_announcement_expect_med(as_anycast_resource(r)->bgp, ANYCAST_BGP_MED);
@@ -58,7 +61,8 @@ static int remove_address(const struct resource *r, struct netlink *n)
         return error == -EADDRNOTAVAIL ? 0 : error;
 }
 
-/* Adds the address and its mark, or renews their lifetime. */
+/* Adds the address to the loopback interface, or renews its lifetime. If `marked` is set, also adds the route
+ * (BIRD) or the address metric (FRR) that makes the routing daemon announce the address. */
 static int add_or_renew_address(const struct resource *r, struct netlink *n, bool marked)
 {
         bool bird = r->config.anycast.bgp.daemon == BGP_BIRD;
@@ -77,7 +81,8 @@ static int add_or_renew_address(const struct resource *r, struct netlink *n, boo
                                             .valid_s = NETLINK_INFINITE_LIFETIME};
         int error = 0;
 
-        /* FRR does not notice a new metric of an existing address. Sockets survive the brief removal. */
+        /* FRR does not notice when the metric of an existing address changes, so remove the address and add
+         * it again. Open sockets survive the brief removal. */
         if (marked != as_anycast_resource(r)->advertised)
                 error = bird ? netlink_route_flush(n, &address.ip) : remove_address(r, n);
         if (!error)
@@ -87,8 +92,8 @@ static int add_or_renew_address(const struct resource *r, struct netlink *n, boo
         return error == -EEXIST ? 0 : error;
 }
 
-/* Brings the kernel up to date with the health checks. The mark stays as it is while they have no result.
- * Returns 0 or a negative errno. */
+/* Renews the address, and has it announced or withdrawn according to the group's health checks. The
+ * announcement is left unchanged while the checks have no result. Returns 0 or a negative errno. */
 static int sync_kernel_state(struct resource *r)
 {
         const struct engine_setup *setup = &r->context->setup;
@@ -133,7 +138,8 @@ static void report_error(struct resource *r, enum resource_event event, const ch
                         privilege_explain_error(CAP_NET_ADMIN, error, cause));
 }
 
-/* Reports that the resource is running. The timer is set last, because every change of state cancels it. */
+/* Reports that the resource is running. The refresh timer is set afterward, because every change of the
+ * resource's state cancels the timer. */
 static void report_running(struct resource *r, enum resource_event event)
 {
         resource_report(r, event, "%s", "");
@@ -143,7 +149,8 @@ static void report_running(struct resource *r, enum resource_event event)
 
 static void anycast_start(struct resource *r)
 {
-        /* After a crash, the kernel can still have the mark of an earlier run. */
+        /* Remove leftovers first. After a crash, the kernel can still have the route or metric that causes
+         * the address to be announced. */
         int error = remove_address_and_routes(r);
 
         if (!error)

@@ -22,7 +22,7 @@ struct data_helper {
         struct resource_context *context;
         const char *engine;
         char cgroup[CGROUP_PATH_SIZE];
-        /* The settings in effect, and those for the next haven-data. */
+        /* The settings in effect, and those for the next start of haven-data. */
         struct data_settings settings, pending_settings;
         struct data_operation_report report;
         struct data_desired_state desired;
@@ -32,8 +32,10 @@ struct data_helper {
         const struct data_helper_callbacks *events;
         void *user;
 
-        struct supervised helper; /* haven-data. */
-        struct loop_timer *timer; /* The first start, or the timeout of an exit or server shutdown. */
+        struct supervised helper; /* The haven-data process. */
+        /* Starts haven-data for the first time. Later limits how long haven-data may take to exit, or the
+         * server to shut down. */
+        struct loop_timer *timer;
 
         bool exiting; /* The socket is closed; a new haven-data starts once the old one has exited. */
         /* The server is being shut down, because its data directory changes or because
@@ -183,8 +185,8 @@ static void on_helper_exit(void *user, int status)
                 p->events->on_failure(p->user, text);
 }
 
-/* Creates the server's cgroup. It lies outside the supervisor's cgroup tree, whose processes are killed when
- * the lease expires, so that the server keeps running. */
+/* Creates the database server's cgroup. It lies outside the cgroup tree of the other resources, whose
+ * processes are killed when the cluster lease expires. The server must keep running in that case. */
 static void make_cgroup(struct data_helper *p)
 {
         char root[CGROUP_PATH_SIZE];

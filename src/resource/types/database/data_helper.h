@@ -9,23 +9,23 @@
 
 struct data_helper;
 
-/* These callbacks are never invoked from within one of the functions below. */
+/* These callbacks are never invoked from within a data_helper_*() call. */
 struct data_helper_callbacks {
         void (*on_status)(void *user, const struct data_observed_state *is);
         void (*on_event)(void *user, const char *text);   /* A one-time event for the event log. */
         void (*on_failure)(void *user, const char *text); /* haven-data has exited, and will be restarted. */
 };
 
-/* Creates the supervisor, which starts haven-data in the next iteration of the event loop. `engine` is
- * "postgresql", "mariadb" or "drbd". `cgroup` is the server's cgroup, or "" for none. `events` must remain
- * valid as long as the object exists. Returns NULL if memory runs out. */
+/* Creates the object that supervises haven-data, and starts haven-data in the next iteration of the event
+ * loop. `engine` is "postgresql", "mariadb" or "drbd". `cgroup` is the server's cgroup, or "" for none.
+ * `events` must remain valid as long as the object exists. Returns NULL if memory runs out. */
 struct data_helper *data_helper_new(struct resource_context *world, const char *engine, const char *cgroup,
                                     const struct data_settings *settings,
                                     const struct data_helper_callbacks *events, void *user);
 /* Applies changed settings by starting a new haven-data, which takes over the server. If the data directory
  * has changed, the server is stopped first. */
 void data_helper_reconfigure(struct data_helper *p, const struct data_settings *settings);
-/* Sets the complete desired state, which replaces the previous one. */
+/* Sends haven-data the complete desired state of the database server, which replaces the previous one. */
 void data_helper_set_desired_state(struct data_helper *p, const struct data_desired_state *want);
 bool data_helper_is_running(const struct data_helper *p);
 /* Kills haven-data, which is then restarted. The server keeps running. */

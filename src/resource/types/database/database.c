@@ -38,17 +38,18 @@ struct database_resource {
         /* The supervisor of haven-data. NULL if this node has no copy, or before the first call of
          * database_resource_set_replication(). */
         struct data_helper *helper;
-        const struct config *settings_source; /* The configuration from which the settings were built. */
+        /* The configuration from which haven-data's settings were built. */
+        const struct config *settings_source;
         uint64_t named_nodes; /* A bit mask of the nodes whose names are in haven-data's settings. */
         struct data_node node[NODES_MAX];
         struct replication_instructions instructions; /* The desired state according to the cluster. */
-        bool shut_down;      /* The server is to be shut down, because no clients are to be served. */
+        bool shut_down;      /* The server must be shut down completely, instead of running as a replica. */
         bool users_stopping; /* The resources that use the data are being stopped. */
         instant users_stopping_since;      /* When `users_stopping` became true. */
         struct data_desired_state desired; /* The last desired state that was sent to haven-data. */
         uint32_t command_count;
-        /* The command number (`order`) of the first command that asked haven-data for the current goal. A
-         * report with a lower number predates that goal. */
+        /* The number (`order`) of the first command that asked haven-data for the current goal: primary,
+         * replica or down. A report with a lower number was sent before haven-data knew that goal. */
         uint64_t goal_command_id;
         struct replica_view view;
         struct replica_health health;
@@ -81,10 +82,10 @@ static const struct config_group *find_group(const struct resource *r)
         return g < 0 ? NULL : &c->group[g];
 }
 
-/* Returns a bit mask of the nodes whose names haven-data needs. These are the group's nodes, plus any node
- * that has been removed from the group but is still recorded as a synchronous replica, or whose confirmation
- * of writes the primary still waits for (K2). haven-data needs the name of such a node to remove it from the
- * database's list of synchronous replicas. */
+/* Returns a bit mask of the nodes whose names haven-data needs. These are the group's nodes, and any former
+ * node of the group that is still recorded as a synchronous replica or must still confirm the primary's
+ * writes (replication rule K2). haven-data needs the name of a former node to remove it from the database's
+ * list of synchronous replicas. */
 static uint64_t relevant_node_mask(const struct database_resource *c, const struct config_group *g)
 {
         uint64_t nodes = c->instructions.sync_set | c->instructions.wait | c->view.status.waits;
@@ -180,7 +181,7 @@ static bool may_abort_pending_writes(const struct database_resource *c)
 }
 
 /* Returns the number of seconds by which this node's replica must delay applying changes, as configured for a
- * delayed replica. Returns 0 while the replica is still recorded as synchronous (K9). */
+ * delayed replica. Returns 0 while the replica is still recorded as synchronous (replication rule K9). */
 static uint32_t replica_delay_seconds(const struct database_resource *c)
 {
         int self = c->r.context->setup.self;
@@ -238,9 +239,9 @@ static bool is_same_goal(const struct data_desired_state *a, const struct data_d
 }
 
 /* Each command to haven-data has a number (`order`), which haven-data repeats in its reports. The low 32 bits
- * are a counter. The bits above them hold the low REVISION_BITS bits of `copies.revision`, so that a report
- * also shows which revision of the cluster's instructions it answers. No more bits are used, because JSON
- * numbers are exact only up to 53 bits. */
+ * are a counter. The bits above them hold the low REVISION_BITS bits of `instructions.revision`, so that a
+ * report also shows which revision of the cluster's instructions it answers. No more bits are used, because
+ * JSON numbers are exact only up to 53 bits. */
 #define REVISION_BITS 20
 #define REVISION_MASK ((1U << REVISION_BITS) - 1)
 
@@ -297,9 +298,9 @@ static bool may_serve_unmanaged(const struct database_resource *c)
                (is->data == DATA_REPLICA_UNVERIFIED || is->data == DATA_REPLICA_EMPTY);
 }
 
-/* Returns true if the resource counts as stopped. That is the case when haven-data has received the current
- * goal, and reports that the server is not the primary of any epoch. The server itself can still be running,
- * for example as a replica. */
+/* Returns true if the resource counts as stopped. That is the case when haven-data has received the command
+ * to step down or shut down, and reports that the server is not the primary of any epoch. The server itself
+ * can still be running, for example as a replica. */
 static bool has_stopped(const struct database_resource *c)
 {
         const struct data_observed_state *is = &c->view.status;
@@ -351,8 +352,8 @@ static void on_helper_failure(void *user, const char *text)
 {
         struct database_resource *c = user;
 
-        /* `stalled` means that haven-data's probe of the server is waiting for a reply. That probe ended when
-         * haven-data exited. */
+        /* Clear `stalled`, which means that haven-data's health query is waiting for the server's reply. That
+         * query ended when haven-data exited. */
         c->view.status.stalled = false;
         c->hang.report_age = SPAN_ZERO;
         /* If haven-data has exited without ever reporting, it could not start, and has already logged the
@@ -400,7 +401,7 @@ static void check_for_hang(struct database_resource *c)
 
 /* Reports a hung primary as stopped without waiting for its processes, which can survive SIGKILL while they
  * wait for a disk. The failover is safe anyway: the former primary cannot acknowledge a write without the
- * replica that takes over (K2). */
+ * replica that takes over (replication rule K2). */
 static void abandon_hung_primary(struct database_resource *c)
 {
         resource_cgroup_kill(c->cgroup);
@@ -419,8 +420,9 @@ static void on_tick(void *user)
         replica_switchover_step(&c->switchover, &c->r, &c->placement);
         if (c->helper)
                 check_for_hang(c);
-        /* The group is waiting for this replica to catch up. Send an event so that the group calls
-         * database_is_catching_up() again, which sets `primary_is_waiting` again if the wait continues. */
+        /* A switchover is waiting for this replica to catch up. Send an event to make the group call
+         * database_is_catching_up() again. If the replica is still lagging, that call sets
+         * `primary_is_waiting` again. */
         if (c->switchover.primary_is_waiting) {
                 c->switchover.primary_is_waiting = false;
                 resource_report(&c->r, RESOURCE_EV_REPLICA_STATUS, "%s", "");

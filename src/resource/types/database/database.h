@@ -38,7 +38,9 @@ struct replica_placement {
 struct engine;
 struct resource;
 
-/* Passes the placement to the group's replicated resource. Call it before each engine_set_replication(). */
+/* Tells the group's database resource about a pending switchover to this node, and whether another node could
+ * run the group. Call this before each engine_set_replication(). */
 void engine_set_replica_placement(struct engine *e, int group, const struct replica_placement *placement);
-/* Passes the placement to one resource. Does nothing if the resource is not a database. */
+/* Like engine_set_replica_placement(), for a single resource. Does nothing if the resource is not a
+ * database. */
 void resource_set_replica_placement(struct resource *r, const struct replica_placement *placement);

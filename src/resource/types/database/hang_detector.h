@@ -7,19 +7,20 @@
 #include "resource/types/database/data_helper.h"
 #include "resource/types/database/database.h"
 
-/* Initialize this struct with zeros. */
+/* Tracks how long a database server, or haven-data, has not responded. Initialize this struct with zeros. */
 struct hang_detector {
         instant last_tick;
-        span stall_time; /* How long haven-data has reported that its probe gets no reply. */
+        span stall_time; /* How long haven-data's health query of the server has gone unanswered. */
         span report_age; /* The time since haven-data last reported or was started. */
         bool restarted;  /* haven-data was restarted for not reporting, and has not reported since. */
 };
 
-/* Updates the measurement. Call it for each report of haven-data. */
+/* Records that haven-data has sent a status report. Also resets `stall_time` if the report says that the
+ * server responds. */
 void hang_detector_on_status(struct hang_detector *h, const struct data_observed_state *is);
-/* Adds the time since the last call to the measurement. Call this function twice a second. If the primary's
- * haven-data has stopped reporting, this function restarts haven-data once. If the new haven-data does not
- * report either, the cause is a hung disk or server rather than a fault of haven-data. */
+/* Adds the time since the last call to the durations in `h`. Call this function twice a second. If the
+ * primary's haven-data has stopped reporting, this function restarts haven-data once. If the new haven-data
+ * does not report either, the cause is a hung disk or server rather than a fault of haven-data. */
 void hang_detector_tick(struct hang_detector *h, const struct resource *r, struct data_helper *process);
 /* Returns true if the server has been unresponsive for longer than a single slow reply can explain: for half
  * of `hang-timeout`, or 10 seconds at most. */

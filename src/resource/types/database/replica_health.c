@@ -5,8 +5,8 @@
 #include "base/problem/problem.h"
 #include "base/text.h"
 
-/* A report counts as outdated after this time. haven-data normally reports every second, and every 10 s while
- * the server keeps failing. */
+/* A status report from haven-data counts as outdated after this time. haven-data normally reports every
+ * second, and every 10 s while the server keeps failing. */
 #define STALE_AFTER span_s(15)
 /* The server is reported as failing only after its failures have continued for this long. The transient
  * failures during a switchover end sooner. */

@@ -4,7 +4,8 @@
 #include "resource/engine/resource_ops.h"
 #include "resource/types/database/database.h"
 
-/* Initialize this struct with zeros. */
+/* Tracks whether the local database server keeps failing or does not answer. Initialize this struct with
+ * zeros. */
 struct replica_health {
         /* The time of haven-data's last report. Before the first report, the time at which
          * replica_health_report_problems() was first called. */
@@ -18,9 +19,10 @@ struct replica_health {
         char failure[DATA_TEXT_SIZE]; /* The message of the last failure report. */
 };
 
-/* Updates `h`. Call it for each report of haven-data. */
+/* Updates the failure and response times in `h`. Call it for each status report of haven-data. */
 void replica_health_update(struct replica_health *h, const struct data_desired_state *want,
                            const struct data_observed_state *is);
-/* Raises the current problems. See `report_problems` in struct resource_ops. */
+/* Raises the current problems of the local database server or DRBD device. See `report_problems` in struct
+ * resource_ops. */
 void replica_health_report_problems(struct replica_health *h, const struct resource *r,
                                     const struct data_desired_state *want, const struct problem_sink *to);

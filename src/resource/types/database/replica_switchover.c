@@ -4,8 +4,8 @@
 
 #include "base/problem/problem.h"
 
-/* The longest time that a switchover waits for the replica to catch up. It must be less than the 90 s for
- * which a havend that is shutting down waits for its groups to begin stopping. */
+/* The longest time that a switchover waits for the replica to catch up. It must be less than 90 s, because
+ * during a shutdown havend waits only that long for its groups to begin stopping. */
 #define CATCH_UP_TIMEOUT span_s(60)
 
 static const struct problem_type replica_lagging = {

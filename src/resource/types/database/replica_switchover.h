@@ -10,12 +10,12 @@
 #include "resource/engine/resource_ops.h"
 #include "resource/types/database/database.h"
 
-/* Initialize this struct with zeros. */
+/* The progress of a switchover to this node's replica. Initialize this struct with zeros. */
 struct replica_switchover {
         struct epoch epoch; /* The epoch of the switchover to this node, if there is one. */
         instant since;
         bool caught_up;          /* The replica has caught up, or the switchover proceeds regardless. */
-        bool primary_is_waiting; /* The primary is waiting for this node. */
+        bool primary_is_waiting; /* The old primary keeps serving until this replica has caught up. */
 };
 
 void replica_switchover_set_placement(struct replica_switchover *s,

@@ -20,7 +20,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* The interval at which the files are checked for changes. */
+/* The interval at which the ldirectord configuration files are checked for changes. */
 #define FILE_POLL_INTERVAL span_s(2)
 
 struct director_resource {
@@ -29,14 +29,14 @@ struct director_resource {
         /* The reason why the director has no valid plan (the description of its services and real servers).
          * This is "" once the director has had a valid plan. */
         char plan_error[PLAN_ERROR_SIZE];
-        char file_error[PROBLEM_TEXT_SIZE]; /* The error found when the files were last read. */
+        char file_error[PROBLEM_TEXT_SIZE]; /* The error found when the ldirectord files were last read. */
         /* The ldirectord files as they were last read, whether valid or not. Only the file list of this plan
          * is used. */
         struct director_plan files;
         /* True if the configuration has been applied, but its ldirectord files have not been read yet. */
         bool files_unread;
-        /* The worker thread that checks the files for changes. NULL if the director has never had any
-         * files. */
+        /* The worker thread that checks the ldirectord files for changes. NULL if the director has never had
+         * such files. */
         struct director_file_poller *poller;
         struct loop_timer *poll_timer;
 };
@@ -71,7 +71,7 @@ static void on_director_event(void *user, enum director_event event, const char 
 
 /* Replaces `r->config.director` with a private copy, which stays valid across reloads. The copy holds only
  * the settings that cannot change while the director exists. The pools, services and ldirectord files are
- * left out, because they are part of the plan. Returns 0 or -ENOMEM. */
+ * left out, because they can change and are kept in struct director_plan. Returns 0 or -ENOMEM. */
 static int copy_fixed_settings(struct resource *r)
 {
         struct config_director *own = malloc(sizeof(*own));
@@ -111,8 +111,9 @@ static int store_file_list(struct director_resource *d, const struct director_pl
         return error;
 }
 
-/* Applies a new plan, and takes ownership of it. `error` and `why` are the result of building the plan. If
- * the plan is invalid, the error is reported and the previous plan stays in effect. */
+/* Applies a new plan (the director's virtual services and real servers), and takes ownership of it. `error`
+ * and `why` are the result of building the plan. If the plan is invalid, the error is reported and the
+ * previous plan stays in effect. */
 static int apply_plan(struct resource *r, struct director_plan *plan, int error, const char *why)
 {
         struct director_resource *d = as_director_resource(r);
@@ -190,8 +191,8 @@ static void on_poll_timer(void *user)
         loop_timer_set(d->poll_timer, FILE_POLL_INTERVAL);
 }
 
-/* Returns true if `files` matches the current list of files. It does not if a reload has changed the list
- * while the worker thread was busy. */
+/* Returns true if `files`, which the worker thread has just checked, is still the director's list of
+ * ldirectord files. A reload may have changed the list while the thread was busy. */
 static bool is_current_file_list(const struct director_resource *d, const struct director_plan *files)
 {
         bool same = files->file_count == d->files.file_count;
@@ -281,8 +282,8 @@ static bool is_director_node(const struct resource_context *world, const struct 
         return false;
 }
 
-/* Builds the plan for `config` without blocking the running event loop on file I/O. The cases are, in this
- * order:
+/* Builds the plan (the director's virtual services and real servers) for `config` without blocking the
+ * running event loop on file I/O. The cases are, in this order:
  *
  * 1. There are no ldirectord files, or a worker thread has already built the plan (the normal case). That
  *    plan is returned.
@@ -306,8 +307,8 @@ static int make_plan(const struct resource *r, const struct config_director *con
         return error;
 }
 
-/* Builds the initial plan. An invalid file is not an error here, because an operator has to correct the file
- * and the rest of the group need not wait for that. */
+/* Builds the director's first plan, its list of virtual services and real servers. An invalid ldirectord file
+ * is only logged, so that the group's other resources need not wait until an operator corrects the file. */
 static int build_initial_plan(struct resource *r, const struct config_director *config,
                               struct director_plan *ret_plan)
 {

@@ -1,5 +1,5 @@
-/* Saves copies of valid ldirectord files in the run directory, and rebuilds a director's plan from those
- * copies. */
+/* Saves copies of valid ldirectord files in the run directory, and rebuilds a director's list of services and
+ * real servers from those copies. */
 #include "resource/types/director/file_cache.h"
 
 #include "base/file.h"
@@ -11,8 +11,8 @@
 #include <string.h>
 #include <unistd.h>
 
-/* Returns the path of a saved file, or NULL if the path is too long. The first line of a saved file is a
- * comment with the path of the original. */
+/* Returns the path at which a copy of an ldirectord file is saved, or NULL if the path is too long. The first
+ * line of a saved file is a comment with the path of the original. */
 static const char *cached_file_path(const struct resource *r, size_t number, char path[static PATH_SIZE])
 {
         int n = snprintf(path, PATH_SIZE, "%s/director.%s.%s.file%zu", r->context->setup.run_dir, r->group,
@@ -62,8 +62,8 @@ static bool is_cached_copy_of(const char *path, const char *of_path)
         return strncmp(line, "# ", 2) == 0 && strcmp(line + 2, of_path) == 0;
 }
 
-/* Builds a plan from the saved copies, and then puts the paths of the original files into its file list, so
- * that the originals are the ones monitored for changes. */
+/* Parses the saved copies of the ldirectord files. The resulting plan then gets the paths of the original
+ * files, so that the originals and not the copies are monitored for changes. */
 bool director_file_cache_load(const struct resource *r, const struct config_director *config,
                               struct director_plan *plan)
 {

@@ -15,18 +15,19 @@ struct file_poll_result {
         /* True if the files were read, because one had changed or because the caller asked for it. The fields
          * below are valid only in that case. */
         bool was_read;
-        struct director_plan plan;        /* The plan that plan_load_files() built from all files. */
+        /* The services and real servers that plan_load_files() read from all files. */
+        struct director_plan plan;
         int error;                        /* The return value of plan_load_files(). */
         char error_text[PLAN_ERROR_SIZE]; /* The error message of plan_load_files(). */
 };
 
-/* Starts the worker thread. `on_looked` runs in the event loop, and may take ownership of the plan. Returns 0
- * or a negative errno. */
+/* Starts the worker thread. After each check of the files, `on_looked` is called in the event loop, and may
+ * take ownership of the result's `plan`. Returns 0 or a negative errno. */
 int director_file_poller_new(uv_loop_t *loop, void (*on_looked)(void *user, struct file_poll_result *l),
                              void *user, struct director_file_poller **ret_look);
 /* Frees the worker without waiting for a check in progress. */
 void director_file_poller_free(struct director_file_poller *look);
-/* Starts a check, unless one is already in progress. With `read`, the files are read even if none has
- * changed. */
+/* Starts checking the ldirectord files for changes, unless a check is already in progress. With `read`, the
+ * files are read even if none has changed. */
 void director_file_poller_start(struct director_file_poller *look, const struct plan_file *file, size_t count,
                                 bool read);

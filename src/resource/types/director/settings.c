@@ -8,7 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Unlike in the other types, the offsets are relative to a separately allocated struct. */
+/* The offsets of a director's settings are relative to the separately allocated struct config_director. Other
+ * resource types use offsets into struct config_resource. */
 #define DIRECTOR(field) offsetof(struct config_director, field)
 
 static const char *const backends[] = {"ipvs", "nft", "auto", NULL};

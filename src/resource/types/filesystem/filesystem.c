@@ -14,10 +14,10 @@
 
 /* --- Parameters for haven-mount --- */
 
-/* Formats the parameter `gone`, which lists the nodes whose in-use mark on the file system haven-mount may
- * treat as stale. The list is empty if `probe` is set, because the cluster then has no proof that the
- * previous owner has stopped. Otherwise the list contains the offline nodes. It also contains this node,
- * whose own mark can only be left over from a crash. */
+/* Formats the parameter `gone`, which lists the nodes that cannot be writing to the file system. If ext4's
+ * multiple mount protection block names one of them, haven-mount may clear the block. The list contains the
+ * offline nodes, and also this node, which the block can name only after a crash. The list is empty if
+ * `r.probe` is set, because the cluster then has no proof that the previous owner has stopped. */
 static void format_offline_nodes(const struct program_resource *p, char *text, size_t size)
 {
         const struct engine_setup *setup = &p->r.context->setup;
@@ -82,7 +82,8 @@ static char *format_key_command(const struct config_resource *c)
         return text;
 }
 
-/* Formats the mount points of all other groups, one per line. Returns NULL if memory runs out. */
+/* Formats haven-mount's parameter `managed`: the mount points of all other groups, one per line. Returns NULL
+ * if memory runs out. */
 static char *format_managed_mount_points(const struct program_resource *p)
 {
         const struct config *c = p->r.context->setup.config;

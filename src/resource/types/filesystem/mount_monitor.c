@@ -21,7 +21,8 @@
 struct mount_monitor {
         struct resource *r;
         int fd;
-        /* The resource existed when this haven-core started, so it might never have been probed. */
+        /* The resource was created while haven-core was starting. It may stay in RESOURCE_UNKNOWN without
+         * being probed, and is then checked like a stopped resource. */
         bool inherited;
         struct loop_watch *watch;
         struct loop_timer *debounce_timer;

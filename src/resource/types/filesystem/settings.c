@@ -50,7 +50,7 @@ static bool same_instance(const struct config_resource *a, const struct config_r
 {
         const struct config_filesystem_resource *x = &a->filesystem, *y = &b->filesystem;
 
-        /* The key of an encrypted disk can change while the disk is open. */
+        /* The LUKS key settings are not compared, because they can change while the disk stays mounted. */
         return strcmp(x->device, y->device) == 0 && strcmp(x->fstype, y->fstype) == 0 &&
                strcmp(x->mount_options, y->mount_options) == 0 && x->guard == y->guard &&
                strcmp(x->lease, y->lease) == 0;

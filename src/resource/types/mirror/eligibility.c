@@ -1,4 +1,5 @@
-/* Decides whether this node may become the primary of a mirror (M19 to M22 in docs/mirror-rules.md).
+/* Decides whether this node may become the primary of a mirror (mirror rules M19 to M22 in
+ * docs/mirror-rules.md).
  *
  * The nodes compare their replication positions through notes, which are short strings that are replicated to
  * all nodes (struct engine_note_store). A position consists of a timeline (`line`), which a new primary
@@ -11,9 +12,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#define SYNC_CONFIRM_INTERVAL span_s(2) /* An up-to-date replica confirms its state at least this often. */
-/* How long a former primary waits for the other nodes to report their positions. The wait is limited because
- * nodes that run an earlier release never report one. */
+/* An up-to-date replica confirms at least this often that it has all of the primary's changes. */
+#define SYNC_CONFIRM_INTERVAL span_s(2)
+/* How long a former primary waits for the other nodes to report their replication positions. The wait is
+ * limited because nodes that run an earlier release never report one. */
 #define POSITION_REPORT_TIMEOUT span_s(5)
 #define ACCEPT_LOSS_HINT        "or run 'haven files --accept-loss %s' to continue with this node's files"
 
@@ -36,9 +38,9 @@ bool mirror_has_remote_primary(const struct mirror_resource *m)
 
 /* --- Reports between the nodes --- */
 
-/* Builds the name of the note in which `node` describes its data: "mirror GROUP PATH NODE". The note's value
- * begins with "empty" (no files), "found" (files that were never replicated) or "copy" (a replicated
- * copy). */
+/* Builds the name of the note (a string that is replicated to all nodes) in which `node` describes its
+ * mirrored directory: "mirror GROUP PATH NODE". The note's value begins with "empty" (no files), "found"
+ * (files that were never replicated) or "copy" (a replicated copy). */
 static void format_note_name(const struct mirror_resource *m, int node,
                              char name[static MIRROR_NOTE_NAME_SIZE])
 {
@@ -61,7 +63,7 @@ static const char *local_data_state_name(const struct mirror_resource *m)
 /* Decides whether this node may become the mirror's very first primary, whose files become the initial
  * content. All other nodes must first have reported that they have no replicated copy, because a node that
  * has not reported might have one. If this node's directory is empty and another node has files, that node
- * must go first. */
+ * must become the first primary. */
 bool mirror_can_bootstrap(const struct mirror_resource *m, char *why, size_t size)
 {
         const struct engine_setup *setup = &m->r.context->setup;
@@ -87,10 +89,10 @@ bool mirror_can_bootstrap(const struct mirror_resource *m, char *why, size_t siz
         return true;
 }
 
-/* Publishes the note that describes this node's data. A replica appends its replication position, "LINE
- * VERSION OPENED UNPUBLISHED" (see struct mirror_status), but only while it is not connected to a primary or
- * the primary is missing heartbeats. In normal operation the position changes constantly, and publishing it
- * would be too expensive because every node writes each change of a note to disk. */
+/* Tells the other nodes, through a replicated note, whether this node has a copy of the files. A replica that
+ * is disconnected, or whose primary is missing heartbeats, appends its replication position as "LINE VERSION
+ * OPENED UNPUBLISHED" (see struct mirror_status). The position is omitted in normal operation, because it
+ * changes constantly and every node writes each change of a note to disk. */
 static void publish_local_state(const struct mirror_resource *m)
 {
         const struct engine_setup *setup = &m->r.context->setup;
@@ -125,7 +127,8 @@ struct peer_positions {
         struct peer_position peer[MIRROR_NODES_MAX];
         int offline_node,
                 /* `offline_node` is the index of one offline node, and `unreported_node` that of one online
-                 * node that has not reported its position. Each is -1 if there is no such node. */
+                 * node that has not reported its replication position. Each is -1 if there is no such
+                 * node. */
                 unreported_node;
 };
 
@@ -155,8 +158,8 @@ static void read_peer_positions(const struct mirror_resource *m, struct peer_pos
         }
 }
 
-/* Returns a positive number if the other node is ahead of this one, a negative one if it is behind, and 0
- * otherwise. */
+/* Compares another node's replication position `r` with this node's. Returns a positive number if the other
+ * node has newer files, a negative number if it has older files, and 0 if both are equal. */
 static int compare_position(const struct peer_position *r, const struct mirror_status *s)
 {
         if (r->timeline != s->line)
@@ -180,9 +183,9 @@ static bool is_peer_ahead(const struct mirror_resource *m, int node)
                (line != m->status.line ? line > m->status.line : version > m->status.version);
 }
 
-/* Compares the positions of the replicas as soon as the owner misses heartbeats, before the cluster begins a
- * failover. A replica that is behind another one lowers its own preference, so that the other one takes over
- * if it can. */
+/* Compares the replicas' replication positions as soon as the primary misses heartbeats, before the cluster
+ * begins a failover. A replica that is behind another one lowers its own preference, so that the other one
+ * takes over if it can. */
 static void update_failover_preference(struct mirror_resource *m)
 {
         const struct engine_setup *setup = &m->r.context->setup;
@@ -203,8 +206,9 @@ static void update_failover_preference(struct mirror_resource *m)
                         further = group->node[i];
         if (m->r.less_preferred == (further >= 0))
                 return;
-        /* Once this replica has been found to be behind, keep it less preferred until it has been up to date
-         * again. Otherwise the group could fail back to this node right after another node has taken over. */
+        /* Once this replica has been found to lag behind another, keep it less preferred until it has caught
+         * up with a primary. Otherwise the group could fail back to this node right after the other node has
+         * taken over. */
         if (further < 0 && m->less_preferred_since.us && !resource_should_be_primary(&m->r) &&
             !instant_before(m->less_preferred_since, m->up_to_date_at))
                 return;
@@ -218,7 +222,8 @@ static void update_failover_preference(struct mirror_resource *m)
                                 "is no longer known to have older files than another node");
 }
 
-/* Returns the lag of this replica at the time when the owner was last online. */
+/* Returns how far this replica lagged when the primary was last seen online. A failover to this node would
+ * lose the changes of that period. */
 static span data_loss_window(const struct mirror_resource *m)
 {
         return m->up_to_date_at.us == INSTANT_LONG_AGO.us
@@ -237,9 +242,9 @@ static bool has_reported_position(const struct peer_positions *all, int node)
 }
 
 /* Returns true if this node, which was the last primary as far as it knows, may become the primary again.
- * Otherwise writes the reason to `why`. Having been the primary is not sufficient (M22): a crash can have
- * lost changes from this node's disk that a replica has already received, or another node can have been the
- * primary since. */
+ * Otherwise writes the reason to `why`. Having been the primary is not sufficient (mirror rule M22): a crash
+ * can have lost changes from this node's disk that a replica has already received, or another node can have
+ * been the primary since. */
 static bool former_primary_is_current(struct mirror_resource *m, const struct peer_positions *all, char *why,
                                       size_t size)
 {
@@ -280,7 +285,7 @@ static bool former_primary_is_current(struct mirror_resource *m, const struct pe
 
 /* Returns true if this replica has the newest files although it was not the last primary. That is the case if
  * the last primary is online again but has an older position than this node, for example after losing changes
- * in a crash, and no other online node has a newer position (M22). */
+ * in a crash, and no other online node has a newer position (mirror rule M22). */
 static bool is_ahead_of_last_primary(const struct mirror_resource *m, const struct peer_positions *all)
 {
         const struct peer_position *last = NULL;
@@ -339,8 +344,8 @@ bool mirror_is_recent_enough(struct mirror_resource *m, char *why, size_t size)
                 return former_primary_is_current(m, &all, why, size);
         /* The lag is unknown if this node has never been in contact with the latest primary. */
         bool known = m->up_to_date_at.us != INSTANT_LONG_AGO.us && (m->successor < 0 || m->successor_seen);
-        /* Even an up-to-date replica confirms its state only every SYNC_CONFIRM_INTERVAL. While the owner is
-         * online, do not count that much time as lag. */
+        /* An up-to-date replica confirms only every SYNC_CONFIRM_INTERVAL that it has all changes, so it can
+         * appear to lag by that much. Subtract that time while the primary is online. */
         span young = m->owner == self || mirror_has_remote_primary(m) ? SYNC_CONFIRM_INTERVAL : SPAN_ZERO;
         if ((known && span_sub(data_loss_window(m), young).us <= m->r.config.mirror.loss.us) ||
             is_ahead_of_last_primary(m, &all))
@@ -351,8 +356,8 @@ bool mirror_is_recent_enough(struct mirror_resource *m, char *why, size_t size)
 
 /* Returns true if this replica may be the target of a switchover although it lags too much for a failover.
  * That is the case if it lacks only changes that the primary has not offered to the replicas yet, because the
- * primary sends those when it stops (M21). Returns false if an earlier switchover failed to deliver those
- * changes, so that the service is not interrupted again in vain. */
+ * primary sends those when it stops (mirror rule M21). Returns false if an earlier switchover failed to
+ * deliver those changes, so that the service is not interrupted again in vain. */
 static bool is_eligible_for_switchover(const struct mirror_resource *m)
 {
         int ahead = mirror_find_newer_stopped_node(m, m->status.line, m->status.version);
@@ -379,16 +384,17 @@ static bool can_bootstrap_or_explain(const struct mirror_resource *m, char *why,
         return false;
 }
 
-/* Returns true if this node is eligible, and otherwise writes the reason to `why`. If it returns true and
- * `why` is not empty, the node is eligible only for a switchover. */
+/* Returns true if this node may become the mirror's primary, and otherwise writes the reason to `why`. If it
+ * returns true and `why` is not empty, the node is eligible only for a switchover. */
 static bool is_eligible(struct mirror_resource *m, char *why, size_t size)
 {
         if ((resource_should_be_primary(&m->r) && m->promotion_approved) ||
             (m->r.state == RESOURCE_STOPPING && m->stop.was_primary))
                 return true;
         if (!m->has_status && m->owner == m->r.context->setup.self)
-                /* This node is the owner, but haven-mirror has not reported yet. Stay eligible, because the
-                 * mirror is about to be adopted or its start is waiting for that report. */
+                /* This node owns the group, but haven-mirror has not sent its first status yet. Stay eligible
+                 * in order to keep the group: either haven-core has just restarted and is about to take over
+                 * the running mirror, or the start is waiting for that status. */
                 return true;
         if (!m->has_status) {
                 text_copy(why, size,
@@ -404,7 +410,9 @@ static bool is_eligible(struct mirror_resource *m, char *why, size_t size)
                 return false;
         }
         if (m->catch_up.since.us != INSTANT_LONG_AGO.us)
-                return true; /* The primary keeps serving until this node has caught up. */
+                /* A switchover to this node is pending. Lag does no harm, because the primary keeps serving
+                 * until this node has caught up. */
+                return true;
         if (m->catch_up.timed_out_at.us != INSTANT_LONG_AGO.us) {
                 text_format(why, size, "switchover postponed: this node did not catch up with %s in time%s%s",
                             node_name(m, m->owner), m->status.lacks[0] ? "; " : "", m->status.lacks);
@@ -437,7 +445,8 @@ void mirror_update_eligibility(struct mirror_resource *m)
         text_copy(m->text, sizeof(m->text), why);
         if (strcmp(m->ineligible_reason, why) != 0) {
                 text_copy(m->ineligible_reason, sizeof(m->ineligible_reason), why);
-                /* The reason has changed, so make resource_report() report it again. */
+                /* The reason for being ineligible has changed. Clear the flag, because resource_report()
+                 * would otherwise drop the event as a repetition. */
                 m->r.ineligible = false;
                 resource_report(&m->r, RESOURCE_EV_INELIGIBLE, "is not ready: %s", why);
         }

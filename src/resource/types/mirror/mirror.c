@@ -81,9 +81,9 @@ static struct mirror_desired_state build_desired_state(const struct mirror_resou
                                       : NULL;
         if (ip)
                 ip_format(ip, w.owner);
-        /* In a switchover, name the next primary (`heir`), which must receive the last changes. Use `named`
-         * instead of `owner`: if the target has lost its assignment because it was lagging, the group has no
-         * owner but is still waiting for that node. */
+        /* In a switchover, tell haven-mirror which node becomes the next primary (`heir`) and must receive
+         * the last changes. Use `last_owner` instead of `owner`: if the target has lost its assignment
+         * because it was lagging, the group has no owner but is still waiting for that node. */
         bool any = m->last_owner < 0 || m->last_owner == setup->self;
         if (m->stop.planned && m->owner != setup->self)
                 text_copy(w.heir, sizeof(w.heir),
@@ -323,7 +323,7 @@ static bool is_same_settings(const struct mirror_settings *a, const struct mirro
         size_t n = mirror_settings_encode(a, x, sizeof(x)), m = mirror_settings_encode(b, y, sizeof(y));
         bool same = n == m && memcmp(x, y, n) == 0;
 
-        explicit_bzero(x, sizeof(x)); /* The settings contain the secret. */
+        explicit_bzero(x, sizeof(x)); /* The settings contain the mirror's secret key. */
         explicit_bzero(y, sizeof(y));
         return same;
 }
@@ -395,8 +395,9 @@ static int mirror_resource_init(struct resource *r)
         m->owner = m->last_owner = m->successor = -1;
         m->up_to_date_at = m->all_received_at = m->switchover_accepted_at = INSTANT_LONG_AGO;
         r->ineligible = true; /* The node is ineligible until haven-mirror has scanned the files. */
-        /* A resource that this one replaces might have reported RESOURCE_EV_PREFERENCE_LOWERED. Assume that
-         * it did, so that RESOURCE_EV_PREFERENCE_RESTORED is reported if the condition does not apply. */
+        /* A reload may have replaced an earlier resource that had lowered this node's preference. Start with
+         * the flag set, so that RESOURCE_EV_PREFERENCE_RESTORED is reported unless this replica really
+         * lags. */
         r->less_preferred = true;
         const struct supervised_setup helper = {.loop = r->context->setup.loop,
                                                 .backoff = BACKOFF,
@@ -445,9 +446,9 @@ static bool mirror_resource_on_timeout(struct resource *r)
         return true;
 }
 
-/* Adopts the mirror after a restart of haven-core. This is the same as a start, except that the files are not
- * checked again. A new haven-mirror is needed, because the previous one exited together with the previous
- * haven-core. */
+/* Adopts the mirror after a restart of haven-core. This is the same as a start, except that there is no check
+ * whether the files are recent enough. A new haven-mirror is needed, because the previous one exited together
+ * with the previous haven-core. */
 static void mirror_resource_probe(struct resource *r)
 {
         r->ineligible = false;
@@ -498,7 +499,7 @@ static int mirror_resource_reconfigure(struct resource *r, const struct config_r
         if (!receivers)
                 return -ENOMEM;
         resource_strv_free(r->config.mirror.receivers);
-        /* mirror_resource_set_owner() also applies changed receivers. */
+        /* mirror_resource_set_owner() restarts haven-mirror if the list of receivers has changed. */
         r->config.mirror.receivers = receivers;
         return 0;
 }

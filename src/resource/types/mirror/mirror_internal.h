@@ -10,12 +10,15 @@
 #include "resource/engine/resource_ops.h"
 #include "resource/mirror/ipc.h"
 
-#define MIRROR_NOTE_NAME_SIZE 384 /* The buffer size for the name of a note. */
+/* The buffer size for the name of a note, a string that is replicated to all nodes. */
+#define MIRROR_NOTE_NAME_SIZE 384
 
-/* The state of a switchover on its target, while the old primary is still serving. */
+/* The state of a replica that is the target of a switchover, and is catching up while the old primary still
+ * serves. */
 struct mirror_catch_up {
         struct engine_epoch epoch; /* The epoch of the switchover. */
-        instant since;             /* When the wait began; INSTANT_LONG_AGO if this node is not waiting. */
+        /* When this node began to catch up for the switchover; INSTANT_LONG_AGO if it is not catching up. */
+        instant since;
         /* The time at which the last wait for catching up timed out. INSTANT_LONG_AGO if no wait has timed
          * out, or if this node has caught up since. */
         instant timed_out_at;
@@ -25,53 +28,58 @@ struct mirror_catch_up {
 struct mirror_stop_state {
         bool was_primary; /* This node was the primary when the stop began. */
         bool planned;     /* The stop is part of a switchover. */
-        /* The stop is slow, so a note has been published that forbids the other nodes to take over for
-         * now. */
+        /* The stop is slow, so the other nodes have been told not to take over until this node publishes its
+         * final replication position. */
         bool failover_blocked;
         bool demoted; /* haven-mirror is no longer the primary. */
-        /* The stop is not reported as complete until all online nodes have received the note with this node's
-         * last position. */
+        /* The stop is not reported as complete until all online nodes have received this node's final
+         * replication position. */
         bool awaiting_propagation;
         instant since;
 };
 
 struct mirror_resource {
         struct resource r;
-        struct supervised helper; /* haven-mirror. */
+        struct supervised helper; /* The haven-mirror process. */
         bool enabled;             /* This node is to have a copy of the directory. */
         int owner;                /* The index of the group's owner in config.node, or -1 for none. */
         /* The most recent owner, which is remembered while `owner` is -1. It is -1 if there has never been an
          * owner. */
         int last_owner;
         struct engine_epoch owner_epoch;
-        bool planned;                        /* A move away from the current primary would be a switchover. */
+        /* If the group leaves the current primary, that is a planned switchover and not a failover. */
+        bool planned;
         struct mirror_options options;       /* The options in the current configuration. */
         struct mirror_settings settings;     /* The settings with which haven-mirror was started. */
         struct mirror_desired_state desired; /* The last command that was sent to haven-mirror. */
         struct mirror_status status;
         bool has_status;
-        /* This node may act as the primary: approve_promotion() has found its files recent enough, or the
-         * resource was adopted. */
+        /* This node may act as the primary: approve_promotion() has found its files recent enough, or it was
+         * already the primary when haven-core restarted. */
         bool promotion_approved;
         bool was_primary; /* This node has been the primary since haven-core started. */
         /* The other node to which the group was most recently assigned. -1 if there is none, or if this node
          * has been the primary since. */
         int successor;
-        bool successor_seen;   /* This node has been in contact with `successor` since that assignment. */
+        /* This node has seen the node `successor` online since the group was assigned to that node. */
+        bool successor_seen;
         instant up_to_date_at; /* When this copy was last up to date; INSTANT_LONG_AGO if unknown. */
         /* When this copy last had all changes that the primary had offered to the replicas. Unlike
          * `up_to_date_at`, this ignores changes that the primary had not read yet. */
         instant all_received_at;
-        /* When this node last accepted a switchover; INSTANT_LONG_AGO if never. */
+        /* The start of the last catch-up that this node completed for a switchover; INSTANT_LONG_AGO if there
+         * was none. */
         instant switchover_accepted_at;
-        /* The epoch of the primary at the time `switchover_accepted_at`. */
+        /* The group's epoch when this node last finished catching up for a switchover. */
         struct engine_epoch attempted_epoch;
         bool switchover_only;         /* This node is eligible for a switchover, but not for a failover. */
         instant owner_seen_at;        /* When the owner was last online. */
         instant less_preferred_since; /* Since when another node has had newer files, or INSTANT_LONG_AGO. */
-        /* Since when an online node has not reported its position, or INSTANT_LONG_AGO. */
+        /* When this node began to wait for an online node to report its replication position, or
+         * INSTANT_LONG_AGO. */
         instant awaiting_reports_since;
-        /* The owner is missing heartbeats, so the replicas publish their positions. */
+        /* The primary is missing heartbeats, so the replicas exchange their replication positions to find the
+         * most advanced one. */
         bool comparing_positions;
         struct mirror_catch_up catch_up;
         struct mirror_stop_state stop;
@@ -82,7 +90,8 @@ struct mirror_resource {
 /* Defined in resource/types/mirror/mirror.c. */
 /* Asks haven-mirror to report its state immediately. */
 void mirror_request_status(struct mirror_resource *m);
-/* Returns true if the primary reports a connection from that node or receiver. */
+/* Returns true if the primary's status `s` lists a connection from `receiver`, which names a node or a host
+ * outside the cluster that gets a copy of the files. */
 bool mirror_is_receiver_connected(const struct mirror_status *s, const char *receiver);
 
 /* Defined in resource/types/mirror/problems.c. */
@@ -97,18 +106,21 @@ bool mirror_can_bootstrap(const struct mirror_resource *m, char *why, size_t siz
 /* Returns false, with the reason in `why`, if this node has a replica but another node might have newer
  * files. */
 bool mirror_is_recent_enough(struct mirror_resource *m, char *why, size_t size);
-/* Reports changes of eligibility to the group, and this node's position to the other nodes. */
+/* Determines whether this node may become the mirror's primary, and reports a change to the group. Also
+ * publishes this node's replication position to the other nodes. */
 void mirror_update_eligibility(struct mirror_resource *m);
 
 /* Defined in resource/types/mirror/switchover.c. */
 bool mirror_delays_switchover(struct resource *r, struct engine_epoch epoch);
 void mirror_catch_up_step(struct mirror_resource *m);
 void mirror_stop_begin(struct mirror_resource *m);
-/* Completes the stop as soon as that is safe. `ended` means that haven-mirror is known not to be the primary
+/* Reports the mirror as stopped once it is no longer the primary and, if necessary, the other nodes have
+ * received its final replication position. `ended` means that haven-mirror is known not to be the primary
  * anymore. */
 void mirror_stop_step(struct mirror_resource *m, bool ended);
-/* Returns the node that has stopped cleanly with changes beyond the given position, or -1. */
+/* Returns the former primary that, when it stopped, had newer changes than the replication position (`line`,
+ * `version`). Returns -1 if there is none. */
 int mirror_find_newer_stopped_node(const struct mirror_resource *m, uint64_t line, uint64_t version);
-/* Clears the position that an earlier stop has published, so that it no longer restricts the other nodes. A
- * running primary calls this function. */
+/* Withdraws the final replication position that a stopping primary has published. While that position is set,
+ * no node with older files may take over. A running primary calls this function. */
 void mirror_clear_stop_position(const struct mirror_resource *m);

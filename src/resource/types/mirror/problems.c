@@ -6,7 +6,8 @@
 
 #include <string.h>
 
-#define STALE_AFTER   span_s(10) /* haven-mirror reports every second. */
+/* The age at which haven-mirror's status counts as outdated. It normally reports every second. */
+#define STALE_AFTER   span_s(10)
 #define STALLED_AFTER span_s(30)
 
 static const struct problem_type state_unknown = {

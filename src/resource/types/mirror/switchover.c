@@ -1,4 +1,4 @@
-/* Ensures that the switchover of a mirror loses no files (M21 in docs/mirror-rules.md).
+/* Ensures that the switchover of a mirror loses no files (mirror rule M21 in docs/mirror-rules.md).
  *
  * The target catches up while the primary is still serving. The primary then stops and sends its last
  * changes. If the next primary has not received them, the old one publishes its last position, and no node
@@ -10,11 +10,12 @@
 #include <stdio.h>
 #include <string.h>
 
-/* If a switchover's stop takes longer than this, the primary forbids the other nodes to take over until
- * further notice. A slow stop might be killed before it has published its last position. */
+/* If the primary takes longer than this to stop in a switchover, it tells the other nodes not to take over
+ * for now. A slow stop might be killed before the final replication position is published, and a node that
+ * lacks the last changes could then take over. */
 #define SLOW_STOP_THRESHOLD span_s(1)
-/* The longest time that a switchover waits for the target to catch up. It must be less than the 90 s for
- * which a havend that is shutting down waits for its groups to begin stopping. */
+/* The longest time that a switchover waits for the target to catch up. It must be less than 90 s, because
+ * during a shutdown havend waits only that long for its groups to begin stopping. */
 #define CATCH_UP_TIMEOUT span_s(60)
 #define NO_STOP_POSITION "none"
 
@@ -35,9 +36,9 @@ void mirror_catch_up_step(struct mirror_resource *m)
 {
         struct mirror_catch_up *c = &m->catch_up;
         instant since = instant_max(c->since, c->timed_out_at), now = instant_now();
-        /* The target has caught up once it has all changes that the primary has offered so far
-         * (`all_received_at`). It cannot wait to be fully up to date, because the primary can read a file
-         * that the service keeps rewriting only after the service has stopped. */
+        /* The switchover's target has caught up once it has all changes that the primary has offered so far
+         * (`all_received_at`). Waiting to be fully up to date might never end: if the service keeps rewriting
+         * a file, the primary can read that file only after the service has stopped. */
         bool caught_up = instant_before(since, m->all_received_at);
 
         if (since.us == INSTANT_LONG_AGO.us)
@@ -140,9 +141,9 @@ void mirror_stop_begin(struct mirror_resource *m)
         m->promotion_approved = false;
 }
 
-/* Publishes the position of this node's last change after it has stopped being the primary, so that no node
- * with an older position takes over. Returns false if the position must be published but that has failed; the
- * caller then tries again later. */
+/* Tells the other nodes the replication position of this node's last change after it has stopped being the
+ * primary, so that no node with an older position takes over. Returns false if the position must be published
+ * but that has failed; the caller then tries again later. */
 static bool publish_final_position(struct mirror_resource *m)
 {
         const struct mirror_handover *h = &m->status.handover;
@@ -150,9 +151,9 @@ static bool publish_final_position(struct mirror_resource *m)
              gone = m->has_status && m->status.role == MIRROR_ROLE_FAILED;
         bool safe = known && h->heir;
 
-        /* No position needs to be published if all replicas have caught up. If this node has lost its
-         * directory, none must be published, because the other nodes could never fetch the missing
-         * changes. */
+        /* A published final position keeps nodes with older files from taking over. That is unnecessary if
+         * all replicas have caught up. It would be harmful if this node has lost its directory, because the
+         * other nodes could never fetch the missing changes. */
         if (gone || (known && h->all))
                 mirror_clear_stop_position(m);
         else if (m->stop.planned &&

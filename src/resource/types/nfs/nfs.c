@@ -51,8 +51,8 @@ static void add_multiline_parameter(struct parameter_list *p, const char *name, 
         p->text[p->count++] = text;
 }
 
-/* Adds the directory for the server's client records. By default it lies on the group's file system, next to
- * the exported files. */
+/* Adds the parameter `state`, the directory in which the NFS server records its clients for lock recovery. By
+ * default it lies on the group's file system, next to the exported files. */
 static void add_state_directory(struct parameter_list *p, const struct program_resource *of)
 {
         const struct config *c = of->r.context->setup.config;

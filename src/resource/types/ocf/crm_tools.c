@@ -1,5 +1,5 @@
-/* Stores the node attributes and roles of OCF agents in replicated notes, and serves the queries of
- * haven-crm. */
+/* Stores the node attributes and roles of OCF agents in notes (named strings that are replicated to all
+ * nodes), and serves the queries of haven-crm. */
 #include "resource/types/ocf/crm_tools.h"
 
 #include "base/log.h"
@@ -16,8 +16,9 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#define QUERIES_MAX   32          /* The maximum number of concurrent queries. */
-#define POLL_INTERVAL span_ms(50) /* The interval for polling whether all nodes have a note. */
+#define QUERIES_MAX 32 /* The maximum number of concurrent queries from the emulated Pacemaker tools. */
+/* How often a waiting query checks whether attributes have been replicated between the nodes. */
+#define POLL_INTERVAL span_ms(50)
 /* How long a query may wait for the other nodes. After this time the reply is an error, so that the agent
  * never wrongly concludes that an attribute is not set. */
 #define QUERY_TIMEOUT     span_s(20)
@@ -32,11 +33,12 @@ struct crm_query {
         int fd; /* -1 if this slot is free. */
         struct loop_watch *readable;
         instant since;
-        /* What the reply is waiting for. This is either the name of a note that must first reach all online
-         * nodes, or "" if this node must first receive the notes of all other nodes. */
+        /* What the reply is waiting for. After a change, this is the key of the attribute, which must reach
+         * all online nodes. For a read it is "", and this node must first receive the attributes of all other
+         * nodes. */
         char awaited_note[CRM_TEXT_SIZE];
         bool is_waiting;
-        char text[CRM_TEXT_SIZE]; /* The query. */
+        char text[CRM_TEXT_SIZE]; /* The request as received from haven-crm. */
 };
 
 struct crm_tools {
@@ -267,7 +269,7 @@ static void on_query_readable(void *user, int events)
         if (n == -1 && (errno == EAGAIN || errno == EINTR))
                 return;
         if (n <= 0 || a->is_waiting) {
-                close_query(a); /* The tool has given up. */
+                close_query(a); /* The calling tool has disconnected or is no longer waiting for the reply. */
                 return;
         }
         a->text[n] = '\0';

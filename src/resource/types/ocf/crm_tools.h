@@ -14,15 +14,16 @@
 
 struct crm_tools;
 
-/* Creates world->crm_tools, unless it already exists. Returns 0 or a negative errno. */
+/* Sets up the emulated Pacemaker tools (crm_attribute and others) and their socket in world->crm_tools,
+ * unless that has already been done. Returns 0 or a negative errno. */
 int crm_tools_open(struct resource_context *world);
-/* Returns the directory of the tools for a call of the resource's agent, and creates them if necessary.
- * Returns NULL if the agent is one of haven's own, or if the tools are unavailable; most agents work without
- * them. */
+/* Returns the directory of the emulated Pacemaker tools, for the PATH of the resource's OCF agent. Creates
+ * the tools if necessary. Returns NULL if the agent is one of haven's own, or if the tools are unavailable;
+ * most agents work without them. */
 const char *crm_tools_directory_for_agent(const struct resource *r);
 /* Frees `t`, which may be NULL. */
 void crm_tools_free(struct crm_tools *t);
-/* Returns the directory that contains the tools. */
+/* Returns the directory that contains the emulated Pacemaker tools, such as crm_attribute. */
 const char *crm_tools_directory(const struct crm_tools *t);
 
 /* Returns a node attribute, or NULL if it is not set. A transient attribute also counts as not set if the

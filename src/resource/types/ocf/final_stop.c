@@ -1,4 +1,5 @@
-/* Keeps the list of final stop actions (context->final_stops), and reports when the last one has finished. */
+/* Tracks the stop actions that still run for promotable resources that have been freed
+ * (context->final_stops). Lets a shutdown complete when the last one has finished. */
 #include "resource/types/ocf/final_stop.h"
 
 #include "base/log.h"

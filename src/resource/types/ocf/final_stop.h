@@ -7,7 +7,9 @@
 
 /* Starts the stop action of the resource `name`. The arguments need to be valid only during the call. */
 void final_stop_begin(struct resource_context *w, const struct action_request *want, const char *name);
-/* Returns true if a final stop of the resource `name` is in progress. */
+/* Returns true if the stop action of the promotable resource `name` is still running after its resource
+ * object was freed. */
 bool final_stop_is_running(const struct resource_context *w, const char *name);
-/* Frees the records of all final stops. Their commands keep running. */
+/* Stops tracking the stop actions of promotable resources that have already been freed. The agent processes
+ * keep running. */
 void final_stop_free_all(struct resource_context *w);

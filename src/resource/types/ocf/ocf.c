@@ -28,8 +28,8 @@
 #include <sys/wait.h>
 
 #define FSCK_POLL_INTERVAL span_s(2) /* The interval at which the progress of fsck is read. */
-#define UNMOUNT_STALL_TIMEOUT                                                                                \
-        span_s(5) /* An unmount that writes nothing for this long is considered stuck. */
+/* An unmount that writes nothing for this long is considered stuck. */
+#define UNMOUNT_STALL_TIMEOUT span_s(5)
 
 struct ocf_resource {
         struct program_resource p;
@@ -42,10 +42,11 @@ struct ocf_resource {
         executable_check_fn *deferred;
         char **new_parameters;               /* The parameters that reload-agent is to apply, or NULL. */
         struct mount_monitor *mount_monitor; /* The mount monitor of a file system; may be NULL. */
-        struct storage_health *storage;      /* NULL for the type `ocf`. */
-        bool found_failed;                   /* The probe found the resource in a failed state. */
-        bool degraded;                       /* The resource is degraded, and this has been reported. */
-        instant started_at;                  /* When the start began, or when fsck was last seen running. */
+        /* The health checks of a filesystem, nfs or gluster resource. NULL for the type `ocf`. */
+        struct storage_health *storage;
+        bool found_failed;  /* The probe found the resource in a failed state. */
+        bool degraded;      /* The resource is degraded, and this has been reported. */
+        instant started_at; /* When the start began, or when fsck was last seen running. */
         /* The disk's count of written sectors at the last call of filesystem_has_new_writes(). */
         uint64_t sectors_written;
         char path[AGENT_PATH_SIZE];
@@ -107,7 +108,9 @@ static void start_executable_check(struct ocf_resource *o, executable_check_fn *
         }
         int error = executable_check_start(o->p.r.context->setup.loop, o->path, on_found, o,
                                            &o->executable_check);
-        if (error) /* Skip the check. A missing agent is then detected when it is run. */
+        /* The worker thread cannot check that the agent exists, so continue without the check. A missing
+         * agent is then detected when it is run. */
+        if (error)
                 on_found(o, 0);
 }
 
@@ -237,8 +240,9 @@ static void continue_start(void *user, int error)
                                         ? "; check that the package resource-agents is installed on this node"
                                         : "");
         else if (!o->found_failed || program_run_action(&o->p, PROGRAM_PREPARING, PROGRAM_STOP) != 0)
-                /* Start the resource now. If the probe found it in a failed state, the condition above has
-                 * instead begun a stop action to clean up, and on_action_done() runs the start afterward. */
+                /* If the probe found the resource in a failed state, the condition above starts a stop action
+                 * to clean up, and on_action_done() starts the resource afterward. In all other cases, start
+                 * the resource now. */
                 program_run_start(&o->p);
 }
 

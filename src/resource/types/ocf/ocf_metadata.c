@@ -12,8 +12,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define QUERY_TIMEOUT                                                                                        \
-        span_s(60) /* The time limit for haven-agent, whose own limit for the agent is shorter. */
+/* The time limit for reading the metadata through haven-agent. haven-agent applies a shorter limit to the OCF
+ * agent itself. */
+#define QUERY_TIMEOUT span_s(60)
 /* How long an action waits for the agent's recommended timeout before it begins with the default. */
 #define METADATA_WAIT_MAX        span_s(5)
 #define DEFAULT_MONITOR_INTERVAL span_s(10)
@@ -35,8 +36,10 @@ struct ocf_metadata {
         void *user;
         bool queried, pending;
         bool failed_quickly;
-        char *reloadable; /* Comma-separated parameter names; NULL without reload-agent. */
-        bool slow;        /* The running query has taken longer than METADATA_WAIT_MAX. */
+        /* The parameters that the action reload-agent can change, comma-separated. NULL if the agent lacks
+         * that action. */
+        char *reloadable;
+        bool slow; /* The running query has taken longer than METADATA_WAIT_MAX. */
         span timeout[PROGRAM_ACTION_COUNT];
         span interval;
 };

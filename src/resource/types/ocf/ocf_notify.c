@@ -10,8 +10,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define ACK_TIMEOUT        span_s(30) /* How long to wait for the acknowledgments of the other nodes. */
-#define STOP_ACK_TIMEOUT   span_s(5)  /* The shorter wait for a stop or demotion. */
+#define ACK_TIMEOUT span_s(30) /* How long to wait for the acknowledgments of the other nodes. */
+/* Used instead of ACK_TIMEOUT for the notifications about a stop or demotion. */
+#define STOP_ACK_TIMEOUT   span_s(5)
 #define VARIABLES_MAX      64
 #define INSTANCE_LIST_SIZE 1200
 

@@ -16,11 +16,14 @@ struct ocf_operation {
         const char *action; /* The action, such as "promote"; NULL if none is in progress. */
         bool is_post;       /* The action has finished, and the "post" notification is in progress. */
         char serial[NOTIFY_SERIAL_SIZE];
-        char previous_roles[NOTIFY_ROLES_SIZE]; /* The previous roles, such as "alpha=p beta=u gamma=-". */
+        /* Each node's role before the action (promoted, unpromoted or stopped), such as "alpha=p beta=u
+         * gamma=-". */
+        char previous_roles[NOTIFY_ROLES_SIZE];
         instant since;
 };
 
-/* Publishes the "pre" notification for the action `verb`, which must remain valid. */
+/* Sends the OCF "pre" notification for the action `verb` to the instances on all nodes. The string `verb` is
+ * not copied. */
 void ocf_notify_send_pre(const struct resource *r, struct ocf_operation *o, const char *verb);
 /* Publishes the "post" notification, after the action itself has finished. */
 void ocf_notify_send_post(const struct resource *r, struct ocf_operation *o);
@@ -34,12 +37,13 @@ struct ocf_notification {
         int node; /* The sender's index in config.node. */
         char serial[NOTIFY_SERIAL_SIZE], type[8], action[16], previous_roles[NOTIFY_ROLES_SIZE];
 };
-/* Finds an unprocessed notification. Returns false if there is none. */
+/* Finds a "pre" or "post" notification that has not been passed to this node's agent yet. Returns false if
+ * there is none. */
 bool ocf_notify_find_pending(const struct resource *r, struct ocf_notification *ret_news);
-/* Acknowledges a notification. */
+/* Tells the sending node that this node has processed the notification `n`. */
 void ocf_notify_acknowledge(const struct resource *r, const struct ocf_notification *n);
 
-/* Returns the additional variables for any call of the agent: the roles of all instances and, if
- * `notification` is not NULL, the operation. Returns NULL if memory runs out. The caller frees the result
- * with resource_strv_free(). */
+/* Returns the OCF_RESKEY_CRM_meta_* environment variables for a call of a promotable agent: the roles of all
+ * instances and, if `notification` is not NULL, the operation. Returns NULL if memory runs out. The caller
+ * frees the result with resource_strv_free(). */
 char **ocf_notify_build_environment(const struct resource *r, const struct ocf_notification *notification);

@@ -12,8 +12,8 @@
 #define RETRY_INTERVAL         span_s(20)
 #define TIMEOUT_MIN            span_s(20)
 #define SLOW_FAILURE_THRESHOLD span_s(8)
-#define MISSING_COMMAND_PREFIX                                                                               \
-        "couldn't find command: " /* Printed by check_binary in the agents' shell library. */
+/* Printed by check_binary in the agents' shell library. */
+#define MISSING_COMMAND_PREFIX "couldn't find command: "
 
 static const struct problem_type agent_cannot_run = {
         .code = "agent-cannot-run",

@@ -8,7 +8,8 @@
 #include "base/problem/readiness.h"
 #include "resource/engine/exec/program.h"
 
-/* Set `program` and `agent`, and leave the other members zero. */
+/* The state of the periodic probe of an OCF agent on a standby node. To initialize it, set `program` and
+ * `agent`, and leave the other members zero. */
 struct ocf_probe {
         const struct program_resource *program;
         const char *agent; /* The path of the agent. */
@@ -21,10 +22,12 @@ struct ocf_probe {
         instant started_at;
 };
 
-/* Starts a probe if one is due, and raises the problem that the last one has found. */
+/* Runs the agent's monitor action if that is due. Raises a problem if the last run showed that the agent
+ * cannot work on this node. */
 void ocf_probe_check_readiness(struct ocf_probe *probe, const struct problem_sink *to);
-/* Records the start time of a probe that is not part of this readiness check, such as one before an adoption.
- * ocf_probe_record_result() uses the time to learn how long the agent normally takes. */
+/* Records the start time of a probe (monitor action), including one that haven runs for another purpose than
+ * this readiness check. ocf_probe_record_result() uses the time to learn how long the agent normally
+ * takes. */
 void ocf_probe_start_timing(struct ocf_probe *probe);
 /* Records the result of a probe. A probe that was run for another purpose also counts as a readiness check,
  * and so postpones the next one. */

@@ -18,7 +18,8 @@ static bool list_contains(char *const *list, const char *entry)
         return false;
 }
 
-/* Returns true if every parameter of `a` is reloadable or has the same value in `b`. */
+/* Returns true if each NAME=VALUE entry of `a` either appears unchanged in `b`, or can be changed by the
+ * agent's action reload-agent. */
 static bool are_changes_reloadable(const struct ocf_metadata *advice, char *const *a, char *const *b)
 {
         for (; a && *a; a++)

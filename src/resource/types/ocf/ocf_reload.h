@@ -3,14 +3,15 @@
 
 #include "resource/types/ocf/ocf_metadata.h"
 
-/* Returns true if the resource is started, and `config` differs from its definition only in reloadable
- * parameters. */
+/* Returns true if the resource is started, and `config` differs from its definition only in parameters that
+ * the agent's action reload-agent can apply. */
 bool ocf_reload_is_possible(const struct resource *r, const struct ocf_metadata *advice,
                             const struct config_resource *config);
-/* Replaces `*pending` with a copy of the parameters of `config`, or with NULL if the resource has them
- * already. Returns 0 or -ENOMEM. */
+/* Replaces `*pending` with a copy of the parameters of `config`, or with NULL if they equal the resource's
+ * current parameters. Returns 0 or -ENOMEM. */
 int ocf_reload_prepare(const struct resource *r, const struct config_resource *config, char ***pending);
-/* Makes the pending parameters, if any, those of the resource. */
+/* Replaces the resource's OCF parameters with `*pending`, which ocf_reload_prepare() has set. Does nothing if
+ * `*pending` is NULL. */
 void ocf_reload_commit(struct resource *r, char ***pending);
 /* Runs reload-agent as the step PROGRAM_RELOADING. `agent` is the path of the agent. */
 void ocf_reload_run(struct program_resource *p, const char *agent);

@@ -153,9 +153,9 @@ static bool is_local_node_in_group(const struct resource *r)
         return g >= 0 && memchr(c->group[g].node, r->context->setup.self, c->group[g].node_count);
 }
 
-/* Sets whether an unpromoted instance is to run on this node, and begins to manage it if so. `held` means
- * that this node holds the group. After a restart of haven-core, the instance might then be promoted, so it
- * is left alone until the group adopts or stops it. */
+/* Sets whether an unpromoted instance should run on this node (`wanted`), and if so begins to manage the
+ * instance. `held` means that this node currently has the group. After a restart of haven-core, the instance
+ * might then still be promoted, so it is left alone until the group probes or stops it. */
 static void promotable_set_ready(struct resource *r, bool wanted, bool held)
 {
         struct promotable_resource *p = as_promotable_resource(r);

@@ -261,7 +261,8 @@ enum instance_role promotable_desired_role(const struct promotable_resource *p)
         case RESOURCE_UNKNOWN: return p->should_run ? ROLE_UNPROMOTED : ROLE_STOPPED;
         case RESOURCE_PROBING:
         case RESOURCE_FAILED:
-        case RESOURCE_STOP_FAILED: return ROLE_UNKNOWN; /* The group's next command decides. */
+        /* Leave the instance as it is until the group starts or stops the resource. */
+        case RESOURCE_STOP_FAILED: return ROLE_UNKNOWN;
         }
         return ROLE_UNKNOWN;
 }
@@ -289,8 +290,8 @@ static enum ocf_action choose_next_action(const struct promotable_resource *p)
         return OCF_ACTION_PROBE;
 }
 
-/* Reports the result to the group once the desired role is reached. The caller must not use `p` afterward,
- * because the group can free a stopped resource. */
+/* Reports the outcome of a pending start, stop or probe to the group, if the instance's role now decides it.
+ * The caller must not use `p` afterward, because the group can free a stopped resource. */
 static void report_operation_result(struct promotable_resource *p)
 {
         struct resource *r = &p->r;
@@ -354,7 +355,7 @@ void promotable_step(void *user)
                 return;
         loop_timer_set(p->tick, TICK_INTERVAL);
         if (final_stop_is_running(p->r.context, p->r.config.name))
-                return; /* The instance of the previous configuration is still stopping. */
+                return; /* A reload has replaced this resource, and the old instance is still stopping. */
         if (runs && ocf_notify_find_pending(&p->r, &p->notification)) {
                 run_agent(p, OCF_ACTION_NOTIFY);
                 return;
@@ -407,7 +408,7 @@ static void on_action_done(void *user, const struct action_result *result)
         case OCF_ACTION_MONITOR: on_monitor_done(p, result); break;
         case OCF_ACTION_NOTIFY:
                 ocf_notify_acknowledge(&p->r, &p->notification);
-                return; /* The exit status is ignored. */
+                return; /* The exit status of the notify action is ignored. */
         case OCF_ACTION_NONE: break;
         }
         report_operation_result(p);

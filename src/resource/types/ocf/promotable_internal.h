@@ -26,11 +26,13 @@ struct promotable_resource {
         struct prerequisites *prerequisites;
         struct loop_timer *tick;
         struct action *action;
-        enum ocf_action running_action; /* The running action. */
+        enum ocf_action running_action; /* The OCF action that the agent is running, or ran last. */
         struct ocf_operation operation;
-        /* The action about which the instances are being notified through `operation`. */
+        /* The local action whose "pre" or "post" notification is being sent to all instances (see
+         * `operation`). */
         enum ocf_action announced_action;
-        struct ocf_notification notification; /* The notification that the agent is being given. */
+        /* The notification that is being passed to the agent's notify action. */
+        struct ocf_notification notification;
         enum instance_role role;
         /* True once this node manages a local instance. promotable_step() does nothing until then. */
         bool managed;
@@ -45,18 +47,19 @@ struct promotable_resource {
 
 /* Makes the event loop call promotable_step() as soon as possible. */
 void promotable_schedule_step(struct promotable_resource *p);
-/* Takes one step toward the desired role. This is the callback of `tick`, and `user` is the resource. The
- * group may free the resource during the call. */
+/* Starts the next agent action or notification that brings the local instance closer to its desired role.
+ * This is the callback of `tick`, and `user` is the resource. The group may free the resource during the
+ * call. */
 void promotable_step(void *user);
 /* Returns the timeout of `verb`, from the configuration or the agent's metadata. */
 span promotable_action_timeout(const struct promotable_resource *p, enum ocf_action verb);
 /* Returns the agent's environment for `verb`, or NULL if out of memory. Free the result with
  * resource_strv_free(). */
 char **promotable_build_environment(const struct promotable_resource *p, enum ocf_action verb);
-/* Records the role of the local instance, and publishes it through crm_tools.h. */
+/* Records the role of the local instance, and makes it known to the other nodes with crm_tools_set_role(). */
 void promotable_set_role(struct promotable_resource *p, enum instance_role role);
-/* Returns the role that the local instance should have, or ROLE_UNKNOWN if the group's next command
- * decides. */
+/* Returns the role that the local instance should have. ROLE_UNKNOWN means that the instance is left as it is
+ * until the group starts or stops the resource. */
 enum instance_role promotable_desired_role(const struct promotable_resource *p);
 /* Returns true for a replica in maintenance, which is monitored but not started, stopped or demoted. */
 bool promotable_is_replica_in_maintenance(const struct promotable_resource *p);

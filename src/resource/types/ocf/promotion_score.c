@@ -52,8 +52,8 @@ const char *promotion_blocked_reason(const struct resource *r)
         return best > own ? "another node has a higher promotion score" : NULL;
 }
 
-/* The other nodes are considered too, because some agents give a score to only one of several replicas. A
- * replica without a score is therefore no fault as long as another replica has one. */
+/* The scores of the other nodes count too, because some agents give a promotion score to only one of several
+ * replicas. A replica without a score is not a problem as long as another replica has one. */
 bool promotion_has_candidate(const struct resource *r)
 {
         const struct engine_setup *s = &r->context->setup;

@@ -33,13 +33,15 @@ struct storage_health {
         const char *helper;
         struct prerequisites *prerequisites;
         struct readiness_check
-                /* The helper's action "ready", which runs while the resource is stopped on this node. */
+                /* The state of the periodic check whether this standby node could start the resource (the
+                 * helper's action "ready"). */
                 standby;
         struct action *probe;
         size_t count;
-        struct finding finding[FINDINGS_MAX]; /* The findings of the last health check. */
-        bool repeated[FINDINGS_MAX];          /* The previous check had the same finding. */
-        instant repeat_at;  /* When to run an early health check that confirms a new finding. */
+        struct finding finding[FINDINGS_MAX]; /* The problems that the last health check reported. */
+        /* For each entry of `finding`: the health check before the last one reported it too. */
+        bool repeated[FINDINGS_MAX];
+        instant repeat_at;  /* When to run an extra health check to confirm a newly reported problem. */
         instant overdue_at; /* When the running health check counts as hung. */
 };
 
@@ -171,7 +173,7 @@ static const struct problem_type *const helper_problem_types[] = {
 
 /* --- Output of the helper programs --- */
 
-/* Parses "CODE:NODE:CAUSE". */
+/* Parses a problem that a helper program has printed in the form "CODE:NODE:CAUSE". */
 static bool parse_finding(const char *text, struct finding *ret_finding)
 {
         char line[PROBLEM_CODE_SIZE + PROBLEM_NAME_SIZE + PROBLEM_TEXT_SIZE], *cause = line;
@@ -269,8 +271,8 @@ static void supervise_health_check(struct storage_health *s, const struct proble
 
 /* --- Stopped resources --- */
 
-/* Returns true if an earlier resource or group runs programs that might attach the disk or mount
- * something. */
+/* Returns true if another group, or a resource that runs a user's program, starts before the resource `own`.
+ * That program might attach the disk or create the mount point, so a standby node cannot check either. */
 static bool starts_after_external_program(const struct config_group *g, const struct config_resource *own)
 {
         if ((g->after && g->after[0]) || (g->with && g->with[0]))
@@ -302,8 +304,9 @@ static bool is_on_drbd(const struct config_group *g)
         return copy && copy->kind == RESOURCE_DRBD;
 }
 
-/* Returns true if a standby node can test the LUKS key. It cannot read a DRBD device, a logical volume, or a
- * key file on a file system of a group. A `key-command` is never run, because it might have side effects. */
+/* Returns true if a standby node can test the LUKS key. A standby node cannot read a DRBD device, a logical
+ * volume, or a key file on a file system of a group. A `key-command` is never run, because it might have side
+ * effects. */
 static bool can_test_key(const struct config *config, const struct config_group *own,
                          const struct config_resource *fs)
 {
@@ -335,7 +338,8 @@ static void on_probe_done(void *user, const struct action_result *result)
         struct finding f;
 
         s->probe = NULL;
-        if (!s->standby.running) /* The resource has been started meanwhile. */
+        /* Ignore the result, because the resource has been started in the meantime. */
+        if (!s->standby.running)
                 return;
         if (action_succeeded(result))
                 readiness_record_success(&s->standby, instant_now());
@@ -362,7 +366,8 @@ static bool shares_nfs_port(const struct config *config, const struct resource *
         return false;
 }
 
-/* Returns the environment for the action "ready", or NULL if memory runs out. */
+/* Returns the environment for the helper's action "ready", which checks whether this node could start the
+ * resource. Returns NULL if memory runs out. */
 static char **build_probe_environment(const struct program_resource *p, const struct config_group *g)
 {
         const struct engine_setup *setup = &p->r.context->setup;

@@ -13,9 +13,11 @@ struct storage_health;
 struct storage_health *storage_health_new(struct program_resource *p, const char *helper);
 /* Frees `s`, which may be NULL. */
 void storage_health_free(struct storage_health *s);
-/* Records the problems in the output of a health check that has found the resource running. */
+/* Stores the problems ("haven-problem:" lines) that the helper has printed during a health check of the
+ * running resource. */
 void storage_health_record_check(struct storage_health *s, const struct action_result *result);
-/* Raises the current problems and starts due checks. See `report_problems` in struct resource_ops. */
+/* Raises the storage resource's current problems, and starts any health or readiness check that is due. See
+ * `report_problems` in struct resource_ops. */
 void storage_health_report_problems(struct storage_health *s, const struct problem_sink *to);
 /* Returns what the readiness check cannot test for the `filesystem` resource `fs` of group `g`, such as "the
  * LUKS key". Returns NULL if it can test everything. */

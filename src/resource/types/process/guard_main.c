@@ -178,7 +178,8 @@ static void wait_for_start_signal(const struct guard *g)
                 n = read(g->start_fd, &byte, 1);
         while (n == -1 && errno == EINTR);
         if (n != 1)
-                _exit(EXIT_CANNOT_RUN); /* haven-core has exited or failed before it recorded the guard. */
+                /* haven-core has exited or failed before it wrote haven-guard's PID file. */
+                _exit(EXIT_CANNOT_RUN);
         close(g->start_fd);
 }
 
@@ -202,7 +203,8 @@ static void __attribute__((noreturn)) supervise_command(const struct guard *g, i
         for (;;) {
                 if (poll(fds, 2, -1) == -1 && errno != EINTR)
                         kill_all_and_exit(g, EXIT_FAILURE);
-                /* Nothing is ever written to this pipe, so any event means end of file. */
+                /* The supervisor never writes to this pipe, so any event means that the supervisor has
+                 * exited. */
                 if (fds[1].revents)
                         kill_all_and_exit(g, 128 + SIGKILL);
                 while (read(signals, &info, sizeof(info)) == sizeof(info)) {

@@ -30,40 +30,43 @@
 #include <unistd.h>
 
 #define KILL_GRACE span_s(5) /* A process that survives SIGKILL this long is stuck in the kernel. */
-#define STOP_SIGNAL_RETRY_DELAY                                                                              \
-        span_s(1) /* The first delay before the stop signal is repeated; it then doubles. */
-#define PID_FILE_SIZE  64
-#define GUARD_ARGS_MAX 16
+/* The first delay before the stop signal is repeated; it then doubles. */
+#define STOP_SIGNAL_RETRY_DELAY span_s(1)
+#define PID_FILE_SIZE           64
+#define GUARD_ARGS_MAX          16
 
 enum process_phase {
         PHASE_ABSENT,            /* No process is known to exist. */
         PHASE_PRE_START_CLEANUP, /* A start waits until the leftover processes of an earlier run are gone. */
-        PHASE_RUNNING,           /* The guard is running. */
-        PHASE_POST_STOP_CLEANUP, /* During a stop: the guard has exited, and the rest of its cgroup is being killed. */
+        PHASE_RUNNING,           /* haven-guard, the parent process of the command, is running. */
+        /* During a stop: haven-guard has exited, and the rest of its cgroup is being killed. */
+        PHASE_POST_STOP_CLEANUP,
 };
 
 struct process_resource {
         struct resource r;
         enum process_phase phase;
-        pid_t pid;           /* The PID of the guard. */
-        struct child *guard; /* NULL unless the guard is known to be running. */
+        pid_t pid;           /* The PID of haven-guard, the parent process of the command. */
+        struct child *guard; /* The haven-guard process. NULL unless it is known to be running. */
         /* The check, in a worker thread, that the program exists; NULL if none is in progress. */
         struct executable_check *executable_check;
         /* True if the check in `executable_check` was begun by process_resource_prepare(), before the
          * start. */
         bool checked_early;
-        /* If an early check has found the program, the time until which a start may skip its own check. */
+        /* Until this time, a start need not check that the program exists, because process_resource_prepare()
+         * has just found it. */
         instant check_valid_until;
         struct resource_cgroup_waiter *cgroup_waiter;
         struct loop_timer *resignal_timer; /* Repeats the stop signal. */
-        span resignal_delay;               /* The delay before the next repetition. */
+        span resignal_delay;               /* The delay before the stop signal is sent again. */
         bool frozen; /* process_resource_freeze() has succeeded, so the next start only thaws the process. */
         bool killed; /* This stop has escalated to SIGKILL. */
         bool kill_denied;           /* The last attempt to kill the command was not permitted. */
         const char *freeze_blocker; /* Why this machine cannot freeze processes, or NULL. */
         struct prerequisites *prerequisites;
         char cgroup[CGROUP_PATH_SIZE];
-        char log_name[2 * NAME_SIZE]; /* GROUP/NAME. */
+        /* "GROUP/NAME", under which the command's output appears in the journal. */
+        char log_name[2 * NAME_SIZE];
         char pid_file[PATH_MAX];
 };
 
@@ -117,8 +120,8 @@ static void process_resource_destroy(struct resource *r)
 
 /* ---- The PID record, and adoption after a restart of haven-core ---- */
 
-/* Writes the guard's PID and start time. The file is not synced, because neither the run directory nor the
- * processes survive a reboot. */
+/* Writes haven-guard's PID and start time. The file is not flushed to disk, because neither the run directory
+ * nor the processes survive a reboot. */
 static int write_pid_file(const struct process_resource *p)
 {
         char fresh[PATH_MAX + 8], text[PID_FILE_SIZE];
@@ -135,8 +138,9 @@ static int write_pid_file(const struct process_resource *p)
         return error;
 }
 
-/* Adopts the recorded guard if that same process is still running in the resource's cgroup.
- * Returns 1 if it is, 0 if it is not, and a negative errno if that cannot be determined. */
+/* Resumes supervising the haven-guard process named in the PID file, if that same process still runs in the
+ * resource's cgroup. Returns 1 if it does, 0 if it does not, and a negative errno if that cannot be
+ * determined. */
 static int open_guard_from_pid_file(struct process_resource *p)
 {
         char text[PID_FILE_SIZE];
@@ -150,7 +154,7 @@ static int open_guard_from_pid_file(struct process_resource *p)
         if (sscanf(text, "%d %llu", &pid, &ticks) != 2 || pid <= 1)
                 return 0;
         int fd = (int)syscall(SYS_pidfd_open, pid, 0);
-        /* The guard no longer exists if the PID is unused (ESRCH) or has been reused for a thread (EINVAL,
+        /* haven-guard no longer exists if the PID is unused (ESRCH) or has been reused for a thread (EINVAL,
          * ENOENT). */
         if (fd == -1)
                 return errno == ESRCH || errno == EINVAL || errno == ENOENT ? 0 : -errno;
@@ -234,7 +238,7 @@ static char **build_guard_argv(const struct process_resource *p, bool namespaces
         return argv;
 }
 
-/* Starts the guard, which waits for a byte on `go` before it runs the command. */
+/* Starts haven-guard, which waits for a byte on `go` before it runs the command. */
 static int spawn_guard(struct process_resource *p, int go, bool namespaces)
 {
         char **env = resource_build_environment(&p->r, false);
@@ -281,8 +285,8 @@ static bool has_pid_namespace(const struct process_resource *p)
         return stat("/proc/self/ns/pid", &own) == 0 && stat(path, &guard) == 0 && own.st_ino != guard.st_ino;
 }
 
-/* Kills the children of the guard and their process groups. The guard is a subreaper, so its children include
- * daemons that have detached. Returns false if permission to kill one of them is denied. */
+/* Kills the children of haven-guard and their process groups. haven-guard is a subreaper, so its children
+ * include daemons that have detached. Returns false if permission to kill one of them is denied. */
 static bool kill_guard_children(const struct process_resource *p)
 {
         char path[64];
@@ -293,8 +297,8 @@ static bool kill_guard_children(const struct process_resource *p)
         FILE *children = fopen(path, "re");
         if (!children)
                 return true;
-        /* Make sure that the guard still exists now that the file is open. Otherwise its PID might have been
-         * reused, and the file would list the children of another process. */
+        /* Make sure that haven-guard still exists now that the file is open. Otherwise its PID might have
+         * been reused, and the file would list the children of another process. */
         if (child_signal_process(p->guard, 0) == 0)
                 while (fscanf(children, "%d", &pid) == 1 && pid > 1) {
                         kill(-pid, SIGKILL);
@@ -307,7 +311,7 @@ static bool kill_guard_children(const struct process_resource *p)
 
 static void kill_all_processes(struct process_resource *p)
 {
-        /* If there is neither a cgroup nor a PID namespace, as in most containers, killing the guard would
+        /* If there is neither a cgroup nor a PID namespace, as in most containers, killing haven-guard would
          * not kill the command. Kill the guard's children first in that case. If that is not permitted, leave
          * the guard running, because its exit would be reported as a completed stop. */
         p->kill_denied = !p->cgroup[0] && p->guard && !has_pid_namespace(p) && !kill_guard_children(p);
@@ -342,7 +346,9 @@ static void launch_process(struct process_resource *p)
         if (!error && write(go[1], "", 1) != 1)
                 error = -EIO;
         close(go[0]);
-        close(go[1]); /* After an error, the guard reads end of file and exits. */
+        /* After an error no byte was written, so haven-guard reads end of file and exits without running the
+         * command. */
+        close(go[1]);
         if (error)
                 resource_report(r, RESOURCE_EV_START_FAILED, "cannot create the process: %s",
                                 strerror(-error));
@@ -405,8 +411,8 @@ static void on_executable_checked(void *user, int error)
                         error ? INSTANT_LONG_AGO : instant_add(instant_now(), EXECUTABLE_CHECK_TTL);
         else if (!error)
                 prepare_cgroup_and_launch(p);
-        /* The early check did not find the program. Check again, because a resource that has started since
-         * then, such as the group's file system, might provide it. */
+        /* The check that was begun before the start did not find the program. Check again, because a resource
+         * that has started since then, such as the group's file system, might provide it. */
         else if (p->checked_early)
                 check_executable_then_start(p);
         else
@@ -478,8 +484,8 @@ static void resume_frozen_process(struct process_resource *p)
                 resource_report(&p->r, RESOURCE_EV_STARTED, "pid %d", p->pid);
 }
 
-/* Starts the process once its program has been found. The result of an early check is used for only one
- * start. */
+/* Thaws the process if it is frozen. Otherwise checks that the program exists, and starts it. A recent check
+ * by process_resource_prepare() replaces this check, but only for one start. */
 static void process_resource_start(struct resource *r)
 {
         struct process_resource *p = as_process_resource(r);
@@ -492,7 +498,8 @@ static void process_resource_start(struct resource *r)
                 check_executable_then_start(p);
                 return;
         }
-        /* No check may be in progress here, because its callback would start the process a second time. */
+        /* No check for the executable may be in progress here, because its callback would start the process a
+         * second time. */
         assert(!p->executable_check);
         p->check_valid_until = INSTANT_LONG_AGO;
         prepare_cgroup_and_launch(p);
@@ -515,8 +522,8 @@ static void on_post_stop_cleanup_done(void *user)
         finish_stop(user);
 }
 
-/* Kills the processes that remain in the cgroup after the guard has exited, and completes the stop when they
- * are gone. */
+/* Kills the processes that remain in the cgroup after haven-guard has exited, and completes the stop when
+ * they are gone. */
 static void kill_leftover_processes(struct process_resource *p)
 {
         release_process_handles(p);
@@ -581,9 +588,10 @@ static bool may_be_initializing(const struct process_resource *p)
         return span_between((instant){began}, instant_now()).us < p->r.config.start_timeout.us;
 }
 
-/* Sends the stop signal, and repeats it while the process is young. A program can miss a signal during
- * startup; nginx does so just after writing its PID file. An older process gets the signal only once, because
- * many programs treat a second signal as a request to exit immediately without saving. */
+/* Sends the stop signal, and repeats it while the process has run for less than the start timeout. A program
+ * can miss a signal during startup; nginx does so just after writing its PID file. An older process gets the
+ * signal only once, because many programs treat a second signal as a request to exit immediately without
+ * saving. */
 static void send_stop_signal(void *user)
 {
         struct process_resource *p = user;
@@ -615,8 +623,9 @@ static void process_resource_stop(struct resource *r)
                 return;
         }
         send_stop_signal(p);
-        /* An earlier haven-core may have frozen the process too. If thawing fails, the stop timeout ends with
-         * SIGKILL, which also works on a frozen process. */
+        /* Thaw the process even if `frozen` is not set, because it may have been frozen before haven-core
+         * restarted. If thawing fails, the stop times out and sends SIGKILL, which also works on a frozen
+         * process. */
         process_resource_thaw(r);
 }
 

@@ -60,7 +60,8 @@ static void realserver_start(struct resource *r)
         int error = loopback_vip_add(&l, why);
 
         if (error < 0) {
-                /* Undo a partial setup; the original settings have been saved. */
+                /* Undo a partial setup. This also restores any kernel settings that loopback_vip_add() has
+                 * saved and changed. */
                 loopback_vip_remove(&l, no);
                 resource_report(r, RESOURCE_EV_START_FAILED, "%s", why);
                 return;

@@ -47,7 +47,8 @@ static int start_executable_check(struct program_resource *p, executable_check_f
 
 /* ---- Interpreting results ---- */
 
-/* Interprets the output of `status`, testing the patterns in the same order as heartbeat does. */
+/* Determines from the output of a script's `status` action whether the resource is running. The patterns are
+ * tested in the same order as in Linux-HA Heartbeat. */
 static enum program_status evaluate_heartbeat_status(const char *output)
 {
         if (!fnmatch("*[Nn][Oo][Tt] [Rr]unning*", output, 0))
@@ -57,9 +58,9 @@ static enum program_status evaluate_heartbeat_status(const char *output)
                        : PROGRAM_NOT_RUNNING;
 }
 
-/* Returns true if the status action of a heartbeat script has itself failed, instead of reporting a state.
- * The output of a failed action does not contain "running", so evaluate_heartbeat_status() would wrongly take
- * it as proof that the resource has stopped. */
+/* Returns true if the status action of a Linux-HA Heartbeat script has itself failed, instead of reporting a
+ * state. The output of a failed action does not contain "running", so evaluate_heartbeat_status() would
+ * wrongly take it as proof that the resource has stopped. */
 static bool heartbeat_status_failed(const struct action_result *look)
 {
         int code = program_exit_code(look);
@@ -120,7 +121,9 @@ static span action_timeout(const struct program_resource *p, enum program_action
 {
         span own = p->r.config.status_timeout;
 
-        (void)action; /* The start and stop actions use the resource's timer instead. */
+        /* Only the status action uses this timeout. The start and stop actions are limited by the resource's
+         * timer. */
+        (void)action;
         return own.us > 0 ? own : STATUS_TIMEOUT;
 }
 
@@ -165,7 +168,8 @@ static void continue_start(void *user, int error)
                 program_run_start(p);
                 return;
         }
-        /* As heartbeat does, run `status` first, and skip the start if the resource is already running. */
+        /* As Linux-HA Heartbeat does, run `status` first, and skip the start if the resource is already
+         * running. */
         error = program_run_action(p, PROGRAM_PREPARING, PROGRAM_PROBE);
         if (error)
                 resource_report(&p->r, RESOURCE_EV_START_FAILED, "cannot run the script: %s",
@@ -266,7 +270,7 @@ static void on_action_done(struct program_resource *p, enum program_step step,
 }
 
 static const struct program_ops script_program_ops = {
-        .stop_tries = 10, /* The same as heartbeat's HA_STOPRETRYMAX. */
+        .stop_tries = 10, /* The same number of attempts as Linux-HA Heartbeat makes (HA_STOPRETRYMAX). */
         .run_action = run_script,
         .timeout = action_timeout,
         .interval = monitor_interval,

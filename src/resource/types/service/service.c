@@ -31,8 +31,8 @@
 #define STATE_POLL_INTERVAL span_s(1)
 #define STABLE_UPTIME_MAX   span_s(10)
 /* How long to wait before reporting a failure when the unit was stopped outside haven. During a system
- * shutdown, systemd might stop the unit and havend at the same time, and havend's own stop command should
- * arrive first. */
+ * shutdown, systemd might stop the unit and havend at the same time, which is not a failure. The delay gives
+ * havend time to begin stopping the group. */
 #define EXTERNAL_STOP_GRACE span_ms(500)
 #define JOB_PATH_SIZE       96
 #define QUERY_INTERVAL      span_s(20)
@@ -41,27 +41,28 @@
 struct service_resource {
         struct resource r;
         struct systemd_unit *unit;
-        struct loop_timer *retry_timer;    /* Repeats the query or the command. */
-        enum systemd_command last_command; /* The last command of this start or stop. */
-        bool command_sent;                 /* `last_command` is valid. */
-        bool command_answered;             /* systemd has responded to `last_command`. */
-        char job[JOB_PATH_SIZE];           /* The path of systemd's job for `last_command`; "" if unknown. */
-        char stop_error[160];              /* systemd's reason for refusing the stop, or "". */
-        /* Since when the started unit has been down or unstable; 0 if it is healthy. */
+        struct loop_timer *retry_timer; /* Repeats the pending state query or command to systemd. */
+        /* The last command that was sent to systemd during the current start or stop. */
+        enum systemd_command last_command;
+        bool command_sent;       /* `last_command` is valid. */
+        bool command_answered;   /* systemd has responded to `last_command`. */
+        char job[JOB_PATH_SIZE]; /* The path of systemd's job for `last_command`; "" if unknown. */
+        char stop_error[160];    /* systemd's reason for refusing the stop, or "". */
+        /* Since when the systemd unit of a started resource has been down or unstable; 0 if it is healthy. */
         instant unstable_since;
-        bool up;                 /* While `unstable_since` is set: the unit was up at the last query. */
-        bool stopped_externally; /* The unit was stopped outside haven, and no job is starting it. */
+        bool up; /* The systemd unit was active at the last query. Used only while `unstable_since` is set. */
+        bool stopped_externally; /* The systemd unit was stopped outside haven, and no job is starting it. */
         /* The descriptor of the file whose lock keeps the unit running at system shutdown
          * (systemd_unit_delay_shutdown()), or -1. */
         int shutdown_lock_fd;
-        /* A job that haven did not request has finished since the unit was last up. */
+        /* A systemd job for this unit that haven did not request has finished since the unit was last up. */
         bool external_job_seen;
         bool running; /* At the last query, the unit was a service with a running process. */
-        /* The unit must be thawed before it can be stopped. A new haven-core assumes this, because its
-         * predecessor may have frozen the unit. */
+        /* The systemd unit might be frozen, and must then be thawed before it can be stopped. Initially true,
+         * because the unit may have been frozen before haven-core restarted. */
         bool may_be_frozen;
         bool freezer_busy; /* systemd has not answered SYSTEMD_FREEZE or SYSTEMD_THAW yet. */
-        bool frozen;       /* The next start only thaws the unit. */
+        bool frozen;       /* haven has frozen the systemd unit, so the next start only thaws it. */
         bool exited;       /* At the last query, the unit was active although its process had exited. */
         const char *freeze_blocker; /* Why systemd cannot freeze any unit on this machine, or NULL. */
         struct readiness_check readiness;
@@ -97,7 +98,7 @@ static bool is_unit_up(const struct systemd_unit_state *state)
                !strcmp(state->active, "refreshing");
 }
 
-/* Returns true if the unit is down, and has no queued job that could change that. */
+/* Returns true if the systemd unit is down, and has no queued job that could change that. */
 static bool is_unit_down(const struct systemd_unit_state *state)
 {
         return (!strcmp(state->active, "inactive") || !strcmp(state->active, "failed")) && !state->job[0];
@@ -206,8 +207,9 @@ static const char *service_resource_freeze_blocker(const struct resource *r)
         return r->state == RESOURCE_STARTED && s->exited ? "the unit has no running process" : NULL;
 }
 
-/* Freezing would have no effect on a unit without a running process, such as a target or a one-shot service,
- * so such a unit must be stopped. */
+/* Freezes the processes of the systemd unit. Reports a failure for a unit without a running process, such as
+ * a target or a one-shot service. Freezing would have no effect on such a unit, so it must be stopped
+ * instead. */
 static void service_resource_freeze(struct resource *r)
 {
         struct service_resource *s = as_service_resource(r);
@@ -254,7 +256,7 @@ static void on_freezer_reply(struct service_resource *s, enum systemd_command wh
         }
 }
 
-/* Queries the unit before stopping it, because a unit that is down or does not exist needs no stop
+/* Queries the systemd unit before stopping it, because a unit that is down or does not exist needs no stop
  * command. */
 static void service_resource_stop(struct resource *r)
 {
@@ -304,7 +306,8 @@ static void evaluate_stopping_unit(struct service_resource *s, const struct syst
                                 s->command_sent && s->last_command == SYSTEMD_KILL
                                         ? "had to be killed, because it did not stop normally"
                                         : "");
-        else if (s->freezer_busy) /* on_freezer_reply() continues the stop. */
+        else if (s->freezer_busy)
+                /* A freeze or thaw request is still unanswered. on_freezer_reply() continues the stop. */
                 return;
         else if (!s->command_sent)
                 send_unit_command(s, s->may_be_frozen ? SYSTEMD_THAW : SYSTEMD_STOP);
@@ -316,8 +319,8 @@ static void evaluate_stopping_unit(struct service_resource *s, const struct syst
                                                  : "something outside of haven has started the unit again");
 }
 
-/* Returns how long the unit must stay up to count as recovered. A unit that keeps crashing is briefly active
- * after each restart. */
+/* Returns how long a restarted systemd unit must stay up to count as recovered. A unit that keeps crashing is
+ * briefly active after each restart. */
 static span required_stable_uptime(const struct resource *r)
 {
         return span_min(STABLE_UPTIME_MAX, span_us(r->config.start_timeout.us / 4));
@@ -365,7 +368,7 @@ static void evaluate_started_unit(struct service_resource *s, const struct syste
         resource_set_timeout(r, span_max(left, span_us(1)));
 }
 
-/* Detects that the unit was started or stopped outside haven while the resource is stopped. */
+/* Detects that the systemd unit was started or stopped outside haven while the resource is stopped. */
 static void evaluate_stopped_unit(struct service_resource *s, const struct systemd_unit_state *state)
 {
         struct resource *r = &s->r;
@@ -458,7 +461,8 @@ static void on_query_failed(void *user, enum systemd_error error, const char *te
                 resource_report(
                         r, error == SYSTEMD_ERROR_PERMANENT ? RESOURCE_EV_ABSENT : RESOURCE_EV_PROBE_FAILED,
                         "%s", text);
-        else if (r->state == RESOURCE_STARTED) /* The next change triggers another query. */
+        else if (r->state == RESOURCE_STARTED)
+                /* No retry is needed, because the unit's next change triggers another query. */
                 resource_report(
                         r, RESOURCE_EV_INFO,
                         "cannot query the state of %s: %s; haven assumes that the unit is still running",
@@ -520,7 +524,8 @@ static void on_load_state(void *user, const char *load_state, const struct unit_
 
         if (strcmp(s->command.program, command->program) != 0 ||
             strcmp(s->command.user, command->user) != 0) {
-                /* The unit's command has changed, so discard the result of checking the old one. */
+                /* The systemd unit's program or user has changed, so discard the cached check that they
+                 * exist. */
                 prerequisites_free(s->prerequisites);
                 s->prerequisites = NULL;
         }
@@ -533,8 +538,8 @@ static void on_load_state(void *user, const char *load_state, const struct unit_
                                          s->r.config.service.unit, load_state);
 }
 
-/* Checks that the unit's user and program exist. The user's access to the program is not tested, because the
- * unit can grant groups and privileges. */
+/* Checks that the systemd unit's user and program exist. The user's access to the program is not tested,
+ * because the unit can grant groups and privileges. */
 static void check_unit_prerequisites(struct service_resource *s, const struct problem_sink *to)
 {
         const struct unit_command *c = &s->command;
@@ -561,7 +566,9 @@ static void service_resource_report_problems(struct resource *r, const struct pr
                 readiness_record_failure(check, to->now, &systemd_unreachable, "%s",
                                          systemd_bus_last_error(r->context->bus));
         if (check->failures > 0 && check->type == &systemd_unreachable)
-                about.object = "program systemd"; /* One problem covers all services of the group. */
+                /* Report the problem against systemd itself, so that all services of the group share one
+                 * entry. */
+                about.object = "program systemd";
         readiness_report(check, &about);
         check_unit_prerequisites(as_service_resource(r), to);
 }
@@ -616,8 +623,8 @@ static bool on_start_timeout(struct service_resource *s)
         return trouble[0];
 }
 
-/* Ends a period in which the started unit was down or unstable, and reports that it has recovered or
- * failed. */
+/* Called when the timer expires that was set because the running systemd unit went down or was restarted.
+ * Reports either that the unit has recovered or that it has failed. */
 static bool on_unstable_period_end(struct service_resource *s)
 {
         struct resource *r = &s->r;

@@ -70,7 +70,8 @@ struct systemd_bus *systemd_bus_new(uv_loop_t *loop);
 /* Closes the connection and frees `b`. All units of the bus must have been freed before this call. */
 void systemd_bus_free(struct systemd_bus *b);
 
-/* Registers a unit. `events` must remain valid until the unit is freed. Returns NULL if memory runs out. */
+/* Creates the object through which a systemd unit is queried and controlled on this connection. `events` must
+ * remain valid until the unit is freed. Returns NULL if memory runs out. */
 struct systemd_unit *systemd_unit_new(struct systemd_bus *b, const char *unit,
                                       const struct systemd_unit_callbacks *events, void *user);
 void systemd_unit_free(struct systemd_unit *u);

@@ -22,8 +22,8 @@ struct systemd_bus {
         bool was_connected;       /* A connection has been established at least once. */
         bool processing;
         struct systemd_unit *units;
-        /* While callbacks are being called for all units, the unit whose turn is next. systemd_unit_free()
-         * advances this pointer if a callback frees that unit. */
+        /* The cursor of a loop that invokes a callback for every unit: the next unit to visit.
+         * systemd_unit_free() advances this pointer if a callback frees that unit. */
         struct systemd_unit *next;
         char last_error[160];
 };
@@ -38,15 +38,18 @@ struct systemd_unit {
         bool query_again; /* Another query was requested while one was in progress. */
         sd_bus_slot *load_query;
         sd_bus_slot *call;
-        enum systemd_command command; /* The command that `call` is waiting for. */
-        char *id;                     /* The primary name and object path from systemd; NULL until known. */
+        enum systemd_command command; /* The command whose reply is awaited through the slot `call`. */
+        /* `id` is the unit's primary name in systemd, and `path` its D-Bus object path. Both are NULL until
+         * the first query is answered. */
+        char *id;
         char *path;
         char name[]; /* The name in the configuration. */
 };
 
 /* Returns true if systemd is running or a bus address is configured. */
 bool systemd_bus_is_available(void);
-/* Connects a disconnected bus. Returns 0, or a negative errno with the reason in `last_error`. */
+/* Opens the D-Bus connection to systemd, which must not be open yet. Returns 0, or a negative errno with the
+ * reason in `last_error`. */
 int systemd_bus_connect(struct systemd_bus *b);
 /* Updates the poll events and the timer to what sd-bus is waiting for. */
 void systemd_bus_update_poll_and_timer(struct systemd_bus *b);

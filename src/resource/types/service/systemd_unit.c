@@ -15,9 +15,11 @@
 #define SPAWN_ERROR_PREFIX "org.freedesktop.DBus.Error.Spawn."
 #define SERVICE_SUFFIX     ".service"
 #define FLOCK_PATH         "/usr/bin/flock"
-#define COMPANION_STOP_TIMEOUT                                                                               \
-        UINT64_MAX /* The stop timeout of the companion unit of systemd_unit_delay_shutdown(): infinite. No timeout is needed, because havend limits the duration of its own shutdown, and the lock is released when haven-core exits. */
-#define COMPANION_NAME_SIZE 300
+/* The stop timeout of the transient unit that delays a service's stop at system shutdown
+ * (systemd_unit_delay_shutdown()). It can be infinite: that unit only waits for a lock that is released when
+ * haven-core exits, and havend limits the duration of its own shutdown. */
+#define COMPANION_STOP_TIMEOUT UINT64_MAX
+#define COMPANION_NAME_SIZE    300
 
 /* ---- Units ---- */
 
@@ -114,8 +116,8 @@ static bool read_error(struct systemd_bus *b, sd_bus_message *m, enum systemd_er
         return true;
 }
 
-/* Stores the unit's primary name and object path. Returns 1 if the path has changed, so that the signal match
- * must be renewed, 0 if it has not, or -ENOMEM. */
+/* Stores the unit's primary name and object path. Returns 1 if the path has changed, 0 if it has not, or
+ * -ENOMEM. After a change, the caller must subscribe to the D-Bus signals of the new path. */
 static int store_unit_identity(struct systemd_unit *u, const char *id, const char *path)
 {
         if (u->path && !strcmp(u->path, path))
@@ -205,7 +207,9 @@ static int on_load_state(sd_bus_message *m, void *user, sd_bus_error *ret_error)
         struct systemd_unit *u = user;
         struct systemd_bus *b = u->b;
         const sd_bus_error *error = b->lib.sd_bus_message_get_error(m);
-        const char *load = "bad-name"; /* systemd omits an invalid name from its reply. */
+        /* This default remains if the unit name is invalid, because systemd then omits the unit from its
+         * reply. */
+        const char *load = "bad-name";
         const char *path = NULL;
 
         (void)ret_error;
@@ -333,8 +337,8 @@ static int on_companion_unit_reply(sd_bus_message *m, void *user, sd_bus_error *
         return 0;
 }
 
-/* Builds the name of the companion unit for systemd_unit_delay_shutdown(). '@' is replaced so that the name
- * never denotes a template instance. */
+/* Builds the name of the transient unit that systemd_unit_delay_shutdown() creates to delay this unit's stop.
+ * '@' is replaced so that the name never denotes a template instance. */
 static void format_companion_name(const struct systemd_unit *u, char name[static COMPANION_NAME_SIZE])
 {
         size_t length = strlen(u->name), suffix = strlen(SERVICE_SUFFIX);

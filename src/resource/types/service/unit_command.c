@@ -77,7 +77,8 @@ static int read_root_directory(struct property_parser *p)
         return r;
 }
 
-/* Reads the user name. A numeric user is ignored, because the check looks users up by name. */
+/* Reads the unit's User= setting. A numeric ID is ignored, because the readiness check looks users up by
+ * name. */
 static int read_user(struct property_parser *p)
 {
         const char *user = "";
@@ -146,7 +147,7 @@ static const struct property {
         {"ExecSearchPath", "as", read_private_paths},
 };
 
-/* Skips the rest of the current container, and leaves it. */
+/* Skips the rest of the current D-Bus container (array, variant or dictionary entry), and leaves it. */
 static int exit_container(const struct property_parser *p)
 {
         int r = 0;

@@ -11,12 +11,15 @@ struct unit_command {
         /* The program of the first ExecStart= command. It is "" if there is none, if the command is allowed
          * to fail, or if the unit has its own view of the file system. */
         char program[PATH_MAX];
-        char user[LOGIN_NAME_MAX]; /* The user; "" unless that user must exist before the unit starts. */
+        /* The unit's User= setting. It is "" if the user cannot be checked in advance, as with DynamicUser=
+         * or a numeric ID. */
+        char user[LOGIN_NAME_MAX];
         /* Another command, service or mount starts first, and might provide the program. */
         bool has_preparation;
         const char *freeze_blocker; /* Why systemd cannot freeze the unit's processes, or NULL. */
 };
 
-/* Reads the reply to GetAll for all interfaces of a unit. Returns 0 or a negative errno. */
+/* Extracts a systemd unit's program and user from `m`, the reply to the D-Bus method GetAll. Returns 0 or a
+ * negative errno. */
 int unit_command_read(const struct libsystemd *lib, struct sd_bus_message *m,
                       struct unit_command *ret_command);

@@ -23,8 +23,8 @@ static int compare_by_name(const void *a, const void *b)
         return strcasecmp(*(char *const *)a, *(char *const *)b);
 }
 
-/* Appends the executables in the provider's directory to the list. Other files are skipped, because some
- * packages install a library next to their agents. */
+/* Appends the executables in the directory of an OCF provider, such as "heartbeat", to the list. Other files
+ * are skipped, because some packages install a library next to their agents. */
 static void add_provider_agents(char ***list, size_t *count, const char *provider)
 {
         char path[AGENT_PATH_SIZE + NAME_MAX];

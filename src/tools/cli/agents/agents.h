@@ -14,8 +14,8 @@
  * "heartbeat:IPaddr2". The caller frees the list with agents_free_list(). */
 char **agents_list_installed(void);
 void agents_free_list(char **list);
-/* Returns the entry of `list` that is closest to `agent`, which may be an exact match, or NULL if no entry is
- * similar. */
+/* Returns the entry of `list` whose spelling is closest to `agent`, which may be an exact match, or NULL if
+ * no entry is similar. */
 const char *agents_find_similar(char *const *list, const char *agent);
 /* Returns the agent's metadata (resource/agent/metadata.h) as a new reference. On failure, returns NULL and
  * writes the reason to `why`. */

@@ -15,8 +15,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#define DEFAULT_ACTION_TIMEOUT                                                                               \
-        span_s(60) /* action timeout if neither the configuration nor the agent gives one */
+/* action timeout if neither the configuration nor the agent gives one */
+#define DEFAULT_ACTION_TIMEOUT span_s(60)
 
 struct agent_test {
         const struct config_resource *resource;

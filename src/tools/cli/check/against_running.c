@@ -17,7 +17,9 @@
 struct comparison {
         const struct config *config;
         uint8_t self;
-        struct import machine; /* only its list of addresses is used */
+        /* information about this machine, as `haven import` collects it; only the IP addresses are used
+         * here */
+        struct import machine;
         int differences;
 };
 
@@ -44,8 +46,8 @@ static const struct machine_address *find_local_address(const struct comparison 
         return NULL;
 }
 
-/* Reports if the prefix length or the interface of an address on this machine (`here`) differs from the
- * configuration. The interface is the real one, not an alias label such as eth0:1 that `ip addr` may show. */
+/* Reports a difference if the virtual IP `r` is assigned on this machine (`here`) with another prefix length
+ * or interface than the configuration specifies. */
 static void compare_address(struct comparison *c, const struct config_group *g,
                             const struct config_resource *r, const struct machine_address *here)
 {
@@ -62,8 +64,8 @@ static void compare_address(struct comparison *c, const struct config_group *g,
                                   here->device, device);
 }
 
-/* Compares the group's virtual IPs, and stores their number in *ret_count. Returns true if all of them are
- * configured on this machine. */
+/* Compares the group's virtual IPs with the addresses of this machine, and stores the number of virtual IPs
+ * in *ret_count. Returns true if all of them are configured on this machine. */
 static bool compare_addresses(struct comparison *c, const struct config_group *g, size_t *ret_count)
 {
         const char *missing = NULL, *found = NULL;
@@ -131,8 +133,9 @@ static void compare_director(struct comparison *c, const struct config_group *g,
         if (!error && plan_from_config(d, &plan, why) == 0) {
                 struct farm *farm = farm_new(&plan);
                 if (farm)
-                        /* Take the health of the real servers from the kernel's current table, as the product
-                         * that is being replaced has set it. This command runs no health checks. */
+                        /* This command runs no health checks. Infer which real servers are up from the
+                         * kernel's IPVS table instead, which the previous load balancer software (such as
+                         * ldirectord) still maintains. */
                         farm_adopt_kernel_state(farm, &actual);
                 if (farm && farm_build_table(farm, instant_now(), &wanted) == 0)
                         compare_ipvs_tables(c, g, &wanted, &actual);

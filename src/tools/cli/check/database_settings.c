@@ -1,5 +1,5 @@
-/* The part of `haven check` that asks haven-data what haven would change in an existing database server on
- * this machine. */
+/* The part of `haven check` that reports which settings of an existing database server on this machine haven
+ * would change. The database helper program haven-data does the analysis. */
 #include "tools/cli/offline.h"
 
 #include "base/child/environment.h"

@@ -1,5 +1,5 @@
 /* The part of `haven check` that inspects the databases on this machine. It warns about missing
- * prerequisites, and about systemd units that would also start the server. */
+ * prerequisites, and about systemd units that would start the database server independently of haven. */
 #include "tools/cli/offline.h"
 
 #include "base/text.h"

@@ -7,8 +7,8 @@
 #include <errno.h>
 #include <string.h>
 
-/* IPVS sends the state of an active connection to the other nodes every ten seconds. After that interval plus
- * a margin, a node that has just returned knows all active connections. */
+/* The time until a node that has just rejoined the cluster knows all active IPVS connections. IPVS sends the
+ * state of each active connection to the other nodes every ten seconds; the rest is a margin. */
 #define CONNECTION_RESYNC_TIME span_s(15)
 
 static bool validate_ldirectord_files(const struct config_director *d)

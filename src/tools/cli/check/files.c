@@ -66,8 +66,8 @@ static const char *check_secret_contents(const char *path, struct stat *ret_st)
         return wrong;
 }
 
-/* Validates a secret file. With `strict`, a file that other users can read is an error instead of a warning,
- * because the program that uses the file would reject it. */
+/* Validates a file that holds a password or token. With `strict`, a file that other users can read is an
+ * error instead of a warning, because the program that uses the file would reject it. */
 static bool validate_secret_file(const char *what, const char *name, const char *path, bool strict)
 {
         struct stat st = {0};
@@ -130,7 +130,9 @@ static bool is_in_local_subnet(const struct ip *ip)
         return found;
 }
 
-/* Warns about a resource that would wait forever for its interface, or cannot use the node's VRF. */
+/* Warns if the network interface of a resource is missing, because the resource would wait for it forever.
+ * Also warns if the resource replicates data through the default VRF while the node's address is in another
+ * VRF. */
 static void check_resource_interface(const struct config_node *n, const struct config_group *g,
                                      const struct config_resource *r)
 {
@@ -165,8 +167,9 @@ static void check_interfaces(const struct config *c, int self)
                                                          &c->group[g].resource[i]);
 }
 
-/* Warns about missing disks and key files. These are not errors, because a disk may be attached later.
- * Logical volumes are skipped, because an inactive volume has no device file. */
+/* Warns about missing disks and disk encryption key files of the group's file systems. These are not errors,
+ * because a disk may be attached later. Logical volumes are skipped, because an inactive volume has no device
+ * file. */
 static void check_disks_exist(const struct config_group *g, int self)
 {
         bool here = self >= 0 && memchr(g->node, self, g->node_count);
@@ -217,8 +220,8 @@ static void check_mirror_dirs_exist(const struct config_group *g, int self)
         }
 }
 
-/* Warns about unknown users and groups. These are not errors, because the account may exist on another node
- * or be created later. */
+/* Warns about Unix users and groups in an access list that do not exist on this machine. These are not
+ * errors, because the account may exist on another node or be created later. */
 static void check_accounts_exist(const char *what, const struct config_access_entry *list, size_t count)
 {
         for (size_t i = 0; i < count; i++)

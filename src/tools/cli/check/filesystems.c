@@ -1,5 +1,5 @@
 /* The part of `haven check` that describes file systems on shared disks: how each is protected against being
- * mounted on two nodes, and what its disk supports. */
+ * mounted on two nodes, and which protection its disk supports. */
 #include "tools/cli/offline.h"
 
 #include "base/child/run.h"

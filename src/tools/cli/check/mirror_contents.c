@@ -15,10 +15,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* Maximum number of entries to examine, so that the user does not have to wait for the scan of a large
- * tree. */
-#define SCAN_ENTRIES_MAX  10000
-#define REPORTED_SIZE_MIN 1048576 /* minimum size in bytes of a disk image or SQLite file that is reported */
+/* Maximum number of files and directories that `haven check` examines in a mirrored directory, so that a
+ * large tree does not keep the user waiting. */
+#define SCAN_ENTRIES_MAX 10000
+/* disk images and SQLite files smaller than this many bytes cause no warning */
+#define REPORTED_SIZE_MIN 1048576
 
 static bool is_disk_image_in_use(const FTSENT *e)
 {
@@ -68,7 +69,7 @@ void cli_check_mirror_contents(const struct config_resource *mirror)
         mirror_options_from_config(&mirror->mirror.options, &options);
         for (int i = 0; tree && i < SCAN_ENTRIES_MAX && (e = fts_read(tree)) != NULL; i++) {
                 bool directory = e->fts_info == FTS_D;
-                if ((directory && strcmp(e->fts_name, ".haven") == 0) || /* haven's work area */
+                if ((directory && strcmp(e->fts_name, ".haven") == 0) || /* skip haven's own working files */
                     (e->fts_level > 0 &&
                      pattern_excludes_entry(options.exclude, e->fts_path + strlen(path) + 1, directory))) {
                         fts_set(tree, e, FTS_SKIP);

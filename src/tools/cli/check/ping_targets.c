@@ -1,6 +1,6 @@
-/* The part of `haven check` that warns about targets of `arbiter ping` that do not answer. It runs only on a
- * cluster node. All targets are probed at once, so the command waits for one round trip, or for about a
- * second if a target does not answer. */
+/* The part of `haven check` that warns about unresponsive ping targets, the hosts that `arbiter ping` uses as
+ * the quorum tiebreaker. It runs only on a cluster node. All targets are probed at once, so the command waits
+ * for one round trip, or for about a second if a target does not answer. */
 #include "base/net/vrf.h"
 #include "tools/cli/commands/drill_client.h"
 #include "tools/cli/offline.h"
@@ -27,13 +27,14 @@ struct echo_message {
 struct ping_test {
         const struct config_arbiter *arbiter;
         const struct ip *local_ip;
-        struct pollfd socket[2]; /* IPv4, IPv6; negative if this user may not send ICMP */
+        /* the ICMP sockets for IPv4 and IPv6; a descriptor is negative if this user may not send ICMP */
+        struct pollfd socket[2];
         int64_t cookie;
         unsigned unanswered; /* bit i: target i has not answered */
 };
 
-/* Returns true if this machine has one of the node's heartbeat addresses. On any other machine, a ping would
- * say nothing about the cluster. */
+/* Returns true if this machine has one of the node's heartbeat addresses. On any other machine, a test ping
+ * would not show whether the cluster's nodes can reach the ping targets. */
 static bool is_cluster_node(const struct config *c, int self)
 {
         char text[IP_TEXT_SIZE];
@@ -61,8 +62,8 @@ static void send_echo_requests(const struct ping_test *s)
 }
 
 /* Reads one reply from `fd`, and marks the target that sent it as having answered. The socket delivers only
- * echo replies. The cookie identifies replies to this process. It is read from the end of the packet, because
- * the packet may or may not begin with an IP header. */
+ * echo replies. The cookie identifies replies to this process. The cookie is read from the end of the packet,
+ * because the packet may or may not begin with an IP header. */
 static void receive_reply(struct ping_test *s, int fd)
 {
         uint8_t bytes[128];

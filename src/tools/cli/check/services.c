@@ -30,8 +30,8 @@ static const char *get_unit_property(const char *properties, const char *name)
 }
 
 /* Returns the first template instance of `unit` (NAME@...) in the space-separated list `wants`, or NULL.
- * Modifies `wants`. For example, Debian's postgresql.service is a wrapper that wants the instance
- * postgresql@15-main.service. */
+ * Modifies `wants`. For example, Debian's postgresql.service is a wrapper whose Wants= property lists the
+ * instance postgresql@15-main.service. */
 static const char *find_template_instance(const char *unit, char *wants)
 {
         size_t n = strcspn(unit, ".");

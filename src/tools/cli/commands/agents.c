@@ -195,7 +195,7 @@ enum cli_status command_agents(const struct command *command, const struct argum
         word = strncmp(word, "ocf:", 4) == 0 ? word + 4 : word;
         if (strchr(word, ':'))
                 return describe_agent(word, a->given[OPTION_JSON]);
-        /* Default to the provider "heartbeat", which supplies most agents. */
+        /* Default to the OCF provider "heartbeat", which supplies most agents. */
         char agent[128];
         snprintf(agent, sizeof(agent), "heartbeat:%s", word);
         return describe_agent(agent, a->given[OPTION_JSON]);

@@ -1,5 +1,5 @@
 /* `haven check`: validates a configuration file, and explains in plain text what it means, such as the quorum
- * and the failover behavior. The check_*.c files inspect this machine. This file also loads the configuration
+ * and the failover behavior. The files in check/ inspect this machine. This file also loads the configuration
  * for other commands (offline.h). */
 #include "tools/cli/agents/agents.h"
 
@@ -133,7 +133,8 @@ static void print_database_failover(const struct config *c, const struct config_
         print_replicas(c, g, copy);
 }
 
-/* Prints how many changes to mirrored directories a failover can lose. */
+/* Prints, for each mirrored directory of the group, the length of time whose file changes a failover can
+ * lose. */
 static void print_mirror_data_loss(const struct config_group *g)
 {
         for (size_t i = 0; i < g->resource_count && g->node_count > 1; i++) {
@@ -196,8 +197,8 @@ static void print_group(const struct config *c, const struct config_group *g)
         print_mirror_data_loss(g);
 }
 
-/* Prints whether the quorum setup prevents split brain, in the same terms as `haven status`. Also says what
- * the operator must do about the arbiter when the number of nodes changes. */
+/* Prints whether the quorum setup prevents split brain, in the same terms as `haven status`. Also says
+ * whether an arbiter (quorum tiebreaker) must be added or removed when the number of nodes changes. */
 static void print_quorum_guarantee(const struct config *c)
 {
         const char *kind = config_arbiter_type_name(c->arbiter.type);
@@ -224,7 +225,9 @@ static void print_quorum_guarantee(const struct config *c)
                        kind);
 }
 
-/* Returns whether a disturbance restarts some group that has more than addresses and load balancers. */
+/* Returns true if a brief loss of the cluster lease could cause a slow restart of some group. That applies to
+ * a group that cannot be frozen (paused) and so must be stopped, unless all its resources restart instantly,
+ * as virtual IPs and load balancers do. */
 static bool may_restart_slowly(const struct config *c)
 {
         for (const struct config_group *g = c->group; g < c->group + c->group_count; g++)
@@ -262,7 +265,8 @@ static void print_failover_time(const struct config *c)
         }
 }
 
-/* Prints the latency that the arbiter disk must achieve, and how long a failover takes with that arbiter. */
+/* If a shared disk is the quorum tiebreaker (arbiter), prints the highest disk latency that the timeouts
+ * allow, and how long a failover takes. */
 static void print_arbiter_disk_limits(const struct config *c)
 {
         struct disk_latency_limits need = cli_disk_latency_limits(c);
@@ -414,8 +418,9 @@ enum cli_status command_check(const struct command *command, const struct argume
         }
         bool good = a->given[OPTION_PRINT] || cli_check_files(c, a->count == 0);
         good = (a->given[OPTION_PRINT] || cli_check_director_files(c)) && good;
-        /* `itself` tells whether the file as such is valid, whereas `good` is about this machine. Errors in
-         * the parameters of OCF agents are errors in the file. */
+        /* `itself` is true if the configuration file has no errors, including in the parameters of OCF
+         * agents. `good`, in contrast, is true if the files that the configuration refers to are usable on
+         * this machine. */
         bool itself = a->given[OPTION_PRINT] || agents_check_all_resources(c);
         if (itself && a->given[OPTION_VALIDATE_AGENTS])
                 itself = validate_agents(a, c);

@@ -119,7 +119,8 @@ static enum cli_status print_all_checks(const json_t *view, const json_t *checks
 }
 
 /* Implements `haven checks`. This takes two requests to havend: "status" returns the health checks of the
- * groups, and "checks" returns all others, such as those of `watch` sections. */
+ * groups, and "checks" returns all others, such as those of the external hosts that `watch` sections
+ * monitor. */
 enum cli_status command_checks(const struct command *command, const struct arguments *a)
 {
         json_t *status, *answer, *checks;

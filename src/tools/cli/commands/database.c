@@ -7,7 +7,8 @@
 
 #include <string.h>
 
-/* how long 'adopt' waits for the cluster leader to learn that the chosen node has data */
+/* `haven database adopt` makes one node's data the authoritative copy. This is how long the command waits for
+ * the cluster leader to learn that the node has data. */
 #define ADOPT_TIMEOUT span_s(15)
 
 static json_t *fetch_server_status(struct cli_db_context *run, const char *node)

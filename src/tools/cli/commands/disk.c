@@ -1,5 +1,5 @@
-/* `haven disk`: initializes the disk arbiter's area on a shared disk, and shows its contents. The actions
- * `measure` and `clear` are in disk_measure.c and disk_clear.c. */
+/* `haven disk`: formats a shared disk for use as the quorum tiebreaker (arbiter), and shows the records that
+ * the nodes have written to it. The actions `measure` and `clear` are in disk_measure.c and disk_clear.c. */
 #include "tools/cli/offline.h"
 
 #include "base/duration.h"
@@ -17,21 +17,22 @@
 #include <time.h>
 #include <unistd.h>
 
-/* Seconds to watch the disk for writes before overwriting it. A running node writes at least once in that
- * time. */
+/* Seconds for which `haven disk init` watches the disk for writes before overwriting it. Any node that still
+ * uses the disk writes at least once in that time. */
 #define ACTIVITY_CHECK_S 2
 #define WRITE_CHUNK_SIZE (64 * DISK_BLOCK_SIZE)
 
 static _Alignas(DISK_BLOCK_SIZE) uint8_t record_buffers[DISK_NODES_MAX][2 * DISK_RECORD_SIZE];
 static _Alignas(DISK_BLOCK_SIZE) uint8_t zeros[WRITE_CHUNK_SIZE];
 
-/* The newest record that one node has written to the disk. The record is decoded without the cluster key, and
- * is therefore not authenticated. */
+/* The newest record that one node has written to the quorum tiebreaker disk. The record is decoded without
+ * the cluster key, and is therefore not authenticated. */
 struct node_slot {
         enum disk_decode_result record_status;
         struct disk_record record;
         enum disk_decode_result pill_reader_status;
-        /* the status record of the node's haven-pill process, which checks the disk for poison pills */
+        /* the status record of the node's haven-pill process, which checks the disk for poison pills
+         * (requests that the node reset itself, as in SBD) */
         struct pill_node_status pill_reader;
 };
 
@@ -121,7 +122,9 @@ static bool detect_active_writer(const struct disk_device *a, const struct disk_
                 if (look)
                         sleep(ACTIVITY_CHECK_S);
                 if (read_slots(a, h, look ? after : before) != 0)
-                        return false; /* An unreadable area is no reason to refuse initialization. */
+                        /* If the old records cannot be read, assume no writer, so that the disk can be
+                         * initialized. */
+                        return false;
                 for (uint8_t i = 0; i < h->node_count; i++)
                         for (uint8_t j = 0; j < h->node_count; j++)
                                 if (disk_device_read_message(a, i, j, bytes, &n) == 0)
@@ -139,7 +142,8 @@ static bool detect_active_writer(const struct disk_device *a, const struct disk_
         return false;
 }
 
-/* Checks that the area can safely be initialized. Returns CLI_OK, or prints the reason for refusing. */
+/* Checks that the disk is large enough, is not in use, and holds no data (unless `force` is set). Returns
+ * CLI_OK if it may be formatted; otherwise prints the reason for refusing. */
 static enum cli_status check_safe_to_init(const struct disk_device *a, const char *path, uint8_t nodes,
                                           bool force)
 {
@@ -199,7 +203,8 @@ static int format_disk_area(const struct disk_device *a, const struct config *c,
         }
         if (shown)
                 fputs("\r\033[K", stderr);
-        disk_header_encode(&h, block); /* Write the header last, because the header makes the area valid. */
+        /* Write the header last, so that an incompletely formatted disk is not recognized as valid. */
+        disk_header_encode(&h, block);
         return error ? error : disk_device_write(a, 0, block, sizeof(block));
 }
 

@@ -1,4 +1,5 @@
-/* `haven disk clear`: removes the pending poison pills for one node from the shared disk. */
+/* `haven disk clear`: removes the pending poison pills (reset requests, as in SBD) for one node from the
+ * shared disk. */
 #include "tools/cli/offline.h"
 
 #include "net/heartbeat/key.h"
@@ -27,8 +28,8 @@ static bool derive_keys(const struct config *c, struct disk_keys *ret_keys)
         return true;
 }
 
-/* Removes the poison pill that node `giver` has written for node `to`. Returns 1 if there was one, 0 if not,
- * or a negative errno. */
+/* Removes the poison pill (reset request) that node `giver` has written for node `to`. Returns 1 if there was
+ * one, 0 if not, or a negative errno. */
 static int clear_pill_from_sender(const struct disk_device *a, const struct disk_header *h,
                                   const struct disk_keys *keys, uint8_t giver, uint8_t to)
 {

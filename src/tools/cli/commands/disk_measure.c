@@ -1,5 +1,5 @@
-/* `haven disk measure`: measures the latency of the arbiter disk, and compares it with what the configured
- * timeouts allow. */
+/* `haven disk measure`: measures the latency of the shared disk that serves as the quorum tiebreaker
+ * (arbiter), and compares it with what the configured timeouts allow. */
 #include "tools/cli/offline.h"
 
 #include "base/duration.h"
@@ -37,9 +37,9 @@ struct disk_latency_limits cli_disk_latency_limits(const struct config *c)
                 .later_operation = round_down_to_ms(span_us(span_sub(lease, c->heartbeat).us / 2))};
 }
 
-/* Performs the disk I/O of one haven-disk operation: one write, followed by a read of all nodes' records. The
- * write goes to a scratch block, so that it is safe in a running cluster. Stores the duration of the write in
- * *ret_wrote. Returns 0 or a negative errno. */
+/* Imitates the I/O with which a node renews its lease on the quorum tiebreaker disk: one write, followed by a
+ * read of all nodes' records. The write goes to a scratch block, so that it is safe in a running cluster.
+ * Stores the duration of the write in *ret_wrote. Returns 0 or a negative errno. */
 static int run_write_read_cycle(const struct disk_device *a, const struct disk_header *h, span *ret_wrote)
 {
         static _Alignas(DISK_BLOCK_SIZE) uint8_t scratch[DISK_BLOCK_SIZE], bytes[2 * DISK_RECORD_SIZE],
@@ -95,9 +95,9 @@ static void print_latency_stats(const char *what, const span *of, size_t count)
                duration_format(get_percentile(of, count, 99), most), duration_format(of[count - 1], slowest));
 }
 
-/* Checks that the slowest measured operation fits within the configured timeouts, and suggests a longer
- * timeout if it does not. For the repeated operations that renew the lease, the timeouts must allow twice the
- * measured time, as a safety margin. */
+/* Checks that the slowest measured write and read of the tiebreaker disk fits within the configured timeouts,
+ * and suggests a longer timeout if it does not. For the repeated operations that renew the lease, the
+ * timeouts must allow twice the measured time, as a safety margin. */
 static enum cli_status check_latency_limits(const struct config *c, span slowest)
 {
         struct disk_latency_limits need = cli_disk_latency_limits(c);

@@ -12,12 +12,12 @@
 #include <string.h>
 #include <time.h>
 
-#define FIRST_RESPONSE_TIMEOUT                                                                               \
-        span_s(2) /* the service must respond within this time before the test starts */
+/* the service must respond within this time before the test starts */
+#define FIRST_RESPONSE_TIMEOUT span_s(2)
 /* the service counts as restored once it has responded without interruption for this long */
 #define STABLE_PERIOD span_ms(500)
-/* timeout for the group to start on a node; shorter than the 90 s after which havend ends a drill by
- * itself */
+/* Timeout for the group to start on a node. It is shorter than the 90 s after which havend cancels a failover
+ * test (`haven drill`) by itself. */
 #define MOVE_TIMEOUT       span_s(80)
 #define AUTO_FAILBACK_WAIT span_s(3) /* time to wait for an automatic failback before moving the group back */
 
@@ -30,8 +30,8 @@ struct drill {
 };
 
 /* Sends the request "drill" to havend, and copies the text of the response to `text`. `what` names the step:
- * "" asks for the address to test, "begin" simulates the failure, and "end" finishes the drill. A nonzero
- * `outage` is sent as the measured result. */
+ * "" asks for the address to test, "begin" simulates the failure, and "end" finishes the failover test. A
+ * nonzero `outage` is sent as the measured result. */
 static enum cli_status send_drill_request(const struct drill *d, const char *what, span outage, char *text,
                                           size_t size)
 {
@@ -86,7 +86,8 @@ static enum cli_status start_test_client(struct drill *d, const char *target)
 }
 
 /* Stores in `node` the node on which the group is started, or "" if it is not started. Sets *ret_lost if the
- * group is gone, failed or blocked, or has failed on the drill's target node. */
+ * group is gone, failed or blocked, or has failed on `d->to`, the node that is to take over in this failover
+ * test. */
 static enum cli_status find_active_node(const struct drill *d, char node[NAME_SIZE], bool *ret_lost)
 {
         struct view *v = calloc(1, sizeof(*v));
@@ -133,8 +134,8 @@ static enum cli_status wait_for_service(const struct drill *d, const char *node,
         return CLI_FAILED;
 }
 
-/* Restores the service after the target node failed to run the group. Ends the drill, which makes this node
- * eligible again, and clears the group's recorded failures. */
+/* Restores the service after a failover test in which the other node could not run the group. Ends the
+ * simulated failure, so that this node may run the group again, and clears the group's recorded failures. */
 static enum cli_status recover_from_failed_drill(struct drill *d)
 {
         char text[200], outage[DURATION_TEXT_SIZE];
@@ -159,7 +160,8 @@ static enum cli_status recover_from_failed_drill(struct drill *d)
                 d->to, d->group, duration_format(drill_client_longest_gap(d->client), outage));
 }
 
-/* Simulates the failure, waits until another node serves the group, and reports the outage to havend. */
+/* Simulates a failure of the group on this node, waits until another node serves the group, and reports the
+ * measured outage to havend. */
 static enum cli_status simulate_failover(struct drill *d)
 {
         char text[200];

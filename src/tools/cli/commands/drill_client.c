@@ -17,8 +17,8 @@
 #define PENDING_CONNECTS_MAX 100 /* maximum number of pending connections: one second's worth */
 /* if the time between two responses is longer than this, the service was interrupted */
 #define OUTAGE_THRESHOLD span_ms(100)
-/* the discard port, which is normally closed, so that a node with the address responds by refusing the
- * connection */
+/* The port to probe if the service's port is unknown. The discard port is normally closed, so a refused
+ * connection shows that some node has the virtual IP. */
 #define DISCARD_PORT 9
 
 struct drill_client {

@@ -21,7 +21,8 @@ bool cli_is_local_address(const char *address);
 struct drill_client *drill_client_new(const char *address, int port);
 void drill_client_free(struct drill_client *c);
 
-/* Returns true if there has been a response since drill_client_new(). */
+/* Returns true if the service under test has answered at least one connection attempt since
+ * drill_client_new(). */
 bool drill_client_has_response(struct drill_client *c);
 /* Starts a new measurement by resetting the value that drill_client_longest_gap() returns. */
 void drill_client_reset_gap(struct drill_client *c);

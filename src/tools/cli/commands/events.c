@@ -37,7 +37,7 @@ struct event_reader {
          * once */
         json_t *collected;
         size_t max_collected;   /* maximum number of events to keep in `collected` */
-        json_int_t last_number; /* number of the newest event received */
+        json_int_t last_number; /* sequence number of the newest event received */
 };
 
 /* Prints the collected events, with a column for the node that recorded each. `silent` is an array of the
@@ -85,7 +85,8 @@ static void send_request(struct event_reader *r, bool follow, int count)
                 json_object_set_new(request, "all", json_true());
         else if (r->last_number)
                 json_object_set_new(request, "after", json_integer(r->last_number));
-        connection_send(&r->connection, request); /* If sending fails, the next read reports the error. */
+        /* Errors are ignored here, because the next read from the connection reports them. */
+        connection_send(&r->connection, request);
 }
 
 /* Waits for the next line from havend, and returns it as a new reference. On failure, prints the reason, sets
@@ -97,7 +98,8 @@ static json_t *receive_line(struct event_reader *r, enum cli_status *ret_status)
 
         *ret_status = CLI_OK;
         while (!(line = connection_next_line(&r->connection, &bad)) && !bad && *ret_status == CLI_OK) {
-                /* Flush before blocking, because a reader on a pipe is waiting for the events so far. */
+                /* Flush stdout before blocking, so that a program that reads it through a pipe gets the
+                 * events printed so far. */
                 *ret_status = cli_flush();
                 int error = *ret_status == CLI_OK ? connection_fill(&r->connection) : 0;
                 if (error && r->args->given[OPTION_FOLLOW] && !r->collected) {

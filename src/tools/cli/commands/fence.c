@@ -53,7 +53,8 @@ static enum cli_status send_node_command(const struct command *command, const st
         return status;
 }
 
-/* Fetches the node's fencing state from the status into `power`. Returns false if havend does not answer. */
+/* Requests the cluster status, and copies to `power` the fencing state ("off", "fencing" or "") of the node
+ * named on the command line. Returns false if havend does not answer. */
 static bool fetch_fence_state(const struct arguments *a, char power[16], enum cli_status *ret_status)
 {
         json_t *answer, *node;

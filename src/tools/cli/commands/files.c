@@ -1,6 +1,7 @@
-/* `haven files`: lists the quarantined files of the mirrored directories on this node. With --force or
- * --accept-loss, the command instead records the operator's decision in the mirror's directory, where
- * haven-mirror reads it. The command therefore does not require a running havend. */
+/* `haven files`: lists the quarantined files of this node's mirrored directories, that is, files whose
+ * changes never reached the active node. With --force or --accept-loss, the command instead stores that
+ * instruction in an extended attribute of the mirrored directory, where haven-mirror reads it. The command
+ * therefore does not require a running havend. */
 #include "tools/cli/offline.h"
 
 #include "base/text.h"
@@ -18,9 +19,9 @@
 #define QUARANTINE_PATH_COUNT 2
 
 /* Builds the two possible paths of the quarantine directory for the mirrored directory `path`. The quarantine
- * is inside the mirrored directory if that is a mount point, and otherwise next to it
- * (src/resource/mirror/fs/tree.h). Both paths can exist, for example if the directory's disk was not mounted
- * for some time. */
+ * holds files whose changes never reached the active node. It is inside the mirrored directory if that is a
+ * mount point, and otherwise next to it (src/resource/mirror/fs/tree.h). Both paths can exist, for example if
+ * the directory's disk was not mounted for some time. */
 static void build_quarantine_paths(const char *path, char aside[static QUARANTINE_PATH_COUNT][PATH_MAX])
 {
         const char *name = strrchr(path, '/') + 1;

@@ -30,7 +30,8 @@ static const struct {
          "the path of cib.xml, or of a file with the output of 'crm configure show'"},
 };
 
-/* Writes the result to a new file. An existing file is never overwritten, because it may still be needed. */
+/* Writes the converted configuration to a new file. An existing file is never overwritten, because it may
+ * still be needed. */
 static enum cli_status write_new_file(const char *path, const char *text, size_t size, bool secret)
 {
         int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, secret ? 0600 : 0644);

@@ -11,14 +11,15 @@
 #include <string.h>
 #include <unistd.h>
 
-/* timeout without --wait; long enough for the election of a new cluster leader, which grants the locks */
+/* How long `haven lock` waits for an answer without --wait. The cluster leader grants locks, so the time must
+ * allow for a leader election. */
 #define LEADER_ELECTION_TIMEOUT span_s(10)
-/* minimum timeout with --wait, because even a free lock is granted only after the leader has saved its state
- * to disk */
+/* A shorter --wait is raised to this value. Even a free lock takes time to acquire, because the leader saves
+ * the cluster state to disk before granting it. */
 #define GRANT_TIMEOUT_MIN    span_s(1)
 #define LOCK_NAME_LENGTH_MAX 30
 
-/* Parses the value of --wait. A plain number means seconds, as in similar programs. */
+/* Parses the value of --wait. A plain number means seconds, as in flock(1). */
 static bool parse_wait_option(const char *text, span *ret_wait)
 {
         if (!text)

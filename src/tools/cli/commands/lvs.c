@@ -8,14 +8,15 @@
 #include <string.h>
 #include <time.h>
 
-/* If a response has data older than STALE_AFTER_MS, the request is repeated, up to RETRIES_MAX times at
- * intervals of RETRY_INTERVAL_MS. */
+/* If havend returns a cached load-balancing table that is older than STALE_AFTER_MS, the request is repeated,
+ * up to RETRIES_MAX times at intervals of RETRY_INTERVAL_MS. */
 #define STALE_AFTER_MS    2000
 #define RETRY_INTERVAL_MS 100
 #define RETRIES_MAX       10
 
-/* Returns true if the table of an active director in the response is stale. havend reads large tables from
- * the kernel in the background, so it responds with a cached copy and reports the age of that copy. */
+/* Returns true if the response has an IPVS table of an active director (load balancer) that is older than
+ * STALE_AFTER_MS. havend reads large tables from the kernel in the background, so it responds with a cached
+ * copy and reports the age of that copy. */
 static bool has_stale_table(const json_t *lvs)
 {
         const json_t *director;

@@ -13,7 +13,7 @@
 /* If the group is neither starting nor stopping for this long, the move has stalled. */
 #define STALL_TIMEOUT_MS 2000
 
-/* The requested move. */
+/* The switchover that `haven move` has requested. `owner` is the node that ran the group beforehand. */
 struct move_request {
         const char *group;
         const char *node; /* target node; NULL for any node except `owner` */
@@ -27,7 +27,7 @@ struct move_progress {
         instant last_transition;           /* last time at which the group was seen starting or stopping */
         bool assigned;                     /* the group has been assigned to the target node at some point */
         bool explained;                    /* the reason for a delay has been printed */
-        char last_printed[STEP_TEXT_SIZE]; /* the last step that was printed */
+        char last_printed[STEP_TEXT_SIZE]; /* the progress line that was printed last */
 };
 
 static struct view *parse_status(const json_t *answer, enum cli_status *ret_status)
@@ -190,7 +190,7 @@ static enum cli_status wait_for_move(const struct arguments *a, const struct mov
                 return status;
         p.last_transition = p.start;
         connection_set_timeout(&c, CLI_QUERY_TIMEOUT_S);
-        /* If sending fails, the next read reports the error. */
+        /* Subscribe to status updates. A send error is ignored here, because the next read reports it. */
         connection_send(&c, json_pack("{s:s}", "command", "watch"));
         while (!over) {
                 struct view *v = receive_status(&c, &status);
@@ -203,7 +203,8 @@ static enum cli_status wait_for_move(const struct arguments *a, const struct mov
         return status;
 }
 
-/* Records the group's owner before the move, so that a change of owner can be detected. */
+/* Stores in `w->owner` the node that runs the group before the move, so that the command can tell when the
+ * group has reached another node. */
 static enum cli_status record_current_owner(const struct arguments *a, struct move_request *w)
 {
         json_t *answer;

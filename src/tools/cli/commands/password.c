@@ -16,7 +16,7 @@
 #define USER_NAME_LENGTH_MAX 31
 #define PASSWORD_LENGTH_MIN  8
 #define ARGON2_PASSES        2 /* the lowest number of passes that is recommended for Argon2id */
-/* The memory size in bytes that is recommended for Argon2id with that number of passes. haven-web needs this
+/* The memory size in bytes that is recommended for Argon2id with ARGON2_PASSES passes. haven-web needs this
  * much for each password that it verifies, and verifies at most four at once. */
 #define ARGON2_MEMORY_BYTES (19U << 20)
 

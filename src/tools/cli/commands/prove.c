@@ -90,7 +90,8 @@ static void print_table_header(struct prove_report *r)
         printf("  load\n");
 }
 
-/* Prints the load of each surviving node that has a capacity limit. */
+/* Prints "NODE load/capacity" for each node that survives the simulated failure `c` and has a capacity limit.
+ * The load is the capacity that the node's groups use. */
 static void print_node_loads(const struct prove_report *r, const struct prove_case *c)
 {
         for (uint8_t i = 0; i < r->settings->node_count; i++) {
@@ -173,8 +174,8 @@ static void print_summary(const struct prove_report *r)
 
 /* --- JSON output --- */
 
-/* Adds to the JSON object `to` the list of nodes that run the instances or replicas of group `g` in case `c`,
- * in the order of the group's node list. Does nothing for a group that has neither. */
+/* Adds to the JSON object `to` the list of nodes that run the instances or replicas of group `g` after the
+ * simulated failure `c`, in the order of the group's node list. Does nothing for a group that has neither. */
 static void add_instances_json(const struct prove_report *r, const struct prove_case *c, uint8_t g,
                                json_t *to)
 {
@@ -278,8 +279,8 @@ enum cli_status command_prove(const struct command *command, const struct argume
                 return CLI_FAILED;
         }
         config_to_cluster_settings(c, s);
-        /* A cluster with an odd number of nodes has no arbiter, and neither has one with `arbiter
-         * majority`. */
+        /* Tell the simulation whether there is an arbiter (quorum tiebreaker). There is none if the number of
+         * nodes is odd, or if `arbiter majority` is set, which counts only the nodes' votes. */
         s->arbiter = c->node_count % 2 || c->arbiter.type == ARBITER_MAJORITY ? CLUSTER_ARBITER_ABSENT
                                                                               : CLUSTER_ARBITER_WEAK;
         simulate_and_report(&r, c, a->given[OPTION_JSON]);

@@ -12,8 +12,10 @@
 
 /* seconds to wait for havend to respond again; generous, because a restart takes well under a second */
 #define RESTART_TIMEOUT_S 10
-#define EXIT_TIMEOUT_S    60 /* havend first waits for the election of a new leader and for systemd */
-#define POLL_INTERVAL_MS  20
+/* Seconds that `haven detach` waits for havend to exit. The time is long because havend first waits for the
+ * election of a new leader and for systemd. */
+#define EXIT_TIMEOUT_S   60
+#define POLL_INTERVAL_MS 20
 
 /* Identifies the running haven-core process, so that a restart can be detected. Returns the sequence number
  * that havend gave to the process, and stores in *ret_boot the number of times that havend has been started.
@@ -73,8 +75,9 @@ enum cli_status command_restart(const struct command *command, const struct argu
         return a->count > 0 ? command_restart_resource(command, a) : restart_havend(command, a);
 }
 
-/* Implements `haven detach`. If havend cannot complete its exit, it starts another haven-core, so a new
- * haven-core means that the command has failed. */
+/* Implements `haven detach`, which makes havend exit while the groups keep running. If havend cannot complete
+ * its exit, it starts a new haven-core process. The appearance of such a process therefore means that the
+ * command has failed. */
 enum cli_status command_detach(const struct command *command, const struct arguments *a)
 {
         const struct timespec pause = {.tv_nsec = POLL_INTERVAL_MS * 1000000L};

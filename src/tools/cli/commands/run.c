@@ -1,7 +1,7 @@
 /* `haven run`: runs a command only while a group runs on this node. When the group is about to stop, the
  * command is asked to terminate, and the group waits for it (src/daemon/core/group/run_commands.c). If
- * instead the node is about to lose its cluster lease (its permission to run groups), nothing can wait for
- * the command, so it is killed before the lease expires. */
+ * instead the node is about to lose its cluster lease (its permission to run groups), there is no time to
+ * wait, so the command is killed before the lease expires. */
 #include "tools/cli/run/run.h"
 #include "tools/cli/local_role.h"
 
@@ -13,8 +13,9 @@
 #include <string.h>
 #include <unistd.h>
 
-/* Takes a shared lock on the group's byte in RUN_COMMANDS_LOCK_FILE. havend delays stopping the group while
- * this lock is held. Returns the descriptor that holds the lock, or prints the reason and returns -1. */
+/* Takes a shared lock on one byte of RUN_COMMANDS_LOCK_FILE, at an offset derived from the group's name.
+ * havend delays stopping the group while this lock is held. Returns the descriptor that holds the lock, or
+ * prints the reason and returns -1. */
 static int lock_group(const struct run_context *r, const char *directory)
 {
         struct flock lock = {
@@ -58,8 +59,8 @@ static int run_while_group_active(struct run_context *r, const char *directory, 
         int lock = lock_group(r, directory);
         if (lock == -1)
                 return CLI_NOT_RUN;
-        /* Check the group's state only after taking the lock, so that the group cannot stop unnoticed in
-         * between. */
+        /* Check that the group is active only after taking the file lock that delays its stop. In the
+         * opposite order, the group could stop between the check and the lock. */
         int error = run_refresh_role(r), status = CLI_NOT_RUN;
         cli_report_role_error(directory, r->name, error);
         if (r->role.state == HAVEN_ACTIVE)

@@ -44,7 +44,8 @@ static void print_accepted(const struct arguments *a, struct goal *goal, const c
                 printf("%s\n", text);
 }
 
-/* Sends a command whose effect takes time, and waits for that effect if requested. Consumes `request`. */
+/* Sends a command whose effect takes time, such as "start". With --wait or --timeout, then waits until the
+ * cluster is in the state that `goal` describes. Takes over the reference to `request`. */
 static enum cli_status send_command_with_goal(const struct command *command, const struct arguments *a,
                                               json_t *request, struct goal *goal)
 {
@@ -200,8 +201,8 @@ enum cli_status command_maintenance(const struct command *command, const struct 
         r = add_request_member(r, "resource", at == 3 ? a->positional[2] : NULL);
         r = add_request_member(r, "for", timed ? a->positional[text++] : NULL);
         r = add_request_member(r, "text", join_remaining_args(a, text, words, sizeof(words)));
-        /* Send the member "who" only if havend reports its version. Releases that are too old to report it
-         * would reject that member. */
+        /* Older releases of havend reject the member "who" (the operator's name). Those releases also omit
+         * "version" from their status, so send "who" only if "version" is present. */
         json_t *answer = cli_request_quietly(a->socket, "status");
         r = add_request_member(r, "who", json_object_get(answer, "version") ? cli_user_name() : NULL);
         json_decref(answer);

@@ -1,4 +1,5 @@
-/* `haven status`: prints the status of the cluster, or that of a witness. */
+/* `haven status`: prints the status of the cluster, or that of the witness (quorum tiebreaker server) if this
+ * machine is one. */
 #include "tools/cli/connection.h"
 
 #include "api/view_json.h"
@@ -26,7 +27,8 @@ static enum cli_status print_view(const json_t *json, print_fn *print)
                      : CLI_OK;
 }
 
-/* Prints `before` and the member `name`, unless the member is empty or missing. */
+/* Prints the prefix `before` and the value of the JSON member `name`. Prints nothing if the member is empty
+ * or missing. */
 static void print_field(const json_t *object, const char *name, const char *before)
 {
         const char *text = json_get_string(object, name);
@@ -35,8 +37,8 @@ static void print_field(const json_t *object, const char *name, const char *befo
                 printf("%s%s", before, text);
 }
 
-/* Prints the status of a witness, which is not a node: the clusters that it serves, and the packets that it
- * has rejected. */
+/* Prints the status of a witness, a server outside the cluster that acts as the quorum tiebreaker. The output
+ * lists the clusters that it serves, and the packets that it has rejected. */
 static void print_witness_status(const json_t *witness)
 {
         const json_t *clusters = json_object_get(witness, "clusters"), *refused;

@@ -18,8 +18,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define GRACE_MS           5000        /* extra wait beyond the check's own timeout */
-#define TRAP_POLL_INTERVAL span_ms(50) /* interval at which a trap check looks for a received message */
+/* how long to wait for haven-checker's result after the health check's own timeout has expired */
+#define GRACE_MS 5000
+/* how often a passive ("trap") health check tests whether the message that it waits for has arrived */
+#define TRAP_POLL_INTERVAL span_ms(50)
 
 static void on_config_error(void *user, const char *file, int line, const char *text)
 {
@@ -49,8 +51,9 @@ static bool is_waiting_for_trap(const struct config_check *check, const struct c
         return check->type == CHECK_TRAP && report->outcome.trap_at.us == 0;
 }
 
-/* Starts the check, and waits for its first report. For a trap, waits for the first report after a message
- * has arrived, or until the check's timeout. Returns 0 or a negative errno. */
+/* Starts the health check in the haven-checker process connected to `fd`, and waits for its first result. A
+ * passive ("trap") check depends on a message from outside, so for such a check the wait continues until that
+ * message has arrived or the check times out. Returns 0 or a negative errno. */
 static int run_single_probe(int fd, const struct config_check *check, struct checker_packet *ret_report)
 {
         struct checker_packet start = {.type = PACKET_START, .health = check_health_new(instant_now())};

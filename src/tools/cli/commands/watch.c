@@ -19,8 +19,8 @@
 #include <time.h>
 #include <unistd.h>
 
-/* If the node has no director (load balancer), the request "lvs" is sent only once per this many status
- * updates. It is still sent, because a reload may add a director. */
+/* If the node has no load balancer, its load-balancing tables ("lvs") are requested only once per this many
+ * status updates. Polling does not stop entirely, because a reload may add a load balancer. */
 #define LVS_IDLE_POLL_UPDATES 10
 #define RETRY_MS              1000 /* reconnection interval; havend may be restarting */
 
@@ -34,15 +34,17 @@ struct watch_session {
         bool json;        /* print each status as one line of JSON */
         struct control_connection connection;
         struct view *current;
-        struct view *previous; /* in line mode, the status that was printed last */
-        bool has_status;       /* at least one status has been received */
+        /* the status that was printed last; used only when changes are printed as lines */
+        struct view *previous;
+        bool has_status; /* at least one status has been received */
 
         /* A second connection to havend, used to request the load balancers' tables ("lvs") after a status
          * update. */
         struct control_connection lvs_connection;
-        bool lvs_pending;  /* a response on `lvs_connection` is outstanding */
-        int lvs_countdown; /* number of status updates to let pass before the next "lvs" request */
-        json_t *lvs;       /* the last response to "lvs", or NULL */
+        bool lvs_pending; /* a response on `lvs_connection` is outstanding */
+        /* number of status updates to skip before the load-balancing tables are requested again */
+        int lvs_countdown;
+        json_t *lvs; /* the load-balancing tables that havend sent last, or NULL */
 };
 
 static volatile sig_atomic_t quit_requested;
@@ -71,7 +73,8 @@ static int poll_unless_quitting(struct pollfd *fds, nfds_t n, int ms)
 
 static void write_terminal(const char *text, size_t n)
 {
-        /* After an error the terminal is gone, which poll() will report. */
+        /* Ignore errors. A write fails only if the terminal is gone, and poll() in the main loop detects
+         * that. */
         (void)io_write_all(STDOUT_FILENO, text, n);
 }
 
@@ -164,8 +167,8 @@ static void send_lvs_request(struct watch_session *w)
                 close_lvs_connection(w);
 }
 
-/* Stores a new response to "lvs", and prints what has changed unless the whole screen is redrawn. Consumes
- * `lvs`. */
+/* Stores the load-balancing tables that havend has sent, and prints what has changed unless the whole screen
+ * is redrawn. Consumes `lvs`. */
 static void handle_lvs_response(struct watch_session *w, json_t *lvs)
 {
         char *text = NULL;
@@ -183,8 +186,8 @@ static void handle_lvs_response(struct watch_session *w, json_t *lvs)
         w->lvs_countdown = lvs_has_directors(lvs) ? 0 : LVS_IDLE_POLL_UPDATES;
 }
 
-/* Reads responses to "lvs". After an error, the request is simply repeated later; the main connection detects
- * whether havend is gone. */
+/* Reads havend's responses to the request for the load-balancing tables ("lvs"). After an error, the request
+ * is simply repeated later; the main connection detects whether havend is gone. */
 static void read_lvs_responses(struct watch_session *w)
 {
         bool bad = false;

@@ -31,8 +31,8 @@ bool cli_db_fail(struct cli_db_context *run, const char *node, const char *forma
         __attribute__((format(printf, 3, 4)));
 void cli_db_poll_sleep(void);
 
-/* Sends a request, and consumes the reference. Returns havend's response as a new reference, even if it is a
- * refusal. */
+/* Sends `request` to havend, and releases it. Returns the response as a new reference, even if havend has
+ * refused the request. */
 json_t *cli_db_request(struct cli_db_context *run, json_t *request);
 /* Sends a command for the group: "stop", "start" or "move". */
 bool cli_db_send_group_command(struct cli_db_context *run, const char *command, const char *node);
@@ -41,7 +41,8 @@ bool cli_db_send_group_command(struct cli_db_context *run, const char *command, 
  * the server's state. `duration` may be NULL. */
 json_t *cli_db_start_operation(struct cli_db_context *run, const char *node, const char *operation,
                                const char *duration);
-/* Starts an operation, and prints its progress until it has ended. */
+/* Starts an operation such as "restart" on the database server of `node`, and prints its progress until it
+ * has ended. */
 bool cli_db_run_operation(struct cli_db_context *run, const char *node, const char *operation,
                           const char *duration);
 

@@ -13,7 +13,9 @@
 
 #define POLL_INTERVAL_MS 100
 #define START_TIMEOUT    span_s(CLI_COMMAND_TIMEOUT_S)
-#define STALL_TIMEOUT    span_s(15) /* timeout for a group that is neither starting nor stopping */
+/* The wait for the database to start fails if its group has been neither starting nor stopping for this
+ * long. */
+#define STALL_TIMEOUT span_s(15)
 
 static void __attribute__((format(printf, 4, 0)))
 report_operation_state(struct cli_db_context *run, const char *state, const char *node, const char *format,
@@ -33,8 +35,8 @@ report_operation_state(struct cli_db_context *run, const char *state, const char
                 json_t *json =
                         json_pack("{s:s, s:s, s:s?, s:s, s:s}", "operation", run->operation, "group",
                                   run->group, "node", node[0] ? node : NULL, "state", state, "text", text);
-                /* The final line always reports a change, except for 'status', because even a failed
-                 * operation may have completed some of its steps. */
+                /* Set "changed" in the final line of every operation except 'status'. This includes a failed
+                 * operation, which may have completed some of its steps. */
                 if (!running)
                         json_object_set_new(json, "changed",
                                             json_boolean(strcmp(run->operation, "status") != 0));

@@ -14,8 +14,8 @@ struct restart_plan {
         bool selected[NODES_MAX];
         size_t primary;        /* index in group.node */
         long long primary_pid; /* process ID of the primary server */
-        /* a limit such as max_connections is being lowered, so the replicas need a second restart after the
-         * switchover */
+        /* True if the new configuration lowers a limit such as max_connections. A replica can lower such a
+         * limit only after the primary has, so the replicas need a second restart after the switchover. */
         bool lowers_limits;
 };
 
@@ -65,7 +65,8 @@ static bool restart_replica(struct cli_db_context *run, const char *node)
         return cli_db_run_operation(run, node, "restart", NULL);
 }
 
-/* Waits until a server replicates again. Returns its process ID, or -1. */
+/* Waits until the database server on `node` is a replica that has caught up with the primary. Returns the
+ * server's process ID, or -1 on an error or timeout. */
 static long long wait_until_ready(struct cli_db_context *run, const char *node)
 {
         instant end = instant_add(instant_now(), REJOIN_TIMEOUT);

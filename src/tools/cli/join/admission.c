@@ -1,5 +1,5 @@
-/* Decides which server `haven invite` admits (the "guest"): either a node of the configuration, or a new node
- * that is added to it. */
+/* Decides which server `haven invite` allows to join the cluster. That server is either a node that is
+ * already configured, or a new node that is added to the configuration. */
 #include "tools/cli/connection.h"
 #include "tools/cli/join/config_edit.h"
 #include "tools/cli/join/invite.h"
@@ -26,8 +26,8 @@ static bool has_addresses(const struct config_node *n, char *const *address, int
         return true;
 }
 
-/* Replaces the invitation's configuration, in memory only, with one that includes the new node. On failure,
- * prints the reason and returns false. */
+/* Replaces `v->config` with a configuration that includes the new node. The file on disk is not changed yet.
+ * On failure, prints the reason and returns false. */
 static bool add_node_to_config(struct invitation *v, const char *name, char *const *address, size_t count)
 {
         char why[SOURCE_REASON_SIZE];
@@ -81,8 +81,8 @@ static bool check_arbiter_unchanged(const struct invitation *v, size_t nodes)
         return stays;
 }
 
-/* Selects the named node as the guest, and adds it to the configuration if necessary. On failure, prints the
- * reason and returns false. */
+/* Makes `name` the only node that may join with this invitation, and adds it to the configuration if
+ * necessary. On failure, prints the reason and returns false. */
 static bool select_named_node(struct invitation *v, const char *name, char *const *address, int count)
 {
         struct ip ip;

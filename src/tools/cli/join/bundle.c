@@ -1,4 +1,5 @@
-/* Encodes and decodes the parcel that `haven invite` sends to `haven join`. */
+/* Encodes and decodes the join bundle (the cluster key and the configuration files) that `haven invite` sends
+ * to `haven join`. */
 #include "tools/cli/join/bundle.h"
 
 #include "base/bytes.h"

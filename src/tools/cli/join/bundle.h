@@ -1,5 +1,5 @@
-/* The parcel is the message that `haven invite` sends to `haven join`. It contains the cluster key and the
- * configuration files. */
+/* The join bundle is the message that `haven invite` sends to `haven join`. It contains the cluster key and
+ * the configuration files. */
 #pragma once
 
 #include "config/config.h"
@@ -10,8 +10,8 @@
 #include <stdint.h>
 
 struct join_file {
-        /* "" for the main file; for an included file, its path, relative to the main file's directory if
-         * possible */
+        /* "" for the main configuration file; for an included file, its path, relative to the main file's
+         * directory if possible */
         char path[PATH_SIZE];
         uint16_t mode;
         const uint8_t *bytes;
@@ -29,7 +29,9 @@ struct join_bundle {
         struct join_file file[CONFIG_FILES_MAX];
 };
 
-/* Returns the encoded parcel, which the caller frees, or NULL if it could exceed JOIN_MESSAGE_SIZE_MAX. */
+/* Serializes the cluster key and the configuration files for a joining node. The caller frees the result.
+ * Returns NULL if the result could exceed JOIN_MESSAGE_SIZE_MAX. */
 uint8_t *join_bundle_encode(const struct join_bundle *p, size_t *ret_n);
-/* Decodes a parcel. Returns 0 or -EBADMSG. The file contents in the result point into `bytes`. */
+/* Decodes the message with the cluster key and the configuration files that a joining node has received.
+ * Returns 0 or -EBADMSG. The file contents in the result point into `bytes`. */
 int join_bundle_decode(const uint8_t *bytes, size_t n, struct join_bundle *ret_parcel);

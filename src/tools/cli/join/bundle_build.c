@@ -1,4 +1,4 @@
-/* Builds the parcel that `haven invite` sends to a new server: the cluster key and the configuration
+/* Builds the join bundle that `haven invite` sends to a new server: the cluster key and the configuration
  * files. */
 #include "tools/cli/connection.h"
 #include "tools/cli/join/bundle.h"
@@ -47,8 +47,8 @@ static uint8_t *read_whole_file(const char *path, size_t *ret_n, uint16_t *ret_m
         return bytes;
 }
 
-/* Names an included file relative to the directory of the main file `first`. A file outside that directory
- * keeps its full path. */
+/* Names an included file relative to the directory of the main configuration file `first`. A file outside
+ * that directory keeps its full path. */
 static void make_relative_name(const char *first, const char *path, char name[static PATH_SIZE])
 {
         const char *slash = strrchr(first, '/');
@@ -57,8 +57,8 @@ static void make_relative_name(const char *first, const char *path, char name[st
         text_copy(name, PATH_SIZE, strncmp(first, path, n) == 0 ? path + n : path);
 }
 
-/* Adds the main file and the files that it includes to the parcel. Returns false if one of them cannot be
- * read. */
+/* Adds the main configuration file and all files that it includes to `p`, the bundle for the joining node.
+ * Returns false if a file cannot be read. */
 static bool add_config_files(const struct invitation *v, struct join_bundle *p)
 {
         struct config_tree t;

@@ -1,5 +1,5 @@
 /* Edits the text of a configuration to add a node for `haven invite`, using the line numbers of the syntax
- * tree to find the places. */
+ * tree to find the insertion points. */
 #include "tools/cli/join/config_edit.h"
 
 #include "config/parser/parser.h"
@@ -9,8 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* The text being edited. Insertions into lists add no lines, so the line numbers of the syntax tree stay
- * valid. */
+/* The configuration text being edited. Appending a node to a group's node list never adds a line, so the line
+ * numbers recorded by the parser stay valid. */
 struct edit_buffer {
         char *text;
 };

@@ -18,35 +18,40 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define JOIN_HELLO_SIZE    80 /* size in bytes of the hello; JOIN_ANSWER_SIZE is that of the answer */
+/* size in bytes of the first handshake message, which the joining machine sends; JOIN_ANSWER_SIZE is the size
+ * of the reply */
+#define JOIN_HELLO_SIZE    80
 #define JOIN_ANSWER_SIZE   64
 #define JOIN_AUTH_TAG_SIZE 16 /* bytes that encryption adds to a message */
 
 struct join_keys {
         uint8_t send[32], receive[32];
-        uint64_t sent, received; /* message counters */
+        uint64_t sent, received; /* numbers of messages sent and received so far; used as nonces */
 };
 
-/* The state that the joining machine keeps until the answer arrives. */
+/* The key exchange state that the joining machine keeps between sending its first message (the hello) and
+ * receiving the inviting node's answer. */
 struct join_handshake {
         uint8_t token_key[32];
         uint8_t secret[32];
         uint8_t hello[JOIN_HELLO_SIZE];
 };
 
-/* Creates the hello of the joining machine in `ret_asking->hello`. */
+/* Starts the key exchange on the joining machine. `word` is the join token. The first message to send is
+ * stored in `ret_asking->hello`. */
 void join_handshake_start(const char *word, struct join_handshake *ret_asking);
-/* Verifies a hello, builds the answer and derives the session keys. Returns false if the sender does not know
- * the token; no answer must be sent then. */
+/* Runs on the inviting node. Verifies the joining machine's first message (`hello`) with the join token
+ * `word`, builds the answer and derives the session keys. Returns false if the sender does not know the
+ * token; no answer must be sent then. */
 bool join_handshake_respond(const char *word, const uint8_t hello[static JOIN_HELLO_SIZE],
                             uint8_t answer[static JOIN_ANSWER_SIZE], struct join_keys *ret_keys);
-/* Verifies the answer and derives the session keys. Returns false if the sender does not know the token.
- * Wipes `asking`. */
+/* Completes the key exchange on the joining machine. Verifies the inviting node's answer and derives the
+ * session keys. Returns false if the sender does not know the token. Wipes `asking`. */
 bool join_handshake_finish(struct join_handshake *asking, const uint8_t answer[static JOIN_ANSWER_SIZE],
                            struct join_keys *ret_keys);
 
 /* Encrypts and authenticates a message. Writes n + JOIN_AUTH_TAG_SIZE bytes to `to`. */
 void join_encrypt(struct join_keys *k, const uint8_t *bytes, size_t n, uint8_t *to);
-/* Verifies and decrypts a message in place. `n` includes the JOIN_AUTH_TAG_SIZE bytes. Returns false unless
- * this is the next message that the peer has encrypted. */
+/* Verifies and decrypts a message in place. `n` includes the JOIN_AUTH_TAG_SIZE bytes. Returns false if the
+ * message is forged, replayed or out of order. */
 bool join_decrypt(struct join_keys *k, uint8_t *bytes, size_t n);

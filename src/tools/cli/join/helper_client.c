@@ -1,5 +1,5 @@
 /* The client mode of haven-join, which runs on the new server. It connects to the inviting node, proves that
- * it knows the join token (the "word"), and passes the response to its parent, `haven join`. */
+ * it knows the join token (`word` in the code), and passes the response to its parent, `haven join`. */
 #include "tools/cli/join/protocol.h"
 
 #include "base/net/ip.h"
@@ -128,8 +128,9 @@ static bool perform_handshake(int fd, const char *word, const char *where, struc
         return false;
 }
 
-/* Runs the whole exchange, and returns the exit status. `hello` has the form "HOST ADDRESS PORT": this
- * machine's host name, and the address and port of the inviting node. */
+/* Fetches the cluster key and the configuration from the inviting node, passes them to the parent process,
+ * and sends back the result of their installation. Returns the exit status. `hello` has the form "HOST
+ * ADDRESS PORT": this machine's host name, and the address and port of the inviting node. */
 static int run_join_exchange(const char *word, char *hello)
 {
         const char *host = strsep(&hello, " "), *where = strsep(&hello, " "), *port = hello;

@@ -1,7 +1,6 @@
 /* The server mode of haven-join, which runs on the inviting node. It waits for a client that knows the join
- * token (called `word` in the code). It then obtains the parcel, which holds the cluster key and the
- * configuration, from its parent process `haven invite`, and sends it to that client. The parent runs as
- * root, and is called "root" in function names. */
+ * token (called `word` in the code). It then obtains the cluster key and the configuration from its parent
+ * process `haven invite`, which runs as root, and sends them to that client. */
 #include "tools/cli/join/protocol.h"
 
 #include "base/net/ip.h"
@@ -19,11 +18,15 @@
 #define HELLO_TIMEOUT       span_s(10)
 #define REQUEST_TIMEOUT     span_s(10)
 #define SEND_BUNDLE_TIMEOUT span_s(60)
-#define INSTALL_TIMEOUT     span_s(120) /* timeout for the client to install the files and report the outcome */
-#define WRONG_TOKENS_MAX    5 /* maximum number of wrong tokens; allows for a mistyped or outdated token */
-#define REQUEST_SIZE_MAX    128
+/* timeout for the joining machine to install the cluster key and the configuration, and to report the
+ * result */
+#define INSTALL_TIMEOUT span_s(120)
+/* The invitation is canceled after this many attempts with a wrong join token. A few are allowed, because a
+ * user may enter a mistyped or outdated token. */
+#define WRONG_TOKENS_MAX 5
+#define REQUEST_SIZE_MAX 128
 
-/* A client that has connected, but has not sent a complete hello yet. */
+/* A client that has connected, but has not sent all of its first handshake message (the hello) yet. */
 struct pending_client {
         int fd; /* -1 if the slot is free */
         instant deadline;
@@ -89,8 +92,8 @@ static bool forward_request_to_parent(const struct pending_client *g, const stru
                join_ipc_receive(JOIN_IPC_FD, ret_answer) == 0;
 }
 
-/* Waits until the client has installed the parcel and reported the outcome, and passes that outcome to the
- * parent. */
+/* Waits until the joining machine reports whether it has installed the cluster key and the configuration, and
+ * passes that result to the parent process `haven invite`. */
 static void relay_install_result(struct pending_client *g, struct join_keys *keys)
 {
         struct join_message outcome;
@@ -112,8 +115,9 @@ static void serve_client(struct listener *l, struct pending_client *g)
         struct join_message host = {0}, given = {0};
         instant soon = instant_add(instant_now(), REQUEST_TIMEOUT);
 
-        /* A valid hello is not enough, because an attacker could replay a captured one. The client is
-         * authenticated only by its next message, which such an attacker cannot encrypt. */
+        /* A valid first handshake message (hello) does not prove that the client knows the token, because an
+         * attacker could replay a captured one. The client is authenticated only by its next message, which
+         * such an attacker cannot encrypt. */
         if (!join_handshake_respond(l->token, g->hello, answer, &keys) ||
             join_write_all(g->fd, answer, sizeof(answer), soon) != 0 ||
             join_receive_encrypted(g->fd, &keys, REQUEST_SIZE_MAX, soon, &host) != 0) {
@@ -124,8 +128,8 @@ static void serve_client(struct listener *l, struct pending_client *g)
         if (!l->finished) {
                 int error = join_send_encrypted(g->fd, &keys, &given,
                                                 instant_add(instant_now(), SEND_BUNDLE_TIMEOUT));
-                /* The token is for one use only, so the invitation ends once the parcel has been sent, even
-                 * if it may not have arrived. */
+                /* The join token is for one use only. The invitation therefore ends once the cluster key and
+                 * the configuration have been sent, even if they may not have arrived. */
                 l->finished = given.type == JOIN_MSG_BUNDLE;
                 if (l->finished && error)
                         join_ipc_send_text(JOIN_IPC_FD, JOIN_MSG_CONNECTION_LOST, g->address);

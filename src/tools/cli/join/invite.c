@@ -29,7 +29,7 @@
 #define INVITE_LIFETIME_MAX     span_s(60 * 60)
 
 /* Answers a join request `asks`, which has the form "HOST ADDRESS". Sends either the cluster key and the
- * configuration (the parcel), or a refusal. Returns the index of the admitted node, or -1. */
+ * configuration, or a refusal. Returns the index of the admitted node, or -1. */
 static int answer_join_request(const struct invitation *v, int fd, char *asks)
 {
         const char *host = text_sanitize(strsep(&asks, " "));
@@ -194,7 +194,8 @@ static bool open_listener(struct invitation *v)
         }
         const struct ip *own = config_node_local_ip(self);
         v->listen_fd = socket(own->family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-        vrf_bind(v->listen_fd, vrf_for_local_address(own)); /* After a failure, bind() reports the error. */
+        /* Errors are ignored here, because bind() below then fails too and is checked. */
+        vrf_bind(v->listen_fd, vrf_for_local_address(own));
         setsockopt(v->listen_fd, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof(yes));
         for (uint16_t port = v->config->port;; port = 0) {
                 size = ip_to_sockaddr(own, port, &address);

@@ -9,7 +9,9 @@
 struct invitation {
         const char *socket, *path;
         struct config *config; /* the configuration, including the new node */
-        char *old_text; /* the original text of the main file if that file must change; otherwise NULL */
+        /* the text of the main configuration file before the new node was added; NULL if the node was already
+         * configured */
+        char *old_text;
         char *text;
         int self;
         /* the invited node, as an index into `config->node`; -1 admits any configured node */
@@ -32,6 +34,6 @@ int invite_authorize_host(const struct invitation *v, const char *host, char *wh
  * that joins such a cluster must not run `haven init`, but waits until the other nodes accept it as a
  * voter. */
 bool invite_is_cluster_started(const struct invitation *v);
-/* Returns the encoded parcel (the cluster key and the configuration files; see bundle.h) for `node`. The
- * caller frees it. Returns NULL if a file cannot be read or the parcel is too large. */
+/* Returns the encoded join bundle (the cluster key and the configuration files; see bundle.h) for `node`. The
+ * caller frees it. Returns NULL if a file cannot be read or the bundle is too large. */
 uint8_t *invite_build_bundle(const struct invitation *v, int node, size_t *ret_n);

@@ -60,8 +60,8 @@ int join_write_all(int fd, const void *bytes, size_t n, instant until)
         return 0;
 }
 
-/* Returns a deadline that is practically unlimited, because the two processes trust each other to make
- * progress. */
+/* Returns a deadline 24 hours from now. Messages between haven and its own helper haven-join need no real
+ * timeout, because the two processes trust each other. */
 static instant distant_deadline(void)
 {
         return instant_add(instant_now(), span_s(24 * 60 * 60));

@@ -14,21 +14,30 @@
 #define JOIN_MESSAGE_SIZE_MAX (16 * 1024 * 1024)
 
 enum join_message_type {
-        JOIN_MSG_TOKEN, /* first message to haven-join: the join token */
+        JOIN_MSG_TOKEN, /* The first message from the parent to haven-join. It contains the join token. */
         /* Second message to haven-join in client mode: "HOST ADDRESS PORT". HOST is the local host name, and
          * ADDRESS and PORT say where to connect. */
         JOIN_MSG_CONNECT,
-        JOIN_MSG_WRONG_TOKEN, /* from the listener: the ADDRESS of a client that did not know the token */
-        /* From the listener: "HOST ADDRESS" of a client that knows the token. The answer is JOIN_MSG_BUNDLE
-         * or JOIN_MSG_REFUSED. */
+        /* Sent by haven-join to `haven invite`. Contains the IP address of a client that used a wrong join
+         * token. */
+        JOIN_MSG_WRONG_TOKEN,
+        /* Sent by haven-join to `haven invite`. Contains "HOST ADDRESS", the host name and IP address of a
+         * client that knows the token. The answer is JOIN_MSG_BUNDLE or JOIN_MSG_REFUSED. */
         JOIN_MSG_REQUEST,
-        JOIN_MSG_BUNDLE,         /* the files for the new server (bundle.h) */
-        JOIN_MSG_REFUSED,        /* the reason why the new server is refused; the token stays valid */
-        JOIN_MSG_FAILED,         /* from the client: the reason why it failed */
-        JOIN_MSG_INSTALL_RESULT, /* the result of installing the parcel: "" on success, otherwise the reason */
-        JOIN_MSG_CONNECTION_LOST, /* from the listener: the connection was lost during or after sending the parcel */
-        JOIN_MSG_TOO_MANY_TRIES, /* from the listener: too many wrong tokens; the listener exits */
-        JOIN_MSG_EXPIRED,        /* from the listener: the invitation has expired; the listener exits */
+        JOIN_MSG_BUNDLE,  /* the cluster key and the configuration files for the new server (bundle.h) */
+        JOIN_MSG_REFUSED, /* the reason why the new server is refused; the token stays valid */
+        /* Sent by haven-join to `haven join`. Explains why the exchange with the inviting node failed. */
+        JOIN_MSG_FAILED,
+        /* Tells whether the new server has installed the cluster key and the configuration: "" on success,
+         * otherwise an error message. */
+        JOIN_MSG_INSTALL_RESULT,
+        /* Sent by haven-join to `haven invite` if the connection was lost during or after sending the cluster
+         * key and the configuration. */
+        JOIN_MSG_CONNECTION_LOST,
+        /* Sent by haven-join to `haven invite` after too many wrong join tokens. haven-join then exits. */
+        JOIN_MSG_TOO_MANY_TRIES,
+        /* Sent by haven-join to `haven invite` when the invitation expires. haven-join then exits. */
+        JOIN_MSG_EXPIRED,
         JOIN_MSG_TYPE_COUNT
 };
 

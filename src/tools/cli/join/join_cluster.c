@@ -39,7 +39,7 @@ static bool format_connect_message(const char *typed, char *text, size_t size)
         bool six = colon && strchr(typed, ':') != colon && typed[0] != '[';
         if (strpbrk(typed, " \t\n/") || !typed[0] || strlen(typed) >= sizeof(where))
                 return false;
-        if (typed[0] == '[') { /* [fd00::1]:694 */
+        if (typed[0] == '[') { /* a bracketed IPv6 address, such as [fd00::1]:694 */
                 /* `end` is set after the bracket, and again after the port if there is one. */
                 if (sscanf(typed, "[%255[^]]]%n:%5u%n", where, &end, &port, &end) < 1 || !end || typed[end])
                         return false;
@@ -70,8 +70,8 @@ static bool read_join_token(const struct arguments *a, char word[static JOIN_TOK
 
 /* --- installing the parcel --- */
 
-/* Computes the local path of a file in the parcel. A relative name is resolved against the directory of the
- * main file `first`, and "" is the main file itself. */
+/* Computes the local path of a configuration file that was received from the inviting node. A relative name
+ * is resolved against the directory of the main file `first`, and "" is the main file itself. */
 static int resolve_local_path(const char *first, const char *name, char path[static PATH_SIZE])
 {
         const char *slash = strrchr(first, '/');
@@ -147,8 +147,9 @@ static bool install_cluster_key(struct install_context *t)
         return true;
 }
 
-/* Moves the existing persistent state to a backup, unless this machine already had this cluster's key. Such
- * state belongs to another cluster, whose votes and alert state would be meaningless in this one. */
+/* Moves the existing persistent state to a backup, unless this machine already had this cluster's key. If the
+ * key was different or missing, the state belongs to another cluster, whose votes and alert state would be
+ * meaningless in this one. */
 static bool move_old_cluster_state(struct install_context *t)
 {
         static const char *const names[] = {PATH_CLUSTER_STATE, "watch"};

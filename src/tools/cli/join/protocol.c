@@ -9,7 +9,8 @@
 
 #define LENGTH_PREFIX_SIZE 4
 
-/* Sends a packet. The format is a length u32, followed by the encrypted kind u8 and message bytes. */
+/* Encrypts and sends a message. The packet consists of a u32 length, followed by the ciphertext of a u8
+ * message type and the payload. */
 int join_send_encrypted(int fd, struct join_keys *keys, const struct join_message *m, instant until)
 {
         size_t n = 1 + m->size;

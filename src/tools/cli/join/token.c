@@ -7,7 +7,8 @@
 
 #define TOKEN_SYMBOLS     18
 #define SYMBOLS_PER_GROUP 6 /* symbols between two hyphens */
-/* size of the alphabet; a prime, so that any wrong symbol and any swap of two symbols changes the checksum */
+/* Number of different symbols in a join token. The checksum is computed modulo this number. It is a prime, so
+ * that a wrong symbol or a swap of two symbols always changes the checksum. */
 #define ALPHABET_SIZE 29
 
 static const char alphabet[ALPHABET_SIZE + 1] = "0123456789acdefghjkmnpqrtvwxy";

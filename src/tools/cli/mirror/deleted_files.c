@@ -53,8 +53,9 @@ static json_t *group_nodes_to_json(const struct cli_mirror_context *run)
         return nodes;
 }
 
-/* Appends a row of the reply to the array `user`. The rows are printed only after the whole reply has
- * arrived, so that a slow reader of the output, such as a pager, cannot block haven-mirror on the primary. */
+/* Appends one JSON object (row) of haven-mirror's reply to the array `user`. The rows are printed only after
+ * the whole reply has arrived, so that a slow reader of the output, such as a pager, cannot block
+ * haven-mirror on the primary. */
 static void add_row(struct cli_mirror_context *run, const json_t *row, void *user)
 {
         json_array_append_new(user, json_deep_copy(row));

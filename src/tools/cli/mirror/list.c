@@ -1,4 +1,5 @@
-/* `haven mirror list`: lists the files that are pending, failed or skipped on any node. */
+/* `haven mirror list`: lists the files whose replication is pending, has failed or was skipped on any
+ * node. */
 #include "tools/cli/mirror/mirror.h"
 
 #include "base/json.h"

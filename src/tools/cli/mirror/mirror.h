@@ -13,7 +13,7 @@
 #define MIRROR_NODE_PRIMARY (-1)
 #define MIRROR_NODE_LOCAL   (-2)
 
-/* One operation on one path. */
+/* The state of one `haven mirror` subcommand while it processes one path in a mirrored directory. */
 struct cli_mirror_context {
         const struct arguments *arguments;
         const struct config *config;
@@ -21,7 +21,7 @@ struct cli_mirror_context {
         const struct config_resource *mirror;
         char path[PATH_MAX]; /* relative to the mirrored directory; "" for the whole directory */
         enum cli_status status;
-        char error[MIRROR_REQUEST_ERROR_SIZE]; /* the reason for the last failed request */
+        char error[MIRROR_REQUEST_ERROR_SIZE]; /* the reason why the last request to haven-mirror failed */
 };
 
 typedef void mirror_row_fn(struct cli_mirror_context *run, const json_t *row, void *user);
@@ -33,7 +33,8 @@ typedef void mirror_row_fn(struct cli_mirror_context *run, const json_t *row, vo
  * failure, returns false and stores the reason in `run->error` without printing it. */
 bool cli_mirror_request(struct cli_mirror_context *run, int node, json_t *request, span silence,
                         mirror_row_fn *on_row, void *user);
-/* Prints `run->error` as the failure of `node`, and sets the exit status. */
+/* Prints `run->error`, the reason why a request to `node` failed, and sets the exit status in
+ * `run->status`. */
 void cli_mirror_report_error(struct cli_mirror_context *run, int node);
 /* Sends `request` to every node of the group, and consumes the reference. Adds the member "node" to each row
  * of the replies, and prints the rows sorted by path. With --json the rows are printed as JSON, and otherwise
@@ -41,9 +42,10 @@ void cli_mirror_report_error(struct cli_mirror_context *run, int node);
 void cli_mirror_query_and_print(struct cli_mirror_context *run, json_t *request,
                                 void (*print)(const struct cli_mirror_context *run, const json_t *row),
                                 const char *none);
-/* Prints a row as one line of JSON, with the members "mirror" and "changed", and with an absolute "path". */
+/* Prints one result (row) from haven-mirror as a line of JSON. Adds the members "mirror" and "changed", and
+ * makes "path" absolute. */
 void cli_mirror_print_json(const struct cli_mirror_context *run, const json_t *row);
-/* Prints the absolute path of a row. */
+/* Prints the absolute path of the file that `row`, a result from haven-mirror, refers to. */
 void cli_mirror_print_path(const struct cli_mirror_context *run, const json_t *row);
 
 /* The operations, one for each subcommand. Each leaves its exit status in `run->status`. */

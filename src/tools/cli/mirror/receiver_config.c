@@ -19,8 +19,8 @@ static bool has_receiver(const struct config_resource *r, const char *name)
         return false;
 }
 
-/* Prints those settings of the mirror that also apply on a receiver. Settings that have their default value
- * are omitted. */
+/* Prints those settings of the mirror that also apply on a receiver, a server outside the cluster that gets a
+ * copy of the files. Settings that have their default value are omitted. */
 static void print_receiver_settings(const struct config_resource *r)
 {
         struct setting_target from = {.object = (void *)r};

@@ -57,8 +57,8 @@ static void set_request_target(const struct cli_mirror_context *run, int node, j
         request_set_file_name(request, "path", run->path);
 }
 
-/* Waits for the next message, and returns it as a new reference. On failure, returns NULL and stores the
- * reason in `run->error`. */
+/* Waits for the next JSON message from haven-mirror, for at most `silence` (0 means no limit), and returns it
+ * as a new reference. On failure, returns NULL and stores the reason in `run->error`. */
 static json_t *receive_message(struct cli_mirror_context *run, int fd, span silence)
 {
         static char text[REQUEST_MESSAGE_MAX];
@@ -200,8 +200,8 @@ static void build_absolute_path(const struct cli_mirror_context *run, const json
                 path[n - 1] = '\0';
 }
 
-/* Returns true if the row says that a file was repaired or restored. The member "repaired" is a boolean in
- * the row for a single file, and a count in a summary row. */
+/* Returns true if `row`, a result from haven-mirror, says that a file was repaired or restored. The member
+ * "repaired" is a boolean in the row for a single file, and a count in a summary row. */
 static bool row_reports_change(const json_t *row)
 {
         return json_is_true(json_object_get(row, "repaired")) || json_get_integer(row, "repaired") > 0 ||

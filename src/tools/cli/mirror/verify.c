@@ -79,7 +79,8 @@ static bool verify_node(struct cli_mirror_context *run, int node, struct verify_
         return cli_mirror_request(run, node, request, ROW_TIMEOUT, on_row, o);
 }
 
-/* Verifies all nodes. The primary comes first, because the replicas are repaired from its files. */
+/* Verifies the checksums of the mirrored files on all nodes. The primary comes first, because the replicas
+ * are repaired from its files. */
 void cli_mirror_verify(struct cli_mirror_context *run)
 {
         struct verify_result o = {0};

@@ -2,8 +2,8 @@
 #include "tools/cli/mirror/mirror.h"
 
 #define DEFAULT_TIMEOUT span_s(300)
-/* The primary enforces the user's timeout. This process waits that much longer, to allow for the time needed
- * to reach the primary. */
+/* haven-mirror on the primary enforces --timeout. This process waits for the reply TIMEOUT_MARGIN longer, to
+ * allow for the time needed to reach the primary. */
 #define TIMEOUT_MARGIN span_s(15)
 
 static void print_replica(struct cli_mirror_context *run, const json_t *row, void *user)

@@ -19,7 +19,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#define ANSWER_TIMEOUT_S 10 /* long enough to outlast a restart of haven-core */
+/* timeout for havend to move the command into a cgroup; long enough to outlast a restart of haven-core */
+#define ANSWER_TIMEOUT_S 10
 #define RETRY_US         50000
 
 static bool write_cgroup_file(const char *cgroup, const char *file, const char *text)

@@ -25,7 +25,8 @@ static void set_environment(const char *group, const struct haven_role *role)
         else
                 setenv("HAVEN_GROUP", group, 1);
         snprintf(text, sizeof(text), "%u.%u", (unsigned)(role->token >> 32), (unsigned)role->token);
-        /* "TERM.N", the format that havend uses for the processes of a group */
+        /* HAVEN_EPOCH identifies this period of ownership of the group or lock. It has the form "TERM.N", as
+         * for the processes that havend starts. */
         setenv("HAVEN_EPOCH", text, 1);
         snprintf(text, sizeof(text), "%llu", (unsigned long long)role->token);
         setenv("HAVEN_TOKEN", text, 1);
@@ -39,9 +40,9 @@ static bool is_still_owner(const struct run_context *r)
         return now.state != HAVEN_AWAY && now.token == r->role.token;
 }
 
-/* Enters the cgroup, and returns true if the command may start. Runs in the child process. The order matters:
- * havend can kill this process only once it is in the cgroup, so only after that is it safe to check that
- * this node still has the group or lock. */
+/* Runs in the child process. Enters the command's cgroup, and then returns true if this node still holds the
+ * group or lock. The order matters, because havend can kill the process only once it is in the cgroup. If the
+ * check came first, the command could survive a loss of the group or lock between the two steps. */
 static bool enter_cgroup_and_recheck(const struct run_context *r, const char *directory)
 {
         const char *program = r->child.argv[0];
@@ -82,8 +83,8 @@ static bool switch_user(const struct passwd *user)
         return false;
 }
 
-/* Arranges for this process to be killed when the client dies. The kernel clears this setting when the user
- * ID changes, so the function must be called again afterwards. */
+/* Arranges for this process to be killed when its parent, the supervising `haven` process, dies. The kernel
+ * clears this setting when the user ID changes, so the function must be called again afterwards. */
 static void set_parent_death_signal(pid_t parent)
 {
         prctl(PR_SET_PDEATHSIG, SIGKILL);
@@ -110,7 +111,7 @@ exec_command(const struct run_context *r, const char *directory, pid_t parent)
         _exit(error == ENOENT ? EXIT_NOT_FOUND : EXIT_CANNOT_EXECUTE);
 }
 
-/* Returns true if the client has a terminal. The controlling terminal is checked as well as standard input,
+/* Returns true if this process has a terminal. The controlling terminal is checked as well as standard input,
  * because programs such as ssh and sudo prompt there even if standard input is a pipe. */
 static bool has_terminal(void)
 {
@@ -145,7 +146,9 @@ void run_child_signal(const struct run_child *c, int number)
 {
         if (c->pid <= 0)
                 return;
-        if (number == SIGTERM) /* Signal the descendants first, while their parents are still alive. */
+        /* Signal the descendants before the main process. They are found by walking the process tree, which
+         * changes once their parents exit. */
+        if (number == SIGTERM)
                 run_signal_descendants(c, number);
         kill(c->shares_terminal ? c->pid : -c->pid, number);
 }
@@ -158,8 +161,8 @@ void run_child_kill(struct run_child *c)
         run_signal_descendants(c, SIGKILL);
 }
 
-/* Checks for the exit without reaping the process. It stays a zombie until run_child_finish(), so that its
- * process group ID cannot be reused while signals may still be sent to it. */
+/* Tests whether the command's main process has exited, without reaping it. The process stays a zombie until
+ * run_child_finish(), so that its process group ID cannot be reused while signals may still be sent to it. */
 bool run_child_has_exited(const struct run_child *c)
 {
         siginfo_t info = {0};

@@ -37,8 +37,8 @@ static bool is_inherited_child(const struct run_child *c, pid_t pid)
         return false;
 }
 
-/* Appends the children of all threads of `parent` to `list`. Skips the children that the client already had
- * before it started the command. */
+/* Appends the children of all threads of `parent` to `list`. Skips the children that this `haven` process
+ * already had before it started the command. */
 static void list_children(const struct run_child *c, pid_t parent, struct pid_list *list)
 {
         char path[320];
@@ -59,9 +59,9 @@ static void list_children(const struct run_child *c, pid_t parent, struct pid_li
                 closedir(threads);
 }
 
-/* Makes the client a subreaper, and records the children that it already has, because those do not belong to
- * the command. A shell may have started them before it executed this program, as in `haven lock ... >
- * >(logger)`. */
+/* Makes this process a subreaper (PR_SET_CHILD_SUBREAPER), and records the children that it already has,
+ * because those do not belong to the command. A shell may have started them before it executed this program,
+ * as in `haven lock ... > >(logger)`. */
 void run_become_subreaper(struct run_child *c)
 {
         struct pid_list children = {0};
@@ -108,7 +108,8 @@ bool run_reap_orphans(const struct run_child *c)
 
 void run_kill_orphans(const struct run_child *c)
 {
-        for (bool killed = true; killed;) { /* Each round kills one generation of processes. */
+        /* Repeat, because the children of each killed process become children of this one. */
+        for (bool killed = true; killed;) {
                 struct pid_list orphans = {0};
                 killed = false;
                 list_children(c, getpid(), &orphans);

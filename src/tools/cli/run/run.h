@@ -12,17 +12,20 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
-/* The command, and all processes that it starts. */
+/* The user's command that `haven run` or `haven lock` supervises, including all processes that it starts. */
 struct run_child {
         char **argv;
         const struct passwd *user; /* the user to run as; NULL for the caller */
-        sigset_t mask; /* the signal mask for the command, from before the client blocked any signals */
-        pid_t pid;     /* also the process group ID, unless `shares_terminal` is set */
-        bool shares_terminal; /* the command shares the client's terminal, and therefore its process group */
+        /* the signal mask for the command, from before the supervising `haven` process blocked any signals */
+        sigset_t mask;
+        pid_t pid; /* also the process group ID, unless `shares_terminal` is set */
+        /* true if the command shares the terminal of the supervising `haven` process, and therefore stays in
+         * that process's group */
+        bool shares_terminal;
         bool killed;
-        char cgroup[1024]; /* the cgroup that this client has created; "" if none */
-        /* children that the client already had before it started the command; they are not part of the
-         * command */
+        char cgroup[1024]; /* path of the cgroup that this process has created for the command; "" if none */
+        /* children that the supervising `haven` process already had before it started the command; they are
+         * not part of the command */
         pid_t inherited[64];
         size_t inherited_count;
 };
@@ -34,10 +37,12 @@ struct run_context {
         int signal_fd;
         span grace;
         struct run_child child;
-        instant kill_at;     /* when to send SIGKILL; INSTANT_NEVER until the group or lock is being lost */
+        /* when to send SIGKILL to the command; INSTANT_NEVER until this node begins to lose the group or
+         * lock */
+        instant kill_at;
         bool ownership_lost; /* the command is being terminated because the group or lock is being lost */
-        /* end of the grace period that began with SIGTERM; until then, the command's children may keep
-         * running after it has exited */
+        /* The end of the grace period after SIGTERM. Until then, processes that the command has started may
+         * keep running even if its main process has exited. */
         instant grace_end;
         int conflict_status;
 };
@@ -48,19 +53,20 @@ struct run_context {
  * returns false. */
 bool run_context_open(struct run_context *r, const char *directory);
 void run_context_close(struct run_context *r);
-/* Parses the options that both commands have. Returns CLI_OK, or prints an error and returns the exit
- * status. */
+/* Parses the options that `haven run` and `haven lock` have in common. Returns CLI_OK, or prints an error and
+ * returns the exit status. */
 enum cli_status run_parse_options(struct run_context *r, const struct command *command,
                                   const struct arguments *a);
-/* Updates `r->role`, and consumes pending libhaven events so that the handle's descriptor is no longer
- * readable. Returns the result of haven_role() or, for a lock, of haven_lock(). */
+/* Updates `r->role`, which says whether this node holds the group or lock. Also consumes pending libhaven
+ * events so that the handle's descriptor is no longer readable. Returns the result of haven_role() or, for a
+ * lock, of haven_lock(). */
 int run_refresh_role(struct run_context *r);
 /* Waits for a signal, a libhaven event or the time `due`. */
 void run_wait_for_event(const struct run_context *r, instant due);
 /* Returns true if a signal has ended the wait for the group or lock, and prints a message in that case. */
 bool run_was_interrupted(const struct run_context *r);
-/* Records for --json that another node or program has the group or lock. Returns the exit status for that
- * case. */
+/* Records in the --json result that the command was not run, because the group runs on another node or
+ * another program holds the lock. Returns the exit status for that case (see --conflict-exit-code). */
 int run_report_conflict(const struct run_context *r);
 /* Runs the command, and terminates it if this node loses the group or lock. Returns the exit status for
  * `haven`. */
@@ -83,21 +89,22 @@ int run_child_finish(struct run_child *c);
 
 /* --- process_tree.c --- */
 
-/* Makes the client a subreaper, so that it becomes the parent of any process of the command whose own parent
- * exits (an orphan). Call before the fork. */
+/* Makes this process a subreaper, so that it becomes the parent of any process of the command whose own
+ * parent exits (an orphan). Call before the fork. */
 void run_become_subreaper(struct run_child *c);
 /* Signals the descendants of the command that a signal to its process group does not reach. */
 void run_signal_descendants(const struct run_child *c, int number);
-/* Reaps the orphans that have exited. Returns true if any orphan is still running. */
+/* Reaps those of the command's orphaned descendants that have exited. Returns true if any is still
+ * running. */
 bool run_reap_orphans(const struct run_child *c);
-/* Kills and reaps all orphans. Call after the command has been reaped. */
+/* Kills and reaps all orphaned descendants of the command. Call after the command has been reaped. */
 void run_kill_orphans(const struct run_child *c);
 
 /* --- cgroup.c --- */
 
 enum run_cgroup_result { RUN_CGROUP_ENTERED, RUN_CGROUP_FAILED, RUN_CGROUP_NO_RESPONSE };
 
-/* Creates a cgroup for the command if this user may. Call before the fork. */
+/* Creates a cgroup for the command if the current user has permission to do so. Call before the fork. */
 void run_cgroup_create(struct run_child *c, const char *directory, const char *name);
 /* Moves the calling process into a cgroup that havend can kill. Call in the child process. Returns
  * RUN_CGROUP_ENTERED on success, RUN_CGROUP_NO_RESPONSE if havend does not respond, or RUN_CGROUP_FAILED with

@@ -93,9 +93,9 @@ static instant next_wakeup_time(const struct run_context *r)
         return instant_before(instant_now(), r->grace_end) ? instant_min(due, r->grace_end) : due;
 }
 
-/* Returns true if the command has exited and there is no need to wait for its orphans. After a SIGTERM,
- * orphans may run until the grace period ends. For example, a shell script exits at once on SIGTERM, but a
- * worker that it has started may need time to finish. */
+/* Returns true if the command has exited and there is no need to wait for the processes that it left behind
+ * (orphans). After a SIGTERM, orphans may run until the grace period ends. For example, a shell script exits
+ * at once on SIGTERM, but a worker that it has started may need time to finish. */
 static bool is_command_finished(const struct run_context *r)
 {
         bool exited = run_child_has_exited(&r->child), has_orphans = run_reap_orphans(&r->child);
@@ -135,9 +135,9 @@ static bool is_signal_ignored(int number)
         return sigaction(number, NULL, &action) == 0 && action.sa_handler == SIG_IGN;
 }
 
-/* Blocks the signals that the client handles, and returns a signalfd for them. A signal that was ignored at
- * startup, for example under nohup, stays ignored. SIGCHLD and SIGTERM are always handled, because the client
- * needs them to collect the exit status and to stop the command. */
+/* Blocks the signals that this process handles, and returns a signalfd for them. A signal that was ignored at
+ * startup, for example under nohup, stays ignored. SIGCHLD and SIGTERM are always handled, because this
+ * process needs them to collect the exit status and to stop the command. */
 static int open_signal_fd(sigset_t *ret_before)
 {
         static const int taken[] = {SIGCHLD, SIGTERM, SIGINT, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2};

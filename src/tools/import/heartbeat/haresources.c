@@ -197,7 +197,8 @@ static const char *resolve_disk_path(struct import *im, const char *text)
 }
 
 /* Returns whether the Filesystem resource mounts a writable disk. Network file systems, bind mounts, loop
- * mounts, read-only mounts and DRBD devices are left to the OCF agent. */
+ * mounts, read-only mounts and DRBD devices do not count; they are imported as `ocf` resources instead of
+ * `filesystem` resources. */
 static bool is_writable_disk(const char *device, char *const *part, int parts)
 {
         static const char *const others[] = {"ro", "loop", "bind", "rbind"};
@@ -259,7 +260,8 @@ static void convert_resource(struct haresources_line *l, const char *word)
                 convert_address(l, word);
                 return;
         }
-        if (strncmp(word, "IPv6addr::", 10) == 0) { /* The argument itself contains colons. */
+        /* Do not split the argument at "::" as below, because an IPv6 address can contain "::". */
+        if (strncmp(word, "IPv6addr::", 10) == 0) {
                 convert_address(l, word + 10);
                 return;
         }
@@ -270,7 +272,9 @@ static void convert_resource(struct haresources_line *l, const char *word)
         if (parts > 1 && !*part[parts - 1])
                 parts--;
         if (strcmp(copy, "ldirectord") == 0) {
-                return; /* convert_haresources_line() has already put the director before the addresses. */
+                /* convert_haresources_line() has already imported ldirectord, so that the load balancer
+                 * precedes the group's addresses. */
+                return;
         }
         if (strcmp(copy, "IPaddr") == 0 || strcmp(copy, "IPaddr2") == 0) {
                 convert_address(l, parts > 1 ? word + strlen(copy) + 2 : "");
@@ -347,8 +351,9 @@ static void convert_haresources_line(struct heartbeat_importer *h, struct direct
                         convert_ldirectord(&l, strlen(d->word[w]) > 12 ? d->word[w] + 12 : "ldirectord.cf");
         for (size_t w = 1; w < d->count; w++)
                 convert_resource(&l, d->word[w]);
-        /* A group with a `filesystem` already defaults to exclusive = data, and does not allow
-         * `accept-split`. */
+        /* A group with a `filesystem` resource needs neither of the settings that the next branch adds. It
+         * has `exclusive = data` by default, and it may not have `accept-split`, which tolerates split
+         * brain. */
         if (l.has_shared_disk)
                 import_add_remark(
                         h->im, REMARK_NEEDS_EDIT, d->location, l.group,
@@ -371,7 +376,8 @@ static void convert_haresources_line(struct heartbeat_importer *h, struct direct
         }
 }
 
-/* As in Heartbeat, comments are removed from each line before lines that end in a backslash are joined. */
+/* Converts each line of haresources to a group. As in Heartbeat, comments are removed from each line before
+ * lines that end in a backslash are joined. */
 void hb_convert_haresources(struct heartbeat_importer *h, const char *path)
 {
         struct directive *root = directive_new(h->im, NULL, (struct input_location){path, 0}, 0, NULL);

@@ -176,8 +176,9 @@ static void collect_nodes(struct heartbeat_importer *h)
 }
 
 /* Imports the ping targets, with which a node tests its network connectivity. If the number of nodes is even,
- * the targets become a ping arbiter. If the file starts ipfail, Heartbeat's helper that moves resources off a
- * node without connectivity, they also become health checks of the nodes. */
+ * the targets become the quorum tiebreaker (`arbiter ping`). If the file starts ipfail, Heartbeat's helper
+ * that moves resources off a node without connectivity, the targets also become health checks of the
+ * nodes. */
 static void convert_ping_targets(struct heartbeat_importer *h)
 {
         static const char *const words[] = {"ping", "ping6", "ping_group"};

@@ -18,8 +18,8 @@ struct heartbeat_importer {
 
 /* Returns true if the line is blank or contains only a comment. A comment is added to `waiting`, which
  * collects the comments for the next directive. A blank line, or a comment line without text, discards the
- * collected comments. This drops the long explanations in Heartbeat's sample files, which have such a line
- * between the explanation of a keyword and the setting itself. */
+ * collected comments. In Heartbeat's sample files, such a line follows each long explanation of a keyword, so
+ * those explanations are not copied. */
 bool hb_parse_comment(struct arena_string *waiting, const char *line);
 /* Splits a line into words, ignoring anything after '#', and appends it to `in`. Returns NULL if the line has
  * no words. */

@@ -10,9 +10,12 @@
 struct hb_link {
         const char *device;
         struct input_location location;
-        const char *peer[NODES_MAX]; /* ucast peers on this interface, excluding this machine */
+        /* the addresses in ha.cf's `ucast` (unicast) lines for this interface, excluding this machine's
+         * own */
+        const char *peer[NODES_MAX];
         int peer_count;
-        const char *address[NODES_MAX]; /* indexed by node; NULL if unknown */
+        /* each node's IP address on this link, indexed by node; NULL if unknown */
+        const char *address[NODES_MAX];
 };
 
 struct hb_link_list {

@@ -11,7 +11,9 @@
 #define CHECKER_KEYWORDS     "TCP_CHECK,HTTP_GET,SSL_GET,SMTP_CHECK,DNS_CHECK,UDP_CHECK"
 
 static const struct {
-        const char *blocks; /* NULL means the top level */
+        /* comma-separated names of the blocks in which `keywords` require a parameter; NULL for the top level
+         * of the file */
+        const char *blocks;
         const char *keywords;
 } keywords_with_parameter[] = {
         {NULL, "vrrp_script,vrrp_track_process,virtual_server,virtual_server_group"},
@@ -66,8 +68,8 @@ bool ka_report_missing_parameter(struct import *im, const struct directive *d)
         return true;
 }
 
-/* Like directive_lookup(), but does not mark the line as used, so that it still appears in the final
- * report. */
+/* Like directive_lookup(), but does not mark the line as used, so that it is still reported as "not imported"
+ * unless other code uses it. */
 static const struct directive *peek_directive(const struct directive *in, const char *keyword)
 {
         const struct directive *d = in ? in->first : NULL;
@@ -103,7 +105,8 @@ static const char *multicast_key(struct import *im, const struct directive *inst
                 address && strchr(directive_word(address, 0), ':'));
 }
 
-/* Returns a description of the instance's fatal error, or NULL if it has none. */
+/* Returns a description of an error in the VRRP instance that would keep keepalived from starting, or NULL if
+ * there is none. */
 static const char *find_fatal_error(struct keepalived_importer *k, const struct ka_instance *i, int node,
                                     struct arena_map *keys)
 {

@@ -7,8 +7,9 @@
 
 #define GARP_REPEAT_MAX 20
 
-/* haven uses one configuration on all nodes. If the nodes' files differ, the shortest interval and the
- * highest repeat count are used. */
+/* Converts keepalived's periodic gratuitous ARP settings (garp_master_refresh). haven uses one configuration
+ * on all nodes, so if the nodes' files differ, the shortest interval and the highest repeat count are
+ * used. */
 void ka_convert_garp_refresh(struct keepalived_importer *k, const struct ka_instance *i,
                              struct import_item *address)
 {

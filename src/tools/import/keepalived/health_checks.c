@@ -37,7 +37,9 @@ static void convert_check_timing(struct lvs_context *l, struct import_item *chec
         retries = ka_parse_int(get ? get : retry, retries);
         again = ka_parse_time_us(ka_find_inherited_setting(l, real, checker, "delay_before_retry"), again);
         interval = interval < 50000 ? 50000 : interval;
-        timeout = timeout ? timeout : interval; /* In a pool, the timeout may exceed the interval. */
+        /* The timeout need not be capped, because haven allows a real server's check to have a timeout longer
+         * than its interval. */
+        timeout = timeout ? timeout : interval;
         import_set_value(im, check, "interval", "%s", ka_format_time_us(im, interval));
         import_set_value(im, check, "timeout", "%s",
                          ka_format_time_us(im, timeout < 10000 ? 10000 : timeout));

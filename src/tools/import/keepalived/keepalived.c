@@ -1,5 +1,5 @@
 /* The main file of the keepalived importer. It reads each node's file, imports the timing, nodes and mail
- * settings, and calls the other keepalived_ files for the rest. */
+ * settings, and calls the other files in this directory for the rest. */
 #include "tools/import/keepalived/keepalived.h"
 
 #include "base/text.h"
@@ -48,7 +48,8 @@ struct directive *ka_find_setting(const struct keepalived_importer *k, int node,
         return d ? d : global;
 }
 
-/* The import searches all instances for each group, so the number of instances is limited. */
+/* Maximum number of vrrp_instance blocks per node. The limit bounds the running time, which is quadratic
+ * because the importer scans all instances for each group. */
 #define INSTANCES_MAX 2048
 
 static void refuse_excess_instances(struct import *im, struct directive *conf)
@@ -140,7 +141,7 @@ static void add_node_sections(struct keepalived_importer *k)
                         "keepalived.conf of every node, as in web1=FILE web2=FILE");
 }
 
-/* Returns the failure timeout of the instance in microseconds: how long the node with the second-highest
+/* Returns the failure timeout of the VRRP instance in microseconds: how long the node with the second-highest
  * priority waits without advertisements before it takes over (Master_Down_Interval in RFC 5798, 6.1).
  * `advert` is the advertisement interval. */
 static int64_t master_down_interval(struct keepalived_importer *k, const struct ka_instance *i,
@@ -158,7 +159,8 @@ static int64_t master_down_interval(struct keepalived_importer *k, const struct 
         return (adverts < 3 ? 3 : adverts) * advert + skew;
 }
 
-/* Reports the instances whose advertisement interval in keepalived differs from haven's `heartbeat`. */
+/* Warns about each VRRP instance whose advertisement interval (advert_int) differs from `heartbeat`, the one
+ * interval in microseconds that haven will use for all groups. */
 static void report_advert_intervals(struct keepalived_importer *k, int64_t heartbeat)
 {
         for (const struct ka_instance *i = k->instance; i; i = i->next)
@@ -235,7 +237,8 @@ static bool has_smtp_alert(const struct directive *in, bool servers_do)
         return false;
 }
 
-/* Returns the recipients of a node's mail, or NULL if keepalived sends none. */
+/* Returns the notification_email block of a node's file, or NULL if keepalived would send no mail with that
+ * file. */
 static struct directive *find_mail_recipients(struct keepalived_importer *k, const struct ka_node *n)
 {
         struct directive *to = directive_lookup(n->global, "notification_email");
@@ -322,7 +325,8 @@ static const struct skip_reason skip_reasons[] = {
         {"strict_mode", NULL},
         {"vrrp_garp_interval", NULL},
         {"vrrp_gna_interval", NULL},
-        /* This keyword is left unimported only if there is no virtual IP to announce. */
+        /* The garp_master_refresh keywords are normally imported. These entries apply only if there is no
+         * virtual IP to announce. */
         {"vrrp_garp_master_refresh", NULL},
         {"vrrp_garp_master_refresh_repeat", NULL},
         {"garp_master_refresh", NULL},

@@ -57,7 +57,8 @@ static void merge_blocks(struct directive *to, struct directive *from)
         mark_ignored(from);
 }
 
-/* Returns the canonical keyword, so that aliases of the same setting have the same key. */
+/* Returns the keyword of `d`, with an alias such as lb_algo replaced by its canonical name, so that duplicate
+ * settings can be detected. */
 static const char *canonical_keyword(const struct directive *d)
 {
         static const char *const aliases[][2] = {{"lb_algo", "lvs_sched"},
@@ -125,8 +126,8 @@ static bool is_possible_account_name(const char *word)
 }
 
 /* Checks the user and group that follow the command of a notify script, because keepalived ignores the script
- * if they do not exist. Drops the script if the words cannot be account names at all. Only adds a remark if
- * the account is merely missing on this machine. */
+ * if they do not exist. Drops the script if the words cannot be account names at all. If the account is
+ * merely missing on this machine, keeps the script and warns in the import report. */
 static void drop_script_without_account(struct import *im, struct directive *d)
 {
         if (!is_possible_account_name(d->word[2]) ||

@@ -9,7 +9,8 @@
 /* Shell commands to run when a node becomes master, and when it stops being master. */
 struct transition_commands {
         struct arena_string start, stop;
-        struct input_location location; /* at.file is NULL if there are no commands */
+        /* the input line that the commands came from; `location.file` is NULL if there are no commands */
+        struct input_location location;
 };
 
 static struct transition_commands empty_transition_commands(struct keepalived_importer *k)
@@ -51,12 +52,15 @@ void ka_convert_notify_hook(struct keepalived_importer *k, int node, const struc
                          command);
 }
 
-/* A group's notify scripts on one node, combined into one shell script. haven passes its notification
- * arguments as $1 to $4. */
+/* A group's notify scripts on one node, combined into one shell script. haven passes it the same arguments as
+ * keepalived does: type, name, state and priority. */
 struct notify_script {
         struct arena_string text;
-        struct input_location location; /* at.file is NULL if there are no scripts */
-        const char *single_command;     /* the only script, if it needs no wrapper; otherwise NULL */
+        /* the input line of a notify script; `location.file` is NULL if there are no scripts */
+        struct input_location location;
+        /* the command line if there is just one notify script and it can run without a shell wrapper;
+         * otherwise NULL */
+        const char *single_command;
 };
 
 static void append_notify_commands(struct keepalived_importer *k, int node, struct directive *in,
@@ -107,7 +111,7 @@ static struct route_spec parse_route(struct keepalived_importer *k, const struct
         for (size_t w = 0; w < d->count; w++) {
                 const char *message = strcmp(d->word[w], "gw") == 0 ? "via" : d->word[w];
                 w += strcmp(message, "track_group") == 0;
-                /* These options exist only in keepalived. */
+                /* Omit keepalived's tracking options, which ip(8) does not accept. */
                 if (text_list_contains("no_track,no-track,track_group", message))
                         continue;
                 if (text_list_contains("add,append,prepend,replace", message)) {
@@ -128,8 +132,8 @@ static struct route_spec parse_route(struct keepalived_importer *k, const struct
 
 /* Appends to `s` the ip(8) commands that add and remove the entries of the block `word`. `object` is "route"
  * or "rule". As in keepalived, a route is added in front of any existing route to the same destination, and
- * is marked with protocol 18. The node's own route to that destination is therefore neither replaced nor
- * deleted. */
+ * is marked with keepalived's routing protocol number, 18. The node's own route to that destination is
+ * therefore neither replaced nor deleted. */
 static void append_route_commands(struct keepalived_importer *k, struct directive *in, const char *word,
                                   const char *object, struct transition_commands *s)
 {
@@ -150,8 +154,8 @@ static void append_route_commands(struct keepalived_importer *k, struct directiv
         }
 }
 
-/* Adds a Heartbeat-style script resource that runs the steps. The script is a single line, and records in
- * /run whether it has been started. */
+/* Adds to the group a `script` resource that runs the shell commands `s->start` when the group starts and
+ * `s->stop` when it stops. The script answers the "status" action from a marker file in /run. */
 static void add_transition_script(struct keepalived_importer *k, const struct ka_group *g,
                                   const struct transition_commands *s, const char *what, const char *name)
 {
@@ -241,8 +245,9 @@ static bool has_resources(const struct ka_group *g)
         return false;
 }
 
-/* Imports the notify scripts as a script resource, which haven waits for. This is used if the group has no
- * other resources, as in a cloud, where the scripts move the address themselves. */
+/* Imports the notify scripts as a `script` resource, so that starting or stopping the group waits for them.
+ * This is done if the group has no other resources. That is typical in a cloud, where the scripts themselves
+ * move the IP address. */
 static void add_notify_resource(struct keepalived_importer *k, const struct ka_group *g,
                                 const struct notify_script *told)
 {
@@ -296,8 +301,8 @@ static void convert_notify_scripts(struct keepalived_importer *k, struct ka_grou
                 add_notify_resource(k, g, &first);
                 return;
         }
-        /* Keep the priority values in `preference`, because the scripts receive the priority as an
-         * argument. */
+        /* The notify scripts receive the VRRP priority as an argument, so the priorities must be written to
+         * the group's `preference` setting. */
         g->needs_preference = true;
         if (first.single_command)
                 import_set_value(k->im, g->item, "notify", "%s", first.single_command);

@@ -13,18 +13,19 @@
 #define FILES_MAX         256
 #define INCLUDE_DEPTH_MAX 16
 #define BLOCK_DEPTH_MAX   64
-#define EXPANDED_SIZE_MAX (16 * 1024 * 1024) /* total size of all lines after parameter substitution */
+/* limit in bytes on the total text that substituting $NAME parameters may produce */
+#define EXPANDED_SIZE_MAX (16 * 1024 * 1024)
 #define EXPAND_DEPTH_MAX  8
 
 struct ka_parser {
         struct import *im;
         const char *id;
-        struct arena_map parameters;     /* values of $NAME */
+        struct arena_map parameters; /* maps each parameter defined by a line "$NAME=VALUE" to its value */
         struct directive *current_block; /* the innermost open block */
         int depth, files, include_depth;
         size_t expanded;
         struct arena_string comment;
-        char *word_buffer; /* buffer for the longest word of a line */
+        char *word_buffer; /* scratch buffer for the word being parsed; large enough for the whole line */
         size_t word_buffer_size;
         const char **word; /* the words of the current line */
         size_t word_size;
@@ -151,7 +152,9 @@ static char *next_word(struct ka_parser *r, const char **at, bool *ret_quoted)
                 c++;
         *ret_quoted = false;
         const char *template = strncmp(c, "{{", 2) == 0 ? strstr(c, "}}") : NULL;
-        if (template) { /* an unexpanded template placeholder */
+        /* Treat a leftover template placeholder, such as Ansible's "{{ name }}", as one word instead of as
+         * braces. */
+        if (template) {
                 *at = template + 2;
                 *ret_quoted = true;
                 return arena_strndup(&r->im->arena, c, (size_t)(*at - c));
@@ -340,8 +343,9 @@ static void parse_line(struct ka_parser *r, char *line, struct input_location at
                 if (beside)
                         directive_collect_comment(&r->comment, beside);
                 else
-                        directive_take_comments(
-                                &r->comment); /* A blank line detaches the preceding comments. */
+                        /* Discard comments that a blank line follows, because they do not describe the next
+                         * setting. */
+                        directive_take_comments(&r->comment);
                 return;
         }
         if (strncmp(line + strspn(line, " \t"), "~SEQ", 4) == 0 ||

@@ -64,8 +64,8 @@ const char *ka_convert_command(struct keepalived_importer *k, const char *text, 
         return command.text;
 }
 
-/* Returns whether enable_script_security is set. Does not mark the line as used, so that the report mentions
- * it. */
+/* Returns whether enable_script_security is set. Does not mark the line as used, so that the import report
+ * still warns that haven has no such option. */
 static bool has_script_security(const struct keepalived_importer *k, int node)
 {
         const struct directive *d = k->node[node].global ? k->node[node].global->first : NULL;
@@ -84,7 +84,8 @@ struct ka_account ka_get_script_account(struct keepalived_importer *k, int node,
                 return (struct ka_account){d->word[word], directive_word(d, word + 1), true};
         if (global && global->count > 1)
                 return (struct ka_account){global->word[1], directive_word(global, 2), true};
-        /* With enable_script_security, keepalived never runs such a script as root. */
+        /* No user is configured. With enable_script_security, keepalived then uses keepalived_script and
+         * never falls back to root. */
         if (has_script_security(k, node))
                 return (struct ka_account){"keepalived_script", "", false};
         return (struct ka_account){getpwnam("keepalived_script") ? "keepalived_script" : "root", "", false};

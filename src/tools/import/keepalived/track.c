@@ -8,13 +8,18 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* A tracked script, process or interface, and the nodes on which it is tracked. */
+/* A script, process or interface that keepalived monitors through a track_* block, and the nodes on which it
+ * does so. */
 struct tracked_item {
         const char *name;
-        struct directive *definition[KA_NODES_MAX]; /* its definition, or the line in track_interface */
+        /* per node: the vrrp_script or vrrp_track_process block, or the entry in track_interface */
+        struct directive *definition[KA_NODES_MAX];
         bool is_tracked[KA_NODES_MAX];
-        int group_count[KA_NODES_MAX]; /* number of groups that track it on each node */
-        int penalty[KA_NODES_MAX];     /* priority lost on failure; 0 makes the node ineligible */
+        /* per node: the number of groups that track this script, process or interface */
+        int group_count[KA_NODES_MAX];
+        /* per node: how much a failure lowers the node's priority; 0 means that a failure bars the node from
+         * running groups */
+        int penalty[KA_NODES_MAX];
         void (*convert)(struct keepalived_importer *k, int node, struct directive *d);
         struct tracked_item *next;
 };
@@ -22,7 +27,8 @@ struct tracked_item {
 struct track_context {
         struct keepalived_importer *importer;
         struct arena_map by_name;
-        struct arena_map definitions[KA_NODES_MAX]; /* definitions, with keys such as "vrrp_script NAME" */
+        /* per node: the vrrp_script and vrrp_track_process blocks, with keys such as "vrrp_script NAME" */
+        struct arena_map definitions[KA_NODES_MAX];
         struct tracked_item *first, **tail;
 };
 
@@ -138,7 +144,8 @@ static void convert_track_process(struct keepalived_importer *k, int node, struc
         int quorum = ka_parse_int(directive_lookup(d, "quorum"), 1);
         if (quorum > 1)
                 import_set_value(k->im, check, "least", "%d", quorum);
-        import_set_value(k->im, check, "interval", "1s"); /* keepalived reacts immediately. */
+        /* Poll often, because keepalived notices the exit of a process immediately. */
+        import_set_value(k->im, check, "interval", "1s");
         import_set_value(k->im, check, "fall", "1");
         import_set_value(k->im, check, "rise", "1");
 }
@@ -172,7 +179,8 @@ static struct tracked_item *find_or_add_tracked_item(struct track_context *t, co
         return found;
 }
 
-/* Returns the number after "weight" in the track entry, or else the weight in the definition. */
+/* Returns the weight (the change of VRRP priority) of an entry `line` in a track_* block. If the entry has
+ * none, returns the weight in `of`, the block that defines the script or process, or else 0. */
 static int get_track_weight(const struct directive *line, struct directive *of)
 {
         for (size_t w = 1; w + 1 < line->count; w++)
@@ -181,9 +189,10 @@ static int get_track_weight(const struct directive *line, struct directive *of)
         return ka_parse_int(directive_lookup(of, "weight"), 0);
 }
 
-/* Records a tracked item's weight as the `penalty` of its check. keepalived subtracts a negative weight on
- * failure, and adds a positive weight on success. In both cases, a failure lowers the priority by the
- * absolute value. A positive weight is therefore also added to the node's base preference (`bonus`). */
+/* Converts the keepalived weight of a tracked script, process or interface to haven's `penalty`, the priority
+ * that a node loses while the check fails. keepalived subtracts a negative weight on failure, and adds a
+ * positive weight on success. In both cases, a failure lowers the priority by the absolute value. A positive
+ * weight is therefore also added to the node's base preference (`bonus`). */
 static void record_track_weight(struct tracked_item *what, struct ka_group *g, int node, int weight,
                                 struct input_location at)
 {
@@ -221,12 +230,14 @@ static const struct {
         {"track_interface", NULL, convert_track_interface},
 };
 
-#define TRACK_INTERFACE 2 /* index in `track_types` */
+#define TRACK_INTERFACE 2 /* index of the "track_interface" entry in `track_types` */
 
-/* An entry in a track block. */
+/* One line of a track_script, track_process or track_interface block. */
 struct track_entry {
         size_t type;
-        struct directive *line, *definition; /* the entry, and its definition */
+        /* the line itself, and the block that defines the script or process; both are the same for an
+         * interface */
+        struct directive *line, *definition;
         int weight;
 };
 
@@ -264,8 +275,9 @@ static bool has_reverse_weight(const struct track_entry *e)
         return d && d->count > 1 && strcmp(d->word[d->count - 1], "reverse") == 0;
 }
 
-/* Applies keepalived's rules for weights. `i` is NULL for an entry of a sync group. Returns false if the
- * entry is not imported. */
+/* Handles the cases in which keepalived ignores the weight of a track_* entry, or the whole entry, and
+ * rejects the unsupported option `reverse`. `i` is the VRRP instance, or NULL for an entry of a sync group.
+ * Returns false if the entry is not imported. */
 static bool apply_weight_rules(struct keepalived_importer *k, const struct ka_instance *i, int node,
                                struct track_entry *e)
 {
@@ -300,7 +312,8 @@ static bool apply_weight_rules(struct keepalived_importer *k, const struct ka_in
         return true;
 }
 
-/* Collects what one instance, or the sync group if `i` is NULL, tracks on one node. */
+/* Collects the track_script, track_process and track_interface entries of the VRRP instance `i` in one node's
+ * file. If `i` is NULL, collects those of the sync group `g`. */
 static void collect_track_entries(struct track_context *t, struct ka_group *g, const struct ka_instance *i,
                                   int node)
 {
@@ -315,7 +328,9 @@ static void collect_track_entries(struct track_context *t, struct ka_group *g, c
                                                 define ? find_definition(t, node, define, name) : line, 0};
                         line->used = true;
                         if (!define && own && strcmp(directive_word(own, 1), name) == 0)
-                                continue; /* keepalived ignores this entry; see track_instance_interface(). */
+                                /* keepalived ignores an entry for the instance's own interface, which it
+                                 * always tracks; see track_instance_interface(). */
+                                continue;
                         if (!e.definition) {
                                 import_add_remark(
                                         t->importer->im, REMARK_NOT_IMPORTED, line->location, NULL,
@@ -359,9 +374,10 @@ static void track_instance_interface(struct track_context *t, const struct ka_in
         add_track_entry(t, i->group, node, &(struct track_entry){TRACK_INTERFACE, line, line, 0});
 }
 
-/* Adds the tracked item as a check in the node sections, rather than in a group. As in keepalived, such a
- * check runs on every node all the time, so the group can return to a node when the check recovers there. The
- * drawback is that a node's check affects all groups on that node. */
+/* Adds a script, process or interface that keepalived tracks as a health check in the node sections, rather
+ * than in a group. As in keepalived, such a check runs on every node all the time, so the group can return to
+ * a node when the check recovers there. The drawback is that a node's check affects all groups on that
+ * node. */
 static void add_node_checks(struct keepalived_importer *k, struct tracked_item *what)
 {
         for (int n = 0; n < k->node_count; n++) {
@@ -387,7 +403,8 @@ static void add_node_checks(struct keepalived_importer *k, struct tracked_item *
         }
 }
 
-/* Reports the definitions that no instance tracks. */
+/* Reports the vrrp_script or vrrp_track_process blocks that are not imported because no VRRP instance tracks
+ * them. */
 static void report_unused_definitions(struct track_context *t, int node, const char *track, const char *word)
 {
         struct keepalived_importer *k = t->importer;

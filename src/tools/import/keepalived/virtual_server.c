@@ -1,5 +1,5 @@
-/* Imports keepalived's virtual_server blocks as directors, with their virtual services and real servers.
- * Called from keepalived.c. health_checks.c imports the checks. */
+/* Imports keepalived's virtual_server blocks as load balancer (`director`) sections, with their virtual
+ * services and real servers. Called from keepalived.c. health_checks.c imports the checks. */
 #include "tools/import/keepalived/virtual_server_internal.h"
 
 #include "base/text.h"
@@ -195,7 +195,8 @@ static void convert_quorum_and_fallback(struct lvs_context *l, struct import_ite
         int need = ka_parse_int(quorum, 1),
             slack = ka_parse_int(directive_lookup(l->server, "hysteresis"), 0);
 
-        slack = slack < need ? slack : need - 1; /* keepalived applies the same limit. */
+        /* Like keepalived, keep the hysteresis (`slack`) below the quorum of real servers (`need`). */
+        slack = slack < need ? slack : need - 1;
         if (need + slack > 1)
                 import_set_value(im, v, "quorum", "%d", need + slack);
         if (slack > 0 && need > slack)
@@ -267,8 +268,8 @@ static void convert_sync_daemon(struct keepalived_importer *k, struct import_ite
                         import_set_value(k->im, director, "sync-id", "%s", d->word[w + 1]);
 }
 
-/* Returns the director of the group that has the address, or of the first group if none has it. Creates the
- * director if necessary. */
+/* Returns the load balancer (`director`) section of the group that has `address` as a virtual IP, or that of
+ * the first group if no group has it. Creates the section if necessary. */
 static struct import_item *find_or_add_director(struct keepalived_importer *k, struct directive *server,
                                                 const char *address)
 {
@@ -339,7 +340,8 @@ static void convert_virtual_server(struct lvs_context *l)
         struct directive *entries = NULL;
         bool all = directive_is_enabled(l->server, "inhibit_on_failure"), inhibit = false, removes = false;
 
-        /* Mark delay_loop as used, so that it is not reported as unimported if there are no checks. */
+        /* Looking up delay_loop marks it as used. Otherwise, a virtual server without health checks would
+         * have it reported as "not imported". */
         directive_lookup(l->server, "delay_loop");
         l->method = method ? method : kind;
         l->forward = l->method ? forward_method_name(directive_word(l->method, 1)) : "masq";

@@ -15,8 +15,9 @@ static struct ka_instance *find_instance(struct keepalived_importer *k, struct a
         return i ? i : number[0] ? arena_map_get(by_number, number) : NULL;
 }
 
-/* Returns a key made of the virtual_router_id and the address family. Two instances in one file can have the
- * same ID if one is IPv4 and the other IPv6, or if they use different interfaces. */
+/* Returns a key for matching a VRRP instance across the nodes' files. The key consists of the
+ * virtual_router_id and the address family. Two instances in one file can have the same ID if one is IPv4 and
+ * the other IPv6, or if they use different interfaces. */
 static const char *router_id_key(struct keepalived_importer *k, struct directive *d)
 {
         const struct directive *number = directive_lookup(d, "virtual_router_id"),
@@ -286,8 +287,8 @@ void ka_collect_vrrp_instances(struct keepalived_importer *k)
         }
 }
 
-/* Records in `k->group_by_vip` the group that each virtual IP of the instance belongs to. Directors are added
- * before the addresses, and use this table to find their group. */
+/* Records in `k->group_by_vip` the group that each virtual IP of the instance belongs to. Virtual servers are
+ * converted before the `address` sections exist, so they need this map to find their group. */
 static void index_vips_by_group(struct keepalived_importer *k, const struct ka_instance *i, const char *word)
 {
         char text[IP_TEXT_SIZE];
@@ -342,8 +343,9 @@ static bool tree_contains_word(const struct directive *root, const char *word)
         return false;
 }
 
-/* Records in the node's section that its name for the interface `device` is `own`. Returns false if that is
- * impossible, because `device` already means another interface on that node. */
+/* Records in the node's `interfaces` setting that the interface called `device` in the shared configuration
+ * is called `own` on this node. Returns false if the name `device` already refers to another interface on the
+ * node. */
 static bool add_interface_mapping(struct keepalived_importer *k, const struct ka_node *node,
                                   const char *device, const char *own)
 {
@@ -359,7 +361,9 @@ static bool add_interface_mapping(struct keepalived_importer *k, const struct ka
         return true;
 }
 
-/* Returns the interface of an instance, or NULL if no one name can stand for it on all nodes. */
+/* Returns the interface name to use for a VRRP instance in the shared configuration. A node that has a
+ * different name for the interface gets a name mapping. Returns NULL if no interface is specified, or if such
+ * a mapping is impossible. */
 static const char *get_instance_interface(struct keepalived_importer *k, const struct ka_instance *i)
 {
         const char *device = NULL;
@@ -398,9 +402,10 @@ static void convert_broadcast(struct keepalived_importer *k, struct import_item 
                 import_set_value(k->im, address, "broadcast", "%s", given);
 }
 
-/* The options that follow an address. */
+/* The options that follow the IP address in a line of a virtual_ipaddress block. */
 struct ka_address_options {
-        const char *device; /* NULL means the instance's interface */
+        /* the interface given with "dev"; NULL means the interface of the vrrp_instance */
+        const char *device;
         const char *label, *broadcast;
 };
 
@@ -436,8 +441,9 @@ static struct ka_address_options parse_address_options(struct keepalived_importe
         return words;
 }
 
-/* Returns whether the address has already been imported, and records it otherwise. Every node's file repeats
- * the addresses. Within one file, an address can be on several interfaces, as fe80::1 often is. */
+/* Returns true if this virtual IP has already been imported; otherwise records it and returns false. An
+ * address from an earlier node's file is always a duplicate. Within one file, it is a duplicate only on the
+ * same interface, because an address such as fe80::1 is often on several. */
 static bool test_and_mark_imported(struct keepalived_importer *k, struct arena_map *drafted,
                                    const char *address, int node, const char *device)
 {
@@ -459,8 +465,9 @@ static bool is_ipv6_instance(struct directive *instance)
         return block && block->first && strchr(directive_word(block->first, 0), ':');
 }
 
-/* Sets `mac` if the address is on keepalived's macvlan interface, and returns whether it has done so. The MAC
- * address is that of RFC 5798, section 7.3, unless `use_vmac` gives all of it or its first five bytes. */
+/* If keepalived gives this virtual IP a virtual MAC address (use_vmac), sets `mac` in the `address` section
+ * and returns true. The MAC address is that of RFC 5798, section 7.3, unless `use_vmac` gives all of it or
+ * its first five bytes. */
 static bool convert_virtual_mac(struct keepalived_importer *k, const struct ka_instance *i, int node,
                                 const char *device, struct import_item *address)
 {
@@ -603,8 +610,9 @@ static void audit_block_addresses(struct keepalived_importer *k, const struct di
         }
 }
 
-/* This is a safety net that does not depend on how the instances were translated. It searches the input files
- * for virtual IPs and verifies that each one is in the draft. */
+/* Searches the keepalived files for virtual IPs, and reports each one that is missing from the generated
+ * configuration. This check is independent of the conversion code, so that it catches addresses that the
+ * conversion has dropped. */
 void ka_audit_addresses(struct keepalived_importer *k)
 {
         struct arena_map drafted = {.arena = &k->im->arena};

@@ -7,7 +7,8 @@
 #include <ctype.h>
 #include <string.h>
 
-/* The settings of a period that apply to all of its alerts. */
+/* The settings of a `period` block in mon.cf, which apply to all alerts in it: the time window, alertafter
+ * and alertevery. */
 struct period_settings {
         const char *period, *after, *every;
 };
@@ -36,8 +37,9 @@ static bool has_only_mail_addresses(const struct directive *d, size_t from)
         return d->count > from;
 }
 
-/* Returns the alert section for the line, and creates it if necessary. Identical alerts of different services
- * share a section, because haven supports only ALERTS_MAX alerts. Returns NULL if that limit is reached. */
+/* Returns the generated `alert` section for the mon.cf alert line `d`, and creates it if necessary. Identical
+ * alerts of different services share a section, because haven supports only ALERTS_MAX alerts. Returns NULL
+ * if that limit is reached. */
 static struct import_item *find_or_add_alert(struct mon_importer *m, const struct directive *d,
                                              const struct period_settings *t, unsigned events)
 {
@@ -79,7 +81,8 @@ static struct import_item *find_or_add_alert(struct mon_importer *m, const struc
                 struct arena_string command = {.arena = &m->im->arena};
                 import_append_argument(m->im, &command, mon_find_program(m, "alert.d", program));
                 for (size_t w = from + 1; w < d->count; w++)
-                        /* ";;" ends a monitor line, and some files add it to alert lines too. */
+                        /* Drop ";;". mon gives it a meaning only at the end of a monitor line, but some files
+                         * add it to alert lines too. */
                         if (strcmp(d->word[w], ";;") != 0)
                                 import_append_argument(m->im, &command, d->word[w]);
                 import_set_value(m->im, alert, "command", "%s", command.text);
@@ -99,8 +102,8 @@ static struct import_item *find_or_add_alert(struct mon_importer *m, const struc
         return alert;
 }
 
-/* Imports the alerts of one period. Lines that run the same command for different events, such as alert and
- * upalert, become one alert section. */
+/* Imports the alerts of one `period` block of mon.cf. Lines that run the same command for different events,
+ * such as alert and upalert, become one alert section. */
 static void convert_period_alerts(struct mon_importer *m, struct directive *period, const char *about)
 {
         const struct directive *every = directive_lookup(period, "alertevery");

@@ -68,7 +68,7 @@ static const char *convert_hostgroup(struct mon_importer *m, struct import_item 
         return members.has_non_host ? members.text.text : NULL;
 }
 
-/* Imports dependencies such as "SELF:ping && routers:ping". Only conjunctions are supported. */
+/* Imports dependencies such as "SELF:ping && routers:ping". Only "&&" is supported, not "||" or "!". */
 static void convert_dependencies(struct mon_importer *m, struct import_item *service, struct directive *d,
                                  const char *self)
 {

@@ -5,13 +5,17 @@
 
 struct mon_importer {
         struct import *im;
-        /* global settings, hostgroups, and watches with their services, periods and alerts */
+        /* the parsed mon.cf: global settings, hostgroups, and watches with their services, periods and
+         * alerts */
         struct directive *conf;
         struct arena_map hostgroups; /* hostgroup directives, indexed by name */
-        struct arena_map alerts;     /* alert items, indexed by all of their settings except `for` */
-        struct arena_map watches;    /* maps mon's watch names to haven's */
+        /* the generated `alert` sections, keyed by all settings except the list of services (`for`), so that
+         * identical alerts share a section */
+        struct arena_map alerts;
+        struct arena_map watches; /* maps mon's watch names to haven's */
         int alert_count;
-        const struct directive *mondir, *alertdir; /* mondir and alertdir, or NULL */
+        /* the mon.cf lines that set the search paths for monitor and alert programs; NULL if absent */
+        const struct directive *mondir, *alertdir;
 };
 
 /* Parses the file into a tree in which "watch" contains "service", and "service" contains "period". Returns
@@ -22,8 +26,8 @@ struct directive *mon_parse_config(struct import *im, const char *path);
 const char *mon_convert_period(struct import *im, const struct directive *period);
 /* Returns the absolute path of a monitor or alert program. `kind` is "mon.d" or "alert.d". */
 const char *mon_find_program(struct mon_importer *m, const char *kind, const char *name);
-/* Returns whether none of the watch's monitors receives host names, that is, whether all of their lines end
- * in ";;". */
+/* Returns true if mon passes no host names to any monitor program of this `watch` block. In mon.cf, a monitor
+ * line suppresses the host names by ending in ";;". */
 bool mon_is_local_watch(const struct directive *watch);
 void mon_convert_monitor(struct mon_importer *m, struct import_item *service, struct directive *d,
                          const struct directive *watch, const char *odd_hosts);

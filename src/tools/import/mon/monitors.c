@@ -142,8 +142,9 @@ bool mon_is_local_watch(const struct directive *watch)
         return all;
 }
 
-/* Imports freespace.monitor, which Debian's mon does not include, as disk checks. Its arguments
- * "PATH:KILOBYTES ..." give the space that must be free on this machine. */
+/* Converts mon's freespace.monitor to haven's disk checks. The program cannot simply be run, because Debian's
+ * mon package lacks it. Its arguments "PATH:KILOBYTES ..." give the space that must be free on this
+ * machine. */
 static bool convert_freespace_monitor(struct mon_importer *m, struct import_item *service,
                                       const struct directive *d, const struct directive *watch)
 {

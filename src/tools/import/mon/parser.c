@@ -14,7 +14,9 @@
 
 #define M4_CPU_LIMIT_S  5
 #define M4_MEMORY_LIMIT (512 << 20)
-#define M4_OUTPUT       (32 << 20) /* Stops endless output; import_read_fd() applies a lower limit. */
+/* maximum bytes accepted from m4; this only stops endless output, because import_read_fd() enforces a lower
+ * limit afterwards */
+#define M4_OUTPUT (32 << 20)
 
 static bool needs_m4(const char *path, const char *text)
 {
@@ -100,7 +102,9 @@ static struct directive *find_parent_block(struct directive *at, const char *key
 
         while (at->parent && (!stop || strcmp(directive_word(at, 0), stop) != 0)) {
                 if (stop && strcmp(stop, "service") == 0 && strcmp(directive_word(at, 0), "watch") == 0)
-                        break; /* The line is a variable of the watch. */
+                        /* The line is in a `watch` block but in no service, so it sets a variable for the
+                         * whole watch. */
+                        break;
                 if (stop && strcmp(stop, "period") == 0 && strcmp(directive_word(at, 0), "service") == 0)
                         break;
                 at = at->parent;
@@ -111,7 +115,8 @@ static struct directive *find_parent_block(struct directive *at, const char *key
 struct mon_parser {
         struct import *im;
         struct directive *root, *current_block;
-        struct directive *open_hostgroup; /* the open hostgroup, which continues until a blank line */
+        /* the `hostgroup` whose member list is being read, or NULL; the list continues until a blank line */
+        struct directive *open_hostgroup;
         struct arena_string comment;
 };
 
@@ -220,7 +225,8 @@ struct directive *mon_parse_config(struct import *im, const char *path)
                 }
                 if (n == 0 && !joined.length) {
                         p.open_hostgroup = NULL;
-                        /* A blank line detaches the preceding comments. */
+                        /* Discard comments that a blank line follows, because they do not describe the next
+                         * setting. */
                         directive_take_comments(&p.comment);
                         continue;
                 }

@@ -1,5 +1,5 @@
-/* Audits the resources of a Pacemaker import: each resource must be in the draft with its own parameters, or
- * else is reported. See audit.h. */
+/* Verifies that each Pacemaker resource appears with its parameters in the generated haven.conf, and reports
+ * those that do not. See audit.h. */
 #include "tools/import/pacemaker/audit.h"
 
 #include "base/text.h"
@@ -75,7 +75,7 @@ static const struct audit_position *locate_resource(struct audit_context *a, con
         if (element_has_name(e, "primitive")) {
                 if (audit_find_primitive(a, e))
                         *place = *audit_find_primitive(a, e);
-                else /* Missing fence devices are left to the fencing audit. */
+                else /* A fence device does not count as missing here, because audit_fencing() reports it. */
                         place->missing = !element_is_stonith(e);
                 return place;
         }
@@ -102,8 +102,9 @@ const struct audit_position *audit_locate_resource(struct audit_context *a, cons
         return locate_resource(a, id, 0);
 }
 
-/* Returns whether the draft's file system uses `device`. The importer replaces udev's links and aliases with
- * the device of the DRBD resource. */
+/* Returns true if the generated `filesystem` section uses the same device as Pacemaker's parameter `device`.
+ * The names can differ, because the importer replaces udev links and aliases of a DRBD device with
+ * /dev/drbdN. */
 static bool is_same_device(const struct audit_position *place, const char *device)
 {
         static const char link[] = "/dev/drbd/by-res/";
@@ -163,8 +164,8 @@ static void audit_parameters(const struct audit_context *a, struct directive *e,
         }
 }
 
-/* Reports a resource that depends on a part of Pacemaker that haven does not replace, even if the resource
- * itself was imported. */
+/* Reports a resource that depends on a feature that haven lacks (the distributed lock manager, guest nodes or
+ * Pacemaker Remote), even if the resource itself was imported. */
 static void audit_unsupported_features(const struct audit_context *a, struct directive *e)
 {
         const char *type = element_attribute(e, "type"), *fstype = element_parameter(e, "fstype");

@@ -1,5 +1,5 @@
-/* Audits the constraints of a Pacemaker import: the groups of the draft must enforce each constraint, or else
- * it is reported. See audit.h. */
+/* Verifies that the groups of the generated haven.conf enforce each Pacemaker constraint, and reports the
+ * constraints that they do not. See audit.h. */
 #include "tools/import/pacemaker/audit.h"
 
 #include "base/text.h"
@@ -7,17 +7,22 @@
 #include <math.h>
 #include <string.h>
 
-#define CONSTRAINT_MEMBERS_MAX 256 /* maximum resources per constraint; every pair is examined */
+/* maximum number of resources in a constraint that is verified; limited because every pair of them is
+ * examined */
+#define CONSTRAINT_MEMBERS_MAX 256
 
 /* A resource that a constraint names. */
 struct constraint_member {
-        const char *id, *qualifier;  /* `qualifier` is the action or role */
-        const struct directive *set; /* NULL if the constraint has no sets */
+        /* `qualifier` is the resource's action in an order constraint, or its role in a colocation */
+        const char *id, *qualifier;
+        /* the resource_set element that lists the resource; NULL if the constraint has no sets */
+        const struct directive *set;
         int set_number;
         const struct audit_position *position;
 };
 
-/* The severity of what is lost from a constraint, in increasing order. */
+/* How serious it is that the generated haven.conf does not enforce a Pacemaker constraint, in increasing
+ * order. */
 enum loss_severity { LOSS_NONE, LOSS_HARMLESS, LOSS_UNSAFE };
 
 static const struct item_value *get_setting_values(const struct audit_group *g, const char *word)
@@ -43,9 +48,9 @@ static struct audit_group *find_colocation_root(struct audit_group *g)
         return root;
 }
 
-/* Joins the groups that `with` links into sets, so that find_colocation_root() returns the same root for all
- * groups that run together. `with` is symmetric and transitive, except when it names a group that runs
- * everywhere. */
+/* Builds the sets of groups that `with` settings force onto the same node. Afterwards, find_colocation_root()
+ * returns the same root for all groups of a set. `with` is symmetric and transitive, except when it names a
+ * group that runs on every node. */
 static void merge_colocated_groups(struct audit_context *a)
 {
         for (size_t i = 0; i < a->groups.size; i++) {
@@ -86,7 +91,8 @@ static bool starts_before(struct audit_context *a, const struct audit_position *
         return is_ordered_after(a, then->group, first->group, 0);
 }
 
-/* Returns the number of nodes of `g` that `other` also has (if `shared` is set) or lacks (if not). */
+/* Counts the nodes in the `nodes` list of group `g`. If `shared` is true, counts only those that group
+ * `other` lists too; otherwise, only those that it does not list. */
 static int count_nodes(const struct audit_group *g, const struct audit_group *other, bool shared)
 {
         int count = 0;
@@ -105,9 +111,9 @@ static bool is_order_enforced(struct audit_context *a, const struct constraint_m
                starts_before(a, (stops ? then : first)->position, (stops ? first : then)->position);
 }
 
-/* Returns true if the term names a promotable resource without restricting it to the promoted role. The term
- * then also covers the unpromoted instances (replicas). A haven constraint cannot express that, because a
- * haven group stands only for the promoted instance. */
+/* Returns true if the constraint member `t` names a promotable resource without restricting it to the
+ * promoted role. Pacemaker then applies the constraint to the unpromoted instances (replicas) too. haven
+ * cannot express that, because its constraints refer only to the node of the promoted instance. */
 static bool includes_unpromoted_role(const struct constraint_member *t)
 {
         return t->position->promotable && !pcm_role_is_promoted(t->qualifier);
@@ -195,8 +201,9 @@ static double get_constraint_score(const struct directive *e)
         return *score ? pcm_parse_score(score) : INFINITY;
 }
 
-/* Returns how much of the constraint `e` the draft loses for one pair of resources, where `x` precedes `y` in
- * the constraint. If anything is lost, sets `*ret_why` to the reason. */
+/* Tests whether the generated haven.conf enforces the Pacemaker constraint `e` between two resources, where
+ * `x` precedes `y` in the constraint. Returns LOSS_NONE if so. Otherwise returns the severity, and sets
+ * `*ret_why` to the reason. */
 static enum loss_severity audit_resource_pair(struct audit_context *a, const struct directive *e,
                                               const struct constraint_member *x,
                                               const struct constraint_member *y, const char **ret_why)
@@ -262,9 +269,9 @@ static void audit_order_or_colocation(struct audit_context *a, const struct dire
                                       element_has_name(e, "rsc_order") ? "order" : "colocation", e, why);
 }
 
-/* Returns how much of a location constraint the draft loses for one score. `scored` is the constraint itself,
- * or one of its rules. A ban (score -INFINITY) counts as enforced if the banned node is not in the group's
- * `nodes` list. */
+/* Tests whether the generated haven.conf honors one score of a Pacemaker location constraint. Returns
+ * LOSS_NONE if so, and otherwise the severity. `scored` is the constraint itself, or one of its rules. A ban
+ * (score -INFINITY) counts as enforced if the banned node is not in the group's `nodes` list. */
 static enum loss_severity audit_location_score(const struct audit_context *a, const struct directive *e,
                                                const struct directive *scored,
                                                const struct audit_position *place)

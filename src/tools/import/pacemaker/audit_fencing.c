@@ -1,5 +1,5 @@
-/* Audits the fencing and quorum of a Pacemaker import: the draft must prevent split brain wherever the
- * original did. See audit.h. */
+/* Audits the fencing and quorum of a Pacemaker import: the generated haven.conf must prevent split brain
+ * wherever the original did. See audit.h. */
 #include "tools/import/pacemaker/audit.h"
 
 #include "base/text.h"
@@ -12,8 +12,9 @@ static bool is_section(const struct import_item *i, const char *word)
         return i->keyword && strcmp(i->keyword, word) == 0;
 }
 
-/* Returns whether a fence section of the draft covers the node. If `id` or `level` is not NULL, the section
- * must also come from that device or have that level. */
+/* Returns true if the generated haven.conf has a `fence` section for the node. If `id` is not NULL, the
+ * section must come from the Pacemaker fence device with that ID. If `level` is not NULL, the section must
+ * have that fencing level. */
 static bool has_fence_section(const struct audit_context *a, int node, const char *id, const char *level)
 {
         for (const struct import_item *f = a->im->root.first; f; f = f->next) {
@@ -56,7 +57,8 @@ static void audit_fence_device(const struct audit_context *a, const struct direc
                         "the importer could not convert it; add a 'fence' section for it by hand");
 }
 
-/* Returns whether the topology has a level of a higher rank for the node. */
+/* Returns true if Pacemaker ignores the fencing-level element `level` for the node, because another element
+ * selects the node more specifically. A name overrides a pattern, and a pattern overrides an attribute. */
 static bool has_higher_ranked_level(const struct audit_context *a, const struct directive *level, int node)
 {
         for (const struct directive *l = level->parent->first; l; l = l->next)
@@ -65,8 +67,9 @@ static bool has_higher_ranked_level(const struct audit_context *a, const struct 
         return false;
 }
 
-/* Verifies that the draft has every device of a fencing level. A level that lacks one of its devices would
- * succeed too early, for example with one of two power supplies still on. */
+/* Verifies that the generated haven.conf has every device of a Pacemaker fencing level. A level that lacks
+ * one of its devices would report success while the node is still running, for example with one of two power
+ * supplies still on. */
 static void audit_fencing_level(const struct audit_context *a, const struct directive *level)
 {
         const char *index = element_attribute(level, "index"), *devices = element_attribute(level, "devices");
@@ -125,8 +128,9 @@ static bool has_majority_quorum(const struct audit_context *a)
         return a->importer->node_count % 2 || has_arbiter(a, "disk") || has_arbiter(a, "majority");
 }
 
-/* Returns true if the draft's watchdog can replace fence devices. That requires that one side of a network
- * partition is certain to lose the quorum, and so resets itself. */
+/* Returns true if the generated configuration can rely on its watchdog instead of fence devices. That
+ * requires majority quorum, so that one side of a network partition is certain to lose the quorum and reset
+ * itself. */
 static bool is_self_fencing(const struct audit_context *a)
 {
         return import_find_item(&a->im->root, "watchdog") && has_majority_quorum(a);
@@ -143,8 +147,8 @@ static bool can_start_without_fencing(const struct audit_context *a, const struc
                !import_has_value(group, "exclusive", "data") && !(only_addresses && has_majority_quorum(a));
 }
 
-/* Audits a configuration that used fencing: every node must be fenceable, and failover must wait for
- * fencing. */
+/* For a Pacemaker cluster that used fencing, warns unless the generated haven.conf can fence every node and
+ * makes failover wait for fencing. */
 static void audit_fencing_coverage(const struct audit_context *a)
 {
         const struct pcm_importer *p = a->importer;
@@ -171,7 +175,8 @@ static void audit_fencing_coverage(const struct audit_context *a)
                                 g->title);
 }
 
-/* Audits a configuration that relied on quorum alone. */
+/* For a Pacemaker cluster that prevented split brain by quorum alone, without fencing, warns if the generated
+ * haven.conf loses that protection. */
 static void audit_quorum(const struct audit_context *a)
 {
         const struct pcm_importer *p = a->importer;

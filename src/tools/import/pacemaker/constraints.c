@@ -5,9 +5,11 @@
 #include <math.h>
 #include <string.h>
 
-/* One resource of a constraint, with its action (order) or role (colocation). */
+/* One of the two resources that a constraint relates. `qualifier` is its action in an order constraint, or
+ * its role in a colocation. */
 struct constraint_side {
-        struct pcm_unit *unit; /* NULL if no resource has that name */
+        /* the top-level Pacemaker resource that is or contains `id`; NULL if `id` is unknown */
+        struct pcm_unit *unit;
         const char *qualifier, *id;
 };
 
@@ -50,8 +52,8 @@ static void for_each_pair_in_set(struct pcm_importer *p, const struct directive 
 }
 
 /* Calls `on_pair` for the pairs of resources between `set` and the following set. From a sequential set, only
- * the member at the boundary is used, because the other pairs follow by transitivity. All members are used if
- * the set is not sequential, or if the resources must be apart. */
+ * the first or last member is used, because the constraints within the set then imply the other pairs. All
+ * members are used if the set is not sequential, or if the resources must be apart. */
 static void for_each_pair_across_sets(struct pcm_importer *p, const struct directive *e,
                                       const struct directive *set, resource_pair_fn *on_pair)
 {
@@ -95,7 +97,8 @@ static void for_each_resource_pair(struct pcm_importer *p, const struct directiv
         }
 }
 
-/* Returns why the order cannot be written as 'after', or NULL if it can. */
+/* Returns why the Pacemaker order constraint cannot be expressed by haven's group setting 'after', or NULL if
+ * it can. */
 static const char *unsupported_order_reason(const struct directive *e, struct constraint_side a,
                                             struct constraint_side b)
 {
@@ -192,7 +195,8 @@ static bool are_different_groups(struct constraint_side a, struct constraint_sid
         return a.unit && b.unit && a.unit->item && b.unit->item && a.unit->item != b.unit->item;
 }
 
-/* Returns why a mandatory order cannot be written as 'restart-with', or NULL if it can. */
+/* Returns why a mandatory order constraint cannot become the setting 'restart-with', which restarts a group
+ * whenever its prerequisite restarts, or NULL if it can. */
 static const char *unsupported_restart_reason(const struct pcm_importer *p, struct constraint_side first,
                                               struct constraint_side then)
 {
@@ -265,8 +269,9 @@ static void convert_order(struct pcm_importer *p, const struct directive *e, con
                         first->title);
 }
 
-/* Adds a remark if haven's `with` is stricter than the Pacemaker colocation that it replaces. `with` always
- * requires the same node, always refers to the promoted instance, and binds both groups to each other. */
+/* Warns in the import report if haven's `with` is stricter than the Pacemaker colocation that it replaces.
+ * `with` always requires the same node, always refers to the promoted instance, and binds both groups to each
+ * other. */
 static void report_stricter_colocation(struct pcm_importer *p, const struct directive *e,
                                        struct constraint_side a, struct constraint_side b)
 {

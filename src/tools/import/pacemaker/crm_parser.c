@@ -23,7 +23,8 @@ static struct directive *add_element(struct crm_parser *c, struct directive *in,
         if (count)
                 memcpy(word + 1, attribute, count * sizeof(*word));
         struct directive *e = directive_new(c->im, in, c->location, count + 1, word);
-        e->comment = directive_take_comments(&c->comment); /* The first element of a line gets its comment. */
+        /* Attach the preceding comment lines to the first element created from this input line. */
+        e->comment = directive_take_comments(&c->comment);
         return e;
 }
 
@@ -71,7 +72,8 @@ static void parse_sections(struct crm_parser *c, struct directive *in, size_t w)
 
         for (; w < c->count; w++) {
                 if (is_section_keyword(c->word[w])) {
-                        /* A rule restricts the section that contains it. */
+                        /* In crm syntax, "rule" does not start a new section. It makes the current "params"
+                         * or "meta" section conditional. */
                         if (strcmp(c->word[w], "rule") == 0) {
                                 add_element(c, find_or_add_child(c, in, attribute_set_name(section)), "rule",
                                             0, NULL);
@@ -261,7 +263,7 @@ static bool is_sequential_set(const struct crm_parser *c, size_t w)
 /* Parses "order ID SCORE: A[:ACTION] B..." or "colocation ID SCORE: A[:ROLE] B...". `qualifier` is "action"
  * or "role". The resources are stored in resource sets, as in XML. A new set begins at each bracket, and
  * wherever the action or role changes. If there are only two resources, each gets its own set, so that the
- * first is colocated with the second. */
+ * first is placed relative to the second; within one set, the direction would be reversed. */
 static void parse_order_or_colocation(struct crm_parser *c, const char *name, const char *qualifier)
 {
         struct arena *a = &c->im->arena;
@@ -293,7 +295,9 @@ static void parse_order_or_colocation(struct crm_parser *c, const char *name, co
                         word[n] == ':' ? arena_strndup(a, word + n + 1, strcspn(word + n + 1, ")]")) : "";
                 if (n && !strchr(word, '=')) {
                         if (resources == 2 && !*value && strcmp(qualifier, "action") == 0)
-                                value = action; /* then-action defaults to first-action. */
+                                /* As in Pacemaker, the second resource's action defaults to that of the
+                                 * first. */
+                                value = action;
                         if (!set || (resources == 2 && !bracket) || strcmp(value, action) != 0)
                                 set = add_element(c, e, "resource_set", 6,
                                                   (const char *const[]){qualifier, value, "sequential",
@@ -345,7 +349,8 @@ static void parse_node(struct crm_parser *c)
         const char *id = "";
         size_t w = 1;
 
-        /* The forms are "1: alpha", "$id=1 alpha" and "alpha:normal". */
+        /* Read the optional node ID before the name. A node can be written as "1: alpha", "$id=1 alpha" or
+         * "alpha:normal". */
         for (; w < c->count &&
                (c->word[w][0] == '$' || c->word[w][strlen(c->word[w]) - (*c->word[w] != '\0')] == ':');
              w++) {
@@ -482,8 +487,9 @@ bool pcm_parse_crm(struct import *im, const char *path, char *text, struct direc
                 if (c.count)
                         parse_statement(&c);
                 else if (!*sign)
-                        directive_take_comments(
-                                &c.comment); /* A blank line detaches the preceding comments. */
+                        /* Discard comments that a blank line follows, because they do not describe the next
+                         * statement. */
+                        directive_take_comments(&c.comment);
         }
         return true;
 }

@@ -14,9 +14,12 @@
 /* The settings from a DRBD resource file. A missing setting is NULL. */
 struct drbd_file_settings {
         const char *disk, *device, *port, *meta;
-        const char *alias;                   /* from "device ALIAS minor N" */
-        const char *volume;                  /* the first volume; no other is imported */
-        bool disks_differ, multiple_volumes; /* the nodes have different disks; there are several volumes */
+        const char *alias; /* the alternative device path in a line "device ALIAS minor N" */
+        /* the number of the DRBD resource's first volume; further volumes are not imported */
+        const char *volume;
+        /* `disks_differ`: the nodes have different backing disks; `multiple_volumes`: the DRBD resource has
+         * more than one volume */
+        bool disks_differ, multiple_volumes;
 };
 
 struct pcm_disk {
@@ -66,7 +69,8 @@ static void parse_drbd_file(struct import *im, const char *text, const char *res
 {
         const char *word[STATEMENT_WORDS_MAX], *w;
         size_t count = 0;
-        /* `other_volume` is the brace depth of a later volume whose block is being skipped, or 0. */
+        /* Only the first DRBD volume is imported. While the block of another volume is being skipped,
+         * `other_volume` is its brace depth; otherwise it is 0. */
         int depth = 0, other_volume = 0;
         bool ours = false;
 
@@ -183,8 +187,8 @@ void pcm_convert_drbd_disk(struct pcm_importer *p, const struct pcm_unit *u)
         add_drbd_remarks(p, r, disk->element->location, disk->resource, f);
 }
 
-/* Returns whether `goal` is ordered after `from`, directly or indirectly. A DRBD clone and the unit that has
- * received its disk count as one. */
+/* Returns true if order constraints make `goal` start after `from`, directly or indirectly. A DRBD clone that
+ * has been merged into another resource's haven group counts as that resource. */
 static bool is_ordered_before(struct pcm_importer *p, struct pcm_unit *from, const struct pcm_unit *goal,
                               int depth)
 {
@@ -206,8 +210,8 @@ static bool is_ordered_before(struct pcm_importer *p, struct pcm_unit *from, con
 }
 
 /* Returns true if the DRBD disk of `clone` can become the first resource of the group of `u`. That must not
- * change the start order: `u` must not start before the clone, and no other unit may start between the two.
- * The group must also have as many nodes as the clone, and a compatible initial state. */
+ * change the start order: `u` must not start before the clone, and no other resource may start between the
+ * two. The group must also have as many nodes as the clone, and a compatible initial state. */
 static bool can_merge_disk_into(struct pcm_importer *p, struct pcm_unit *u, struct pcm_unit *clone)
 {
         if (!pcm_has_group_resources(u) || !u->node_count || u->node_count != clone->node_count || u->disk ||
@@ -234,8 +238,8 @@ static bool uses_disk_device(const struct pcm_unit *u, const struct pcm_disk *di
         return false;
 }
 
-/* Assigns the clone's disk to the first suitable unit that is colocated with the clone. If `mounted` is set,
- * the unit must also name the device. */
+/* Merges the DRBD clone into the haven group of the first suitable Pacemaker resource that is colocated with
+ * it. If `mounted` is set, only a resource whose "device" parameter names the DRBD device qualifies. */
 static void assign_disk(struct pcm_importer *p, struct pcm_unit *clone, bool mounted)
 {
         for (const struct pcm_link *l = clone->colocated_dependents; l && !clone->merged_into; l = l->next)
@@ -258,8 +262,9 @@ static struct pcm_disk *load_drbd_disk(struct pcm_importer *p, struct directive 
         return disk;
 }
 
-/* Merges each DRBD clone into a unit that is colocated with it. The first pass considers only units that name
- * the DRBD device. A clone that fits into no unit becomes a group of its own. */
+/* Merges each DRBD clone into the haven group of a resource that is colocated with it. The first pass
+ * considers only resources whose "device" parameter names the DRBD device. A clone that cannot be merged
+ * becomes a group of its own. */
 void pcm_assign_drbd_disks(struct pcm_importer *p)
 {
         for (struct pcm_unit *u = p->unit; u; u = u->next)

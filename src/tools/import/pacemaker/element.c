@@ -26,8 +26,8 @@ struct directive *element_next(const struct directive *root, struct directive *e
         return e == root ? NULL : e->next;
 }
 
-/* A resource can have several attribute sets that define the name. The set with the highest score takes
- * precedence. Among sets with equal scores, the first one does. */
+/* Looks up the parameter or meta attribute `name`. Several attribute sets of the resource may define it. The
+ * set with the highest score takes precedence. Among sets with equal scores, the first one does. */
 const char *element_nvpair_value(struct directive *resource, const char *in, const char *name)
 {
         const char *value = NULL;
@@ -164,7 +164,7 @@ static const char *convert_iso_duration(struct import *im, const char *text)
         return seconds ? arena_format(&im->arena, "%llds", seconds) : NULL;
 }
 
-/* A number without a unit means seconds. */
+/* Converts a Pacemaker duration to haven's syntax. A number without a unit means seconds. */
 const char *pcm_convert_duration(struct import *im, const char *text)
 {
         if (!text)

@@ -1,17 +1,19 @@
-/* Expands the shorthand notations of a Pacemaker CIB, such as references and templates, so that the
- * translation and the audit see each definition in full. Anything that cannot be expanded stays as it is, and
- * the audit reports it. */
+/* Expands the shorthand notations of a Pacemaker CIB, such as id-ref references and templates, so that the
+ * rest of the importer sees each definition in full. Anything that cannot be expanded stays as it is, and
+ * pcm_audit_import() reports it. */
 #include "tools/import/pacemaker/pacemaker_internal.h"
 
 #include <string.h>
 
-#define COPIED_ELEMENTS_MAX                                                                                  \
-        100000 /* total copied elements; nested references could otherwise multiply without limit */
-#define NESTING_MAX 16
+/* limit on the CIB elements copied during expansion; nested references could otherwise multiply without
+ * bound */
+#define COPIED_ELEMENTS_MAX 100000
+#define NESTING_MAX         16
 
 struct expansion {
         struct pcm_importer *importer;
-        struct arena_map by_id; /* elements, with the key "ELEMENT ID" */
+        /* all CIB elements that have an ID, keyed by element name and ID, as in "template web" */
+        struct arena_map by_id;
         int budget;
 };
 
@@ -142,8 +144,9 @@ void pcm_expand_definitions(struct pcm_importer *p)
 
 /* --- location constraints for several resources --- */
 
-/* Returns 1 if the constraint applies to the unit, 0 if not, or -1 if the constraint cannot be expanded. A
- * pattern that matches a group or clone is not applied to its members again. */
+/* Returns 1 if the location constraint's pattern or resource sets select the top-level resource `u`, 0 if
+ * not, or -1 if that cannot be determined. A pattern is tested only against the ID of `u`, not against those
+ * of its members. */
 static int location_matches_unit(const struct pcm_importer *p, const struct directive *e,
                                  const struct pcm_unit *u)
 {
@@ -166,8 +169,9 @@ static int location_matches_unit(const struct pcm_importer *p, const struct dire
         return found;
 }
 
-/* Replaces a location constraint for several resources with one copy for each selected unit. The original is
- * disabled by removing its words. If the constraint cannot be expanded, the original stays in place. */
+/* Replaces a location constraint for several resources with one copy for each top-level resource that it
+ * selects. The original is disabled by clearing its name and attributes. If the constraint cannot be
+ * expanded, the original stays in place. */
 static void expand_location(struct expansion *x, struct directive *e)
 {
         for (const struct pcm_unit *u = x->importer->unit; u; u = u->next) {

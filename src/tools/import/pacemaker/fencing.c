@@ -1,4 +1,5 @@
-/* Imports Pacemaker's STONITH resources and fencing topology as 'fence' sections, and chooses the arbiter. */
+/* Imports Pacemaker's STONITH resources and fencing topology as 'fence' sections, and chooses the arbiter
+ * (quorum tiebreaker). */
 #include "tools/import/pacemaker/pacemaker_internal.h"
 
 #include "base/text.h"
@@ -14,11 +15,15 @@
 struct stonith_device {
         struct directive *element;
         const char *id, *agent;
-        bool is_external_ipmi;       /* external/ipmi of cluster-glue, which fence_ipmilan replaces */
-        bool is_glue_plugin;         /* any other plugin of cluster-glue */
-        bool can_list_nodes;         /* the device knows which nodes it controls */
+        /* the device uses the cluster-glue plugin external/ipmi, which is imported as the agent
+         * fence_ipmilan */
+        bool is_external_ipmi;
+        bool is_glue_plugin; /* the device uses a STONITH plugin of cluster-glue other than external/ipmi */
+        /* no host list is configured, so haven must ask the fence device which nodes it controls */
+        bool can_list_nodes;
         const char *plug[NODES_MAX]; /* each node's name on the device; NULL if the device cannot fence it */
-        unsigned levels[NODES_MAX];  /* per node: bit N is set if the device is used at level N */
+        /* per node: bit N is set if the device is used at level N of the fencing topology */
+        unsigned levels[NODES_MAX];
 };
 
 /* Returns whether `word` is in the comma-separated `list`. */
@@ -155,7 +160,8 @@ static bool agent_selects_node_by_name(const struct stonith_device *d)
 }
 
 /* Determines the nodes that the device fences, and returns whether they are known. Without a host list,
- * Pacemaker asks the device. haven does so too if the agent is known to provide a list. */
+ * Pacemaker asks the device. The generated configuration does the same if the agent is known to be able to
+ * list its nodes. */
 static bool find_fence_targets(struct pcm_importer *p, struct stonith_device *d, const struct pcm_unit *u)
 {
         const char *list = element_parameter(d->element, "pcmk_host_list"),
@@ -215,10 +221,10 @@ static void assign_fencing_levels(struct pcm_importer *p, struct stonith_device 
 
 /* --- device parameters --- */
 
-/* Returns true if the node's Pacemaker plug must not be imported, because haven would mistake it for a
- * reservation key. With fence_scsi and fence_mpath, haven's `plug` setting holds that key. Pacemaker's plug
- * for fence_scsi is a corosync node name instead. For fence_mpath, the plug is not a key if it is only the
- * node's name, or if the `key` parameter is set. */
+/* Returns true if the node's plug (its name on the fence device) must be left out. For fence_scsi and
+ * fence_mpath, haven interprets `plug` as the node's SCSI reservation key. In Pacemaker, the plug for
+ * fence_scsi is a corosync node name, never a key. The plug for fence_mpath is not a key if it equals the
+ * node's name, or if the parameter `key` is set. */
 static bool must_omit_reservation_plug(const struct pcm_importer *p, const struct stonith_device *d, int node)
 {
         return strcmp(d->agent, "fence_scsi") == 0 ||
@@ -226,8 +232,9 @@ static bool must_omit_reservation_plug(const struct pcm_importer *p, const struc
                 (element_parameter(d->element, "key") || strcmp(d->plug[node], p->uname[node]) == 0));
 }
 
-/* Adds the node's plug. Pacemaker passes the node as the agent's plug, unless the plug is fixed or
- * pcmk_host_argument says otherwise. */
+/* Adds the node's plug (its outlet or name on the fence device) to the `fence` section. Pacemaker passes this
+ * value to the agent as "plug", unless the device sets that parameter to a fixed value or pcmk_host_argument
+ * names another parameter. */
 static void convert_plug(struct pcm_importer *p, struct import_item *f, const struct stonith_device *d,
                          int node)
 {
@@ -298,8 +305,8 @@ static void add_agent_option(struct pcm_importer *p, struct import_item *f, cons
                         im, REMARK_CHANGED, at, f,
                         "parameter %.60s of fence device %s is a secret and was copied; keep the new file readable only by root (mode 600)",
                         name, d->id);
-        /* An agent may give a secret any name. The new file is therefore treated as secret unless this
-         * parameter is known to be harmless. */
+        /* A fence agent's secret parameters cannot always be recognized by name. The generated file is
+         * therefore made readable only by its owner unless this parameter is known to be harmless. */
         im->has_secret |=
                 is_secret_parameter(name, value) ||
                 !is_listed(
@@ -355,7 +362,8 @@ static void convert_device_parameter(struct pcm_importer *p, struct import_item 
                 add_agent_option(p, f, d, pair->location, name, value);
 }
 
-/* Imports the device's unfencing behavior. Returns whether the node must stay cut off after fencing. */
+/* Imports the device's unfencing behavior, that is, how a fenced node regains its access. Returns true if the
+ * fence action must be "off" instead of a reboot, which would restore that access at once. */
 static bool convert_unfencing(struct pcm_importer *p, struct import_item *f, const struct stonith_device *d,
                               const struct pcm_member *m)
 {
@@ -399,7 +407,7 @@ static void convert_fence_action(struct pcm_importer *p, struct import_item *f,
         if (off)
                 import_set_value(p->im, f, "action", "off");
         if (is_listed(d->agent,
-                      /* These agents have no status action. */
+                      /* These agents have no status action, so haven cannot confirm that the node is off. */
                       "fence_kdump,fence_heuristics_ping,fence_ovh"))
                 import_set_value(p->im, f, "confirm", "no");
         timeout = timeout ? timeout : element_parameter(d->element, "pcmk_reboot_timeout");
@@ -506,7 +514,7 @@ static void convert_fence_device(struct pcm_importer *p, const struct pcm_unit *
 
 /* Adds `arbiter majority` if the cluster has four or more nodes and can split into equal halves. Pacemaker
  * stops both halves in that case, and so does this arbiter. Without it, haven would run groups in both
- * halves, and use fencing for the groups with data. */
+ * halves, and only fencing would protect the groups with `exclusive = data`. */
 static void add_majority_arbiter(struct pcm_importer *p)
 {
         const char *policy = pcm_cluster_property(p, "no-quorum-policy");

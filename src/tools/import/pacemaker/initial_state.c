@@ -21,7 +21,8 @@ static bool is_unmanaged(const struct pcm_importer *p, const struct pcm_member *
                pcm_is_true(pcm_cluster_property(p, "maintenance-mode"));
 }
 
-/* Determines whether the unit is stopped or unmanaged. A stopped member also stops the members after it. */
+/* Determines whether Pacemaker keeps the top-level resource `u` stopped or unmanaged. In a resource group, a
+ * stopped member also stops all later members. */
 static void read_unit_state(const struct pcm_importer *p, struct pcm_unit *u)
 {
         bool stopped = false;
@@ -61,10 +62,10 @@ static bool is_stopped_or_blocked(const struct pcm_unit *u)
         return u->stopped || u->blocked;
 }
 
-/* Marks the units that cannot start because they are ordered after, or colocated with, a unit that does not
- * start. In haven, `after` makes a group wait for a stopped group, but `with` does not. A unit that is
- * blocked only by a colocation is therefore also marked as `blocked_by_colocation`, and later gets
- * `initial-state = stopped`. */
+/* Marks the top-level resources that cannot start because they are ordered after, or colocated with, a
+ * resource that does not start. In haven, `after` makes a group wait for a stopped group, but `with` does
+ * not. A resource that is blocked by a colocation is therefore also marked as `blocked_by_colocation`, so
+ * that its group can get `initial-state = stopped`. */
 void pcm_block_dependents(struct pcm_importer *p)
 {
         bool changed = true;
@@ -92,7 +93,8 @@ static bool depends_on_stopped_group(const struct pcm_unit *u)
         return false;
 }
 
-/* Reports members whose state differs from the group's, because haven has one state for a whole group. */
+/* Warns if only some members of a Pacemaker resource group are stopped or unmanaged. haven has one
+ * `initial-state` for a whole group. */
 static void report_mixed_member_states(struct pcm_importer *p, const struct pcm_unit *u, bool unmanaged)
 {
         for (const struct pcm_member *m = u->member; m; m = m->next)

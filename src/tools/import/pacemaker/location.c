@@ -9,7 +9,8 @@ static void add_score(struct pcm_unit *u, int node, double score)
 {
         u->score[node] += score;
         if (isnan(u->score[node]))
-                u->score[node] = -INFINITY; /* -INFINITY wins over INFINITY. */
+                /* INFINITY plus -INFINITY gives NaN in C, but -INFINITY in Pacemaker. */
+                u->score[node] = -INFINITY;
 }
 
 /* Returns whether the score applies only to the promoted role. `scored` is the constraint or one of its
@@ -109,8 +110,8 @@ static void apply_location_constraint(struct pcm_importer *p, const struct direc
         }
 }
 
-/* Bans the unit from the nodes where a unit that it is colocated with cannot run. Returns whether a ban was
- * added. */
+/* If resource `u` must be colocated with another resource, bans `u` from the nodes from which that resource
+ * is banned. Returns true if a ban was added. */
 static bool inherit_bans(const struct pcm_importer *p, struct pcm_unit *u)
 {
         bool added = false;
@@ -126,8 +127,8 @@ static bool inherit_bans(const struct pcm_importer *p, struct pcm_unit *u)
 }
 
 /* Applies the rules of an opt-in cluster (symmetric-cluster = false), where a resource may run only on nodes
- * that a location constraint names. Bans the unit from all other nodes. A unit without any location
- * constraint runs nowhere, even if it is colocated with another, so it is marked as stopped. */
+ * that a location constraint names. Bans `u` from all other nodes. A resource without any location constraint
+ * runs nowhere, even if it is colocated with another, so it is marked as stopped. */
 static void apply_opt_in_policy(struct pcm_importer *p, struct pcm_unit *u)
 {
         if (!u->has_location && pcm_has_group_resources(u)) {
@@ -190,7 +191,8 @@ void pcm_report_score_ties(struct pcm_importer *p)
                         names.text);
 }
 
-/* Returns whether 'prefer' would leave the order of the node list unchanged. */
+/* Returns true if all nodes that meet the attribute condition `c` already come first in the node list of `u`.
+ * Adding `c` as a 'prefer' setting then does not change the current placement. */
 static bool is_sorted_by_condition(const struct pcm_unit *u, const struct pcm_condition *c)
 {
         for (int i = 1; i < u->node_count; i++)
@@ -199,10 +201,10 @@ static bool is_sorted_by_condition(const struct pcm_unit *u, const struct pcm_co
         return true;
 }
 
-/* Adds the group's `require` and `prefer` conditions. The `nodes` list already reflects Pacemaker's rules for
- * the current node attributes, but the conditions keep the placement correct when an attribute changes. For
- * that to work, a node that was excluded only by such a rule is put back into `nodes`, where `require` now
- * excludes it. */
+/* Converts location rules on node attributes to the group's `require` and `prefer` settings. The `nodes` list
+ * already reflects Pacemaker's rules for the current node attributes, but the conditions keep the placement
+ * correct when an attribute changes. For that to work, a node that was excluded only by such a rule is put
+ * back into `nodes`, where `require` now excludes it. */
 void pcm_convert_conditions(struct pcm_importer *p, const struct pcm_unit *u)
 {
         for (const struct pcm_condition *c = u->condition; c; c = c->next) {

@@ -19,7 +19,8 @@ static struct directive *first_operation(struct directive *e)
         return operations ? operations->first : NULL;
 }
 
-/* Returns the option as set in the operation itself, or "". `op` can be NULL. */
+/* Returns the value of the option `name` in the Pacemaker operation `op`, ignoring op_defaults. Returns "" if
+ * the option is not set or `op` is NULL. */
 static const char *get_explicit_option(struct directive *op, const char *name)
 {
         const char *value = *element_attribute(op, name) ? element_attribute(op, name)
@@ -56,7 +57,7 @@ static void convert_timeout(struct pcm_importer *p, struct import_item *r, struc
 {
         const char *timeout = pcm_convert_duration(p->im, pcm_operation_option(p, op, "timeout"));
         bool migration = strcmp(word, "migration-timeout") == 0;
-        int hours = migration ? 24 : 1; /* haven's maximum */
+        int hours = migration ? 24 : 1; /* the longest timeout that haven.conf allows */
         char *unit;
 
         if (!timeout)
@@ -74,7 +75,7 @@ static void convert_timeout(struct pcm_importer *p, struct import_item *r, struc
                 timeout = arena_format(&p->im->arena, "%dh", hours);
         }
         if (migration && seconds < 1)
-                timeout = "1s"; /* haven's minimum */
+                timeout = "1s"; /* the shortest migration-timeout that haven.conf allows */
         import_set_value(p->im, r, word, "%s", timeout);
 }
 
@@ -120,7 +121,8 @@ void pcm_convert_operations(struct pcm_importer *p, struct import_item *r, struc
 
 /* --- allow-migrate --- */
 
-/* Returns the unit whose group contains `u`. A DRBD clone belongs to the group that has received its disk. */
+/* Returns the top-level Pacemaker resource whose haven group contains `u`. This is `u` itself, unless `u` is
+ * a DRBD clone that was merged into another resource's group. */
 static const struct pcm_unit *containing_unit(const struct pcm_unit *u)
 {
         return u->merged_into ? u->merged_into : u;
@@ -146,7 +148,7 @@ static struct import_item *find_sole_ocf_resource(const struct import_item *grou
         return found;
 }
 
-/* Returns why haven cannot migrate a resource of the unit, or NULL if it can. */
+/* Returns why haven cannot live-migrate the Pacemaker resource `u`, or NULL if it can. */
 static const char *unsupported_migration_reason(const struct pcm_importer *p, const struct pcm_unit *u)
 {
         if (u->everywhere || u->promotable)
@@ -204,8 +206,9 @@ static const char *get_on_fail_action(const struct pcm_importer *p, struct direc
         return *action ? action : "restart";
 }
 
-/* Returns the group's 'on-failure' value. This is the action on which the monitor operations of all members
- * agree, if the group supports it, and otherwise "restart". */
+/* Returns the value for the group's 'on-failure' setting. If the monitor operations of all members have the
+ * same on-fail action, and haven supports it for this group, that action is used. Otherwise the result is
+ * "restart". */
 static const char *choose_failure_action(const struct pcm_importer *p, const struct pcm_unit *u)
 {
         const char *common = NULL;
@@ -227,7 +230,8 @@ static const char *choose_failure_action(const struct pcm_importer *p, const str
 }
 
 /* Returns the group's 'on-stop-failure' value. Pacemaker's default after a failed stop is to fence the node.
- * If any member must block instead, the whole group does. */
+ * If the on-fail setting of any member's stop operation rules out fencing, the result is "block" for the
+ * whole group. */
 static const char *choose_stop_failure_action(const struct pcm_importer *p, const struct pcm_unit *u)
 {
         for (const struct pcm_member *m = u->member; m; m = m->next)

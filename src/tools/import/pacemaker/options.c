@@ -19,8 +19,8 @@ static const char *find_nvpair_value(const struct directive *set, const char *na
         return NULL;
 }
 
-/* Looks up a cluster-wide option, with caching. In a CIB, the first set takes precedence; in a script of crm
- * commands, the last command does. */
+/* Looks up a cluster-wide option, with caching. If the option is set more than once, the first value wins in
+ * an XML CIB, and the last value wins in a script of crm commands. */
 static const char *find_cluster_option(const struct pcm_importer *p, const char *set, const char *name)
 {
         const char *key = arena_format(&p->im->arena, "%s %s", set, name), *value = NULL;
@@ -72,8 +72,8 @@ static double get_meta_score(const struct pcm_importer *p, const struct pcm_memb
         return pcm_parse_score(value ? value : "0");
 }
 
-/* Reads the unit's stickiness, priority and clone options. The stickiness of a group is the sum over its
- * members. */
+/* Reads the stickiness, priority and clone options of the top-level resource `u`. The stickiness of a group
+ * is the sum over its members. */
 void pcm_read_unit_options(const struct pcm_importer *p, struct pcm_unit *u)
 {
         const struct pcm_member top = {.element = u->element};
@@ -96,8 +96,9 @@ void pcm_read_unit_options(const struct pcm_importer *p, struct pcm_unit *u)
                 element_has_name(u->element, "clone") && !u->promotable && !(copies && atoi(copies) == 1);
 }
 
-/* Sets the group's `failback`, `restart` and `forgive` settings. The lowest migration-threshold of all
- * members is used, because the failure of any member moves the whole group. */
+/* Converts Pacemaker's stickiness, migration-threshold and failure-timeout to the group's `failback`,
+ * `restart` and `forgive` settings. The lowest migration-threshold of all members is used, because the
+ * failure of any member moves the whole group. */
 void pcm_convert_unit_options(struct pcm_importer *p, struct pcm_unit *u)
 {
         const char *forgive = NULL;
@@ -130,8 +131,9 @@ static bool is_listed(const char *name, const char *list)
         return false;
 }
 
-/* Each of the *_advice() functions below returns the text for the report about one option. The result is NULL
- * if the option needs no remark, because it is translated or has no effect. */
+/* Returns the explanation for the import report of why a Pacemaker cluster property is not imported. Returns
+ * NULL if the property is converted or has no effect. The other *_remark_text() functions do the same for
+ * other kinds of options. */
 
 static const char *property_remark_text(const struct pcm_importer *p, const char *name, const char *value)
 {
@@ -227,8 +229,9 @@ static const char *meta_attribute_remark_text(const struct pcm_importer *p, cons
         return "haven has no equivalent; if you rely on this option, look for an alternative in haven-groups(5)";
 }
 
-/* Returns the text for the report about a node attribute, or NULL. Attributes that were imported get no
- * remark, and neither do the promotion scores ("master-...") that agents store for themselves. */
+/* Returns the explanation for the import report of why a node attribute is not imported, or NULL if none is
+ * needed. Attributes that were imported get no remark, and neither do the promotion scores ("master-...")
+ * that agents store for themselves. */
 static const char *node_attribute_remark_text(const struct pcm_importer *p, const char *name,
                                               const char *value)
 {

@@ -1,5 +1,6 @@
-/* The main file of the Pacemaker importer. It collects the nodes and the units (resources that are placed
- * together), drafts a group for each unit, and calls the other pacemaker_ files in the required order. */
+/* The main file of the Pacemaker importer. It collects the nodes and the top-level resources (primitives,
+ * groups and clones), generates a haven group for each such resource, and calls the other files of this
+ * directory in the required order. */
 #include "tools/import/pacemaker/pacemaker.h"
 
 #include "tools/import/pacemaker/audit.h"
@@ -120,8 +121,8 @@ static void collect_nodes(struct pcm_importer *p)
                 p->location.file);
 }
 
-/* Adds a resource to the unit, recursively for groups and clones. The unit can then be found by its own ID
- * and by the ID of any resource in it. */
+/* Adds the element `e` to the top-level resource `u`, descending into groups and clones. Afterwards,
+ * `p->units` maps the ID of `e` and of everything in it to `u`. */
 static void add_unit_member(struct pcm_importer *p, struct pcm_unit *u, struct directive *e,
                             const struct pcm_member *parent, int depth)
 {
@@ -174,9 +175,8 @@ static void collect_units(struct pcm_importer *p)
         for (struct directive *e = p->root; e; e = element_next(p->root, e))
                 if (element_has_name(e, "primitive") || element_is_container(e))
                         arena_map_put(&p->resources, element_attribute(e, "id"), e);
-        /* Create the units for clones and groups before those for primitives. In crm syntax, a primitive is
-         * defined at the top level, before the group that contains it, and would otherwise become a unit of
-         * its own. */
+        /* Collect clones and groups before primitives. In crm syntax, a primitive is defined outside and
+         * before the group that contains it, so it would otherwise be mistaken for a top-level resource. */
         static const char *const order[] = {"clone", "master", "bundle", "group", "primitive"};
         for (size_t i = 0; i < ARRAY_SIZE(order); i++)
                 for (struct directive *e = p->root; e; e = element_next(p->root, e))
@@ -233,9 +233,9 @@ static bool has_only_addresses(const struct import_item *group)
 }
 
 /* Sets the group's protection against split brain to match Pacemaker's, which fences a failed node before it
- * recovers any resource. With `arbiter fence`, haven does the same for all groups. With other arbiters, haven
- * waits for fencing only in groups with exclusive = data, so that setting is added. A group of only virtual
- * IPs does not need it if a majority decides. */
+ * recovers any resource. With `arbiter fence`, haven does the same for all groups. With other arbiters
+ * (quorum tiebreakers), haven waits for fencing only in groups with exclusive = data, so that setting is
+ * added. A group of only virtual IPs does not need the setting if quorum requires a majority. */
 static void set_split_brain_protection(struct pcm_importer *p, const struct pcm_unit *u, bool data)
 {
         bool fence_arbiter = p->arbiter && strcmp(p->arbiter->title, "fence") == 0,
@@ -244,8 +244,8 @@ static void set_split_brain_protection(struct pcm_importer *p, const struct pcm_
         if (u->everywhere || p->node_count < 2)
                 return;
         if (p->has_fencing || (p->has_watchdog && majority)) {
-                /* Unfencing requires the setting too, because only groups with exclusive = data wait for
-                 * it. */
+                /* Also set exclusive = data if a fence device uses unfencing, because only groups with that
+                 * setting wait for their node to be unfenced. */
                 if ((!fence_arbiter && !(majority && has_only_addresses(u->item))) ||
                     (p->has_unfencing && !has_only_addresses(u->item)))
                         pcm_add_group_setting(p, u->item, "exclusive", "data", false);
@@ -297,7 +297,7 @@ static void convert_unit_to_group(struct pcm_importer *p, struct pcm_unit *u)
         set_split_brain_protection(p, u, data);
 }
 
-/* Returns why the unit cannot become a group, or NULL if it can. */
+/* Returns why the top-level Pacemaker resource `u` cannot become a haven group, or NULL if it can. */
 static const char *unsupported_unit_reason(const struct pcm_unit *u)
 {
         if (element_has_name(u->element, "bundle"))
@@ -311,7 +311,8 @@ static const char *unsupported_unit_reason(const struct pcm_unit *u)
         return NULL;
 }
 
-/* Several steps of the import compare each unit with all others, so the number of units is limited. */
+/* Maximum number of top-level Pacemaker resources. The limit bounds the running time, because several steps
+ * compare each resource with all others. */
 #define INPUT_UNITS_MAX 2048
 
 static bool refuse_excess_units(struct pcm_importer *p)
@@ -378,8 +379,9 @@ static const struct skip_reason skip_reasons[] = {
         {NULL, NULL},
 };
 
-/* Classifies the arguments after the first: a corosync.conf, DRBD resource files, sbd's configuration file,
- * and ha.cf. Returns the path of the given corosync.conf, or else that of this machine's, or NULL. */
+/* Sorts the additional file arguments by their names into corosync.conf, DRBD resource files, sbd's
+ * configuration file and ha.cf. Returns the path of the given corosync.conf. If none is given, returns the
+ * path of this machine's corosync.conf, or NULL if that is not readable. */
 static const char *classify_input_files(struct pcm_importer *p, int count, char *const *word)
 {
         const char *corosync = NULL;
@@ -405,8 +407,9 @@ static const char *classify_input_files(struct pcm_importer *p, int count, char 
         return corosync ? corosync : access(COROSYNC_CONF, R_OK) == 0 ? COROSYNC_CONF : NULL;
 }
 
-/* Marks two kinds of element as used, so that the final report does not list them as unknown keywords: the
- * pure containers, and the elements that the audit or pcm_report_options() has already reported on. */
+/* Marks two kinds of element as used, so that the final report does not list them as unknown keywords:
+ * structural elements such as <cib> and <resources>, and the elements that pcm_audit_import() or
+ * pcm_report_options() has already reported on. */
 static void mark_known_elements_used(struct pcm_importer *p)
 {
         static const char *const containers[] = {"cib",   "configuration", "crm_config",
@@ -491,8 +494,9 @@ void import_pacemaker(struct import *im, int count, char *const *word)
                         im, REMARK_NEEDS_EDIT, p.location, import_add_section(im, NULL, "group", "NAME"),
                         "add a group to the new configuration: the Pacemaker configuration defines no "
                         "resources");
-        /* Audit first. pcm_convert_conditions() below adds banned nodes back to the `nodes` lists and
-         * excludes them with `require` instead, and the audit would mistake that for a lost ban. */
+        /* Compare the output with the input before calling pcm_convert_conditions(). That function puts
+         * banned nodes back into the `nodes` lists and excludes them with `require` instead, which
+         * pcm_audit_import() would misreport as a lost ban. */
         pcm_audit_import(&p);
         for (const struct pcm_unit *u = p.unit; u; u = u->next)
                 if (u->item && !u->merged_into)

@@ -24,7 +24,8 @@ bool element_has_name(const struct directive *e, const char *name);
 /* Returns whether the element is a group, a clone or a bundle. */
 bool element_is_container(const struct directive *e);
 bool element_is_stonith(const struct directive *e);
-/* True for a resource that only measures something, such as ping; see sensors.c. */
+/* True for a resource that only monitors something and publishes the result as a node attribute (ping,
+ * ethmonitor or diskd); see sensors.c. */
 bool element_is_sensor(struct directive *e);
 bool element_is_sbd(const struct directive *e);
 bool element_is_remote(const struct directive *e);
@@ -43,42 +44,46 @@ bool pcm_is_stop_action(const char *action);
 /* Returns whether `name` is a meta attribute that old CIBs keep among the agent's parameters. */
 bool pcm_is_legacy_meta(const char *name);
 
-/* These two functions parse `text` into `root`. They return false, after adding a remark, if the text is not
- * in their format or cannot be parsed. */
+/* These two functions parse `text` into `root`. They return false, after recording an error for the import
+ * report, if the text is not in their format or cannot be parsed. */
 bool pcm_parse_xml(struct import *im, const char *path, const char *text, struct directive *root);
 bool pcm_parse_crm(struct import *im, const char *path, char *text, struct directive *root);
 
 struct corosync_node {
         struct input_location location;
-        const char *name, *id;          /* NULL if not set */
-        const char *address[LINKS_MAX]; /* NULL if missing, or unusable for other machines */
+        const char *name, *id; /* NULL if not set */
+        /* the node's address on each corosync ring; NULL if missing, unresolvable or a loopback address */
+        const char *address[LINKS_MAX];
         struct corosync_node *next;
 };
 
-/* Returns the nodes of a corosync.conf. Returns NULL if there are none, or, after adding a remark, if the
- * file cannot be read. `ret_device` is set to the location of the quorum device, if there is one. */
+/* Returns the nodes of a corosync.conf. Returns NULL if there are none. If the file cannot be read, records
+ * an error and returns NULL. `ret_device` is set to the location of the quorum device, if there is one. */
 struct corosync_node *pcm_read_corosync(struct import *im, const char *path,
                                         struct input_location *ret_device);
 
-/* A resource of a unit, with the group or clone from which it inherits meta attributes. */
+/* A Pacemaker resource within a top-level resource (struct pcm_unit). `parent` is the enclosing group or
+ * clone, from which it inherits meta attributes. */
 struct pcm_member {
         struct directive *element;
         const struct pcm_member *parent;
         struct pcm_member *next;
 };
 
-/* A colocation constraint between two units, with any score. Pacemaker places `dependent` relative to
- * `primary`. "Primary" has nothing to do with replication here. */
+/* A colocation constraint between two top-level resources, with any score. Pacemaker places `dependent`
+ * relative to `primary`. "Primary" has nothing to do with replication here. */
 struct pcm_colocation {
         struct pcm_unit *dependent, *primary;
         double score;
-        bool dependent_promoted; /* applies only to the dependent's promoted instance */
-        /* refers only to the primary's promoted, or unpromoted, instances */
+        bool dependent_promoted; /* the colocation applies only to the promoted instance of `dependent` */
+        /* set if the colocation refers only to the promoted instance of `primary`, or only to its unpromoted
+         * instances */
         bool with_promoted, with_unpromoted;
         struct pcm_colocation *next_primary, *next_dependent;
 };
 
-/* A location rule that 'require' or 'prefer' can express. */
+/* A Pacemaker location rule that tests one node attribute, converted to a value for haven's group setting
+ * 'require' or 'prefer'. */
 struct pcm_condition {
         const char *text;
         bool required;
@@ -86,17 +91,20 @@ struct pcm_condition {
         struct pcm_condition *next;
 };
 
-/* A unit is a set of resources that is placed as a whole: a primitive, a group, or a clone of either. */
+/* A top-level Pacemaker resource: a primitive, a group, or a clone of either. It is placed as a whole, and
+ * normally becomes one haven group. Variables and fields of this type are called "unit". */
 struct pcm_unit {
         const char *id;
         struct directive *element;
-        struct pcm_member *member, **member_tail; /* the unit's primitives, in order */
-        /* `everywhere` marks a plain clone with several instances, and `promotable` a promotable clone. */
+        struct pcm_member *member, **member_tail; /* the primitives in this resource, in start order */
+        /* `everywhere` is set for an ordinary clone, which runs on several nodes at once. `promotable` is set
+         * for a promotable (master/slave) clone. */
         bool everywhere, promotable;
-        int position;            /* index among the units in file order */
-        int active_members;      /* number of primitives that are not stopped */
-        bool stopped, unmanaged; /* all members are stopped; some member is unmanaged */
-        /* `blocked` means that the unit cannot start, because it depends on a unit that does not start.
+        int position;       /* index among the top-level resources, in the order of the input file */
+        int active_members; /* number of primitives that are not stopped */
+        /* `stopped`: Pacemaker keeps all members stopped; `unmanaged`: at least one member is unmanaged */
+        bool stopped, unmanaged;
+        /* `blocked` means that this resource cannot start, because it depends on another that does not start.
          * `blocked_by_colocation` is set in addition if that dependency is a colocation rather than an
          * order. */
         bool blocked, blocked_by_colocation;
@@ -104,30 +112,44 @@ struct pcm_unit {
         double stickiness, priority;
         long long load;
         double score[NODES_MAX];
-        /* Bit N is set if the unit is banned from node N for a reason that `require` cannot express. */
+        /* Bit N is set if the resource is banned from node N for a reason other than a node attribute test.
+         * The setting `require` cannot express such a ban, so the node must be left out of `nodes`. */
         unsigned banned_nodes;
         struct pcm_condition *condition;
         struct pcm_colocation *primaries, *dependents;
-        int node[NODES_MAX], node_count; /* the group's list of nodes */
-        bool has_sticky_dependent;       /* a dependent resource has stickiness */
-        bool has_score_tie;              /* some of its nodes have equal scores */
-        /* True if stickiness keeps the unit from returning to its preferred node after a failure. */
+        /* the `nodes` setting of the generated group, as node indexes with the most preferred first */
+        int node[NODES_MAX], node_count;
+        /* a resource that is colocated with this one has stickiness, which can prevent failback of both */
+        bool has_sticky_dependent;
+        /* Pacemaker would give equal scores to some nodes, so their order in the node list is arbitrary */
+        bool has_score_tie;
+        /* True if stickiness keeps the resource from returning to its preferred node after a failure. */
         bool no_failback;
-        const char *deviation;             /* Pacemaker behavior that the node list cannot express, or NULL */
-        int haven_priority;                /* the group's 'priority' in haven */
-        bool has_location;                 /* a location constraint might refer to the unit */
-        bool named_in_location[NODES_MAX]; /* a location names the node, possibly with score 0 */
-        struct import_item *item;     /* the group; NULL if the unit becomes none, as for fence devices */
-        struct pcm_disk *disk;        /* the DRBD resource in the unit's group, or NULL */
-        struct pcm_unit *merged_into; /* for a DRBD clone: the unit that received its disk, or NULL */
+        /* for the import report: a placement decision of Pacemaker that an ordered node list cannot
+         * reproduce; NULL if none */
+        const char *deviation;
+        int haven_priority; /* the group's 'priority' in haven */
+        /* a location constraint refers to this resource, or might do so because its target could not be
+         * resolved */
+        bool has_location;
+        /* per node: a location constraint for this resource selects the node, even if with score 0 */
+        bool named_in_location[NODES_MAX];
+        /* the generated `group` section; NULL if there is none, as for a fence device */
+        struct import_item *item;
+        struct pcm_disk *disk; /* the DRBD device that belongs to this resource's haven group, or NULL */
+        /* for a DRBD clone: the resource whose haven group now includes the DRBD device; otherwise NULL */
+        struct pcm_unit *merged_into;
+        /* Order constraints. `successors` lists the resources that start after this one, and `prerequisites`
+         * those that must start before it. */
         struct pcm_link {
                 struct pcm_unit *to;
                 struct pcm_link *next;
-        } * successors, *prerequisites; /* units ordered after this one; units that must start before it */
-        /* Mandatory colocations: the units that this one must run with, and the units that must run with this
-         * one. */
+        } * successors, *prerequisites;
+        /* Mandatory colocations. `with` lists the resources that this one must run with, and
+         * `colocated_dependents` those that must run with this one. */
         struct pcm_link *with, *colocated_dependents;
-        unsigned visit_id; /* ID of the last search that reached the unit */
+        /* ID of the last graph search that visited this resource; prevents repeated visits */
+        unsigned visit_id;
         struct pcm_unit *next;
 };
 
@@ -136,30 +158,41 @@ struct pcm_importer {
         struct input_location location; /* the input file */
         struct directive *root;
         const struct corosync_node *corosync;
-        struct input_location quorum_device; /* `file` is NULL if there is none */
+        /* where corosync.conf defines a quorum device; `file` is NULL if it defines none */
+        struct input_location quorum_device;
         int node_count;
         const char *uname[NODES_MAX], *node[NODES_MAX]; /* node names in Pacemaker and in haven */
         struct import_item *node_item[NODES_MAX];
-        struct directive *node_element[NODES_MAX]; /* NULL if the node is only in corosync.conf */
-        unsigned standby;                          /* bit N: node N is in standby */
-        struct arena_map sensors;    /* the healthy value of each attribute that a sensor sets */
-        int check_count;             /* Number of checks that the sensors have added to each node. */
-        const char *heartbeat_file;  /* path of ha.cf, or NULL */
-        const char *ping_hosts;      /* the ping targets in ha.cf */
-        struct arena_map attributes; /* the node attributes that are in the draft */
+        /* each node's element in the CIB; NULL if the node is only in corosync.conf */
+        struct directive *node_element[NODES_MAX];
+        unsigned standby; /* bit N: node N is in standby */
+        /* maps each node attribute that a ping, ethmonitor or diskd resource sets to its value on a healthy
+         * node */
+        struct arena_map sensors;
+        /* number of health checks added to each node in place of ping, ethmonitor and diskd resources */
+        int check_count;
+        const char *heartbeat_file; /* path of ha.cf, or NULL */
+        const char *ping_hosts;     /* the ping targets in ha.cf */
+        /* names of the node attributes that have been written to the generated haven.conf */
+        struct arena_map attributes;
         enum {
                 PCM_STRATEGY_DEFAULT,
                 PCM_STRATEGY_UTILIZATION,
                 PCM_STRATEGY_BALANCED,
                 PCM_STRATEGY_MINIMAL
         } strategy;
-        const char *load_attribute; /* the utilization attribute that became 'load', or NULL */
+        /* the Pacemaker utilization attribute that is imported as haven's 'load' and 'capacity', or NULL */
+        const char *load_attribute;
         long long capacity[NODES_MAX];
-        struct arena_map resources;       /* resource elements, indexed by ID */
-        struct arena_map added_relations; /* relations between groups that are already in the draft */
-        struct arena_map units;           /* maps the ID of each resource to its unit */
-        struct arena_map skip_reasons;    /* see pcm_set_skip_reason() */
-        struct arena_map *options;        /* cache of cluster properties and resource defaults */
+        struct arena_map resources; /* resource elements, indexed by ID */
+        /* the order and colocation settings generated so far, with keys such as "web after db"; used to avoid
+         * duplicates */
+        struct arena_map added_relations;
+        /* maps each Pacemaker resource ID to the top-level resource that is or contains it */
+        struct arena_map units;
+        /* for each CIB element that was not converted, the reason; see pcm_set_skip_reason() */
+        struct arena_map skip_reasons;
+        struct arena_map *options; /* cache of cluster properties and resource defaults */
         struct pcm_unit *unit;
         struct pcm_fencing_level {
                 const struct directive *element;
@@ -167,11 +200,11 @@ struct pcm_importer {
                 struct pcm_fencing_level *next;
         } * level; /* the levels of the fencing topology */
         unsigned visit_id;
-        bool has_fencing;            /* at least one fence device was written */
+        bool has_fencing;            /* at least one `fence` section has been generated */
         unsigned fenceable;          /* bit N: a fence device covers node N */
         bool has_unfencing;          /* a fence device has unfence = yes */
         bool has_watchdog;           /* a watchdog section was written */
-        struct import_item *arbiter; /* the arbiter section, or NULL */
+        struct import_item *arbiter; /* the generated `arbiter` (quorum tiebreaker) section, or NULL */
         const char *sbd_file;        /* path of sbd's configuration file, or NULL */
         bool opt_in;                 /* resources run only where a location constraint allows it */
         int drbd_file_count;         /* number of DRBD resource files */
@@ -180,16 +213,17 @@ struct pcm_importer {
 
 /* pacemaker.c */
 int pcm_find_node(const struct pcm_importer *p, const char *uname);
-/* Returns whether the unit has a resource that belongs in a group, and not only fence devices, sensors and
- * remote nodes. */
+/* Returns true if `u` contains a primitive that becomes a resource of a haven group. Fence devices, remote
+ * nodes and monitoring resources such as ping do not. */
 bool pcm_has_group_resources(const struct pcm_unit *u);
-/* Records why the element `e` was not translated. Nothing is reported yet: the audit decides later whether
- * the omission matters, and then uses this text. */
+/* Records why the element `e` was not translated. Nothing is reported yet: pcm_audit_import() decides later
+ * whether the omission matters, and then uses this text. */
 void pcm_set_skip_reason(struct pcm_importer *p, const struct directive *e, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
 /* Returns the reason that pcm_set_skip_reason() recorded for the element, or NULL. */
 const char *pcm_get_skip_reason(const struct pcm_importer *p, const struct directive *e);
-/* Adds a setting to a group, or a value to its list, before the group's resources. */
+/* Sets the setting `word` of a generated group to `value`, or appends `value` to it if `list` is true. A new
+ * setting is inserted before the group's resource sections. */
 void pcm_add_group_setting(struct pcm_importer *p, struct import_item *group, const char *word,
                            const char *value, bool list);
 
@@ -206,49 +240,59 @@ void pcm_convert_unit_options(struct pcm_importer *p, struct pcm_unit *u);
 void pcm_report_options(struct pcm_importer *p);
 
 /* expand.c */
-void pcm_expand_definitions(struct pcm_importer *p); /* expands id-ref, templates and containers */
-void pcm_expand_locations(struct pcm_importer *p);   /* expands patterns and sets; requires the units */
+/* expands id-ref references, resource templates and the meta attribute "container" */
+void pcm_expand_definitions(struct pcm_importer *p);
+/* splits location constraints with patterns or sets into one per resource; call after collect_units() */
+void pcm_expand_locations(struct pcm_importer *p);
 
-/* rule.c. The tests return 1 or 0, or -1 if the result cannot be known from the configuration. */
+/* Defined in rule.c. The *_matches() functions return 1 for a match, 0 for no match, and -1 if the
+ * configuration alone does not determine the result. */
 int pcm_rule_matches(const struct pcm_importer *p, const struct directive *rule, int node, double *ret_score);
 bool pcm_rule_tests_sensor(const struct pcm_importer *p, struct directive *rule);
 int pcm_pattern_matches(const char *pattern, const char *text);
 int pcm_level_matches(const struct pcm_importer *p, const struct directive *level, int node);
-/* Returns the rank of a fencing level. A node uses only its levels of the highest rank. Levels for its name
- * rank highest, then those for a pattern, and then those for an attribute. */
+/* Returns how specifically a fencing-level element selects its nodes: 3 by name, 2 by pattern, and 1 by
+ * attribute. For each node, Pacemaker uses only the most specific elements that match. */
 int pcm_level_rank(const struct directive *level);
-/* Converts the rule, or its negation, to a condition of haven.conf. Returns NULL if no condition can express
- * it. */
+/* Converts a Pacemaker rule to a node attribute test for 'require' or 'prefer', such as "site=east". If
+ * `negated` is set, converts the opposite of the rule. Returns NULL if haven cannot express the rule. */
 const char *pcm_rule_to_condition(const struct pcm_importer *p, const struct directive *rule, bool negated);
-/* Adds the condition to the group's setting `word`, and its attribute to the nodes. */
+/* Adds a node attribute test, such as "site=east", to the group's setting `word` ("require" or "prefer").
+ * Also copies the tested attribute into the node sections. */
 void pcm_add_condition(struct pcm_importer *p, struct import_item *group, const char *word,
                        const char *condition);
 
 /* sensors.c */
-void pcm_collect_sensors(struct pcm_importer *p); /* call before rules are evaluated */
+/* records the node attributes that ping, ethmonitor and diskd resources set; call before evaluating location
+ * rules */
+void pcm_collect_sensors(struct pcm_importer *p);
 void pcm_convert_sensor(struct pcm_importer *p, struct directive *e);
 
 /* initial_state.c */
 void pcm_read_states(struct pcm_importer *p);
-void pcm_block_dependents(struct pcm_importer *p); /* requires pcm_compute_location_scores() */
-/* call after all units are drafted */
+/* marks resources that depend on a stopped one; call after pcm_compute_location_scores() */
+void pcm_block_dependents(struct pcm_importer *p);
+/* Sets the group's 'initial-state'. Call after all groups have been generated. */
 void pcm_convert_initial_state(struct pcm_importer *p, const struct pcm_unit *u);
 
-/* scheduler_simulation.c: computes the node lists of all units. Requires pcm_compute_location_scores(). */
+/* Computes the ordered node list of each group by simulating Pacemaker's scheduler. Call after
+ * pcm_compute_location_scores(). Defined in scheduler_simulation.c. */
 void pcm_compute_node_lists(struct pcm_importer *p);
 
 /* utilization.c */
 void pcm_convert_capacities(struct pcm_importer *p); /* call before pcm_compute_location_scores() */
 void pcm_convert_load(struct pcm_importer *p, const struct pcm_unit *u);
-void pcm_convert_priorities(struct pcm_importer *p); /* requires pcm_convert_constraints() */
+/* sets each group's 'priority'; call after pcm_convert_constraints() */
+void pcm_convert_priorities(struct pcm_importer *p);
 void pcm_report_utilization(struct pcm_importer *p, const struct directive *pair, const char *id);
 
 /* operations.c */
-/* Returns the operation's own value of the option, or else that of op_defaults, or "". */
+/* Returns the value of the option `name` in the Pacemaker operation `op`. Falls back to op_defaults, and then
+ * to "". */
 const char *pcm_operation_option(const struct pcm_importer *p, struct directive *op, const char *name);
 void pcm_convert_operations(struct pcm_importer *p, struct import_item *r, struct directive *e);
-/* Imports allow-migrate. Returns whether the unit's resource uses live migration, which makes its data
- * exclusive. */
+/* Imports allow-migrate. Returns true if the resource will use live migration. The caller then treats the
+ * group as having data that two nodes must never use at once. */
 bool pcm_convert_migration(struct pcm_importer *p, const struct pcm_unit *u);
 void pcm_convert_on_fail(struct pcm_importer *p, const struct pcm_unit *u);
 
@@ -257,28 +301,33 @@ void pcm_convert_watchdog(struct pcm_importer *p);
 void pcm_convert_sbd_device(struct pcm_importer *p, struct import_item *fence, struct directive *e);
 
 /* location.c */
-/* computes all scores; requires pcm_build_constraint_graph() */
+/* Computes each resource's score on each node from the location constraints. Call after
+ * pcm_build_constraint_graph(). */
 void pcm_compute_location_scores(struct pcm_importer *p);
 void pcm_add_group_nodes(struct pcm_importer *p, const struct pcm_unit *u);
-/* Returns whether `id` names a member of the unit other than the first. */
+/* Returns whether `id` names a member of the Pacemaker resource group `u` other than the first. */
 bool pcm_is_non_first_member(const struct pcm_unit *u, const char *id);
 void pcm_report_score_ties(struct pcm_importer *p);
 void pcm_convert_conditions(struct pcm_importer *p, const struct pcm_unit *u);
 
 /* constraints.c */
-void pcm_build_constraint_graph(struct pcm_importer *p); /* call before the units are drafted */
-void pcm_convert_constraints(struct pcm_importer *p);    /* call after the units are drafted */
+/* records the order and colocation constraints; call before the groups are generated */
+void pcm_build_constraint_graph(struct pcm_importer *p);
+/* writes the order and colocation constraints as group settings; call after the groups are generated */
+void pcm_convert_constraints(struct pcm_importer *p);
 
 /* resource.c */
 void pcm_convert_resource(struct pcm_importer *p, const struct pcm_unit *u, struct directive *e,
                           bool *ret_data);
 
-/* fencing.c: adds all fence devices and the arbiter. */
+/* Generates all `fence` sections and the arbiter (quorum tiebreaker). Defined in fencing.c. */
 void pcm_convert_fencing(struct pcm_importer *p);
 
 /* drbd.c */
-void pcm_assign_drbd_disks(struct pcm_importer *p); /* requires pcm_build_constraint_graph() */
+/* merges DRBD clones into the groups that use them; call after pcm_build_constraint_graph() */
+void pcm_assign_drbd_disks(struct pcm_importer *p);
 void pcm_convert_drbd_disk(struct pcm_importer *p, const struct pcm_unit *u);
 struct directive *pcm_disk_element(const struct pcm_disk *disk);
-/* Returns haven's name for `device` if it is the disk's device, and NULL otherwise. */
+/* If the path `device` refers to the DRBD device of `disk`, directly or through a udev link or alias, returns
+ * the canonical path, such as /dev/drbd0. Otherwise returns NULL. */
 const char *pcm_disk_device(const struct pcm_disk *disk, const char *device);

@@ -9,7 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Reports the parameters that haven's own resource type does not have. `known` ends with NULL. */
+/* Reports those parameters of the Pacemaker resource `e` that are lost because a built-in haven resource type
+ * replaces its agent. `known` is the NULL-terminated list of parameters that need no report. */
 static void report_unsupported_parameters(struct pcm_importer *p, const struct import_item *r,
                                           struct directive *e, const char *const *known)
 {
@@ -62,7 +63,8 @@ static void convert_address(struct pcm_importer *p, struct import_item *group, s
         report_unsupported_parameters(p, a, e, known);
 }
 
-/* Returns whether the agent manages data, according to the configuration module's list of such agents. */
+/* Returns true if the OCF agent is known to manage data that two nodes must never use at once, such as a file
+ * system. */
 static bool agent_manages_data(struct import *im, const char *agent, const char *fstype)
 {
         char *environment[] = {(char *)arena_format(&im->arena, "fstype=%s", fstype ? fstype : "ext4"), NULL};
@@ -110,8 +112,8 @@ static void convert_ocf_resource(struct pcm_importer *p, struct import_item *gro
                         agent);
 }
 
-/* Imports a Filesystem resource on the unit's DRBD disk as a `filesystem`, which haven mounts itself. Returns
- * false for any other resource. */
+/* Imports a Filesystem resource on the group's DRBD device as a `filesystem`, which haven mounts itself.
+ * Returns false for any other resource. */
 static bool convert_drbd_filesystem(struct pcm_importer *p, const struct pcm_unit *u, struct directive *e)
 {
         static const char *const known[] = {"device", "directory", "fstype", "options", NULL};
@@ -186,7 +188,8 @@ void pcm_convert_resource(struct pcm_importer *p, const struct pcm_unit *u, stru
         if (group->last == before)
                 return;
         group->last->origin = e;
-        /* If the resource forms a group by itself, the group already has its comment. */
+        /* Copy the primitive's comment from the input file, unless it is already on the group, as for a
+         * primitive that forms a group by itself. */
         if (e->comment != group->comment)
                 group->last->comment = e->comment;
 }

@@ -1,5 +1,6 @@
 /* Evaluates Pacemaker's node attributes and the rules that test them, and converts simple rules to haven's
- * conditions. A rule is evaluated for a healthy cluster, in which no sensor reports a fault. */
+ * 'require' and 'prefer' settings. A rule is evaluated for a healthy cluster, in which no monitoring resource
+ * such as ping reports a fault. */
 #include "tools/import/pacemaker/pacemaker_internal.h"
 
 #include "base/text.h"
@@ -69,7 +70,8 @@ static double compare_numbers(const struct directive *x, const char *a, const ch
 
 static int expression_matches(const struct pcm_importer *p, const struct directive *x, int node)
 {
-        /* The index is a bit mask of the accepted results: 1 for less, 2 for equal, 4 for greater. */
+        /* Each operator's index in this array is a bit mask of the comparison results that satisfy it: 1 for
+         * less, 2 for equal, and 4 for greater. */
         static const char *const operations[] = {"", "lt", "eq", "lte", "gt", "ne", "gte"};
         const char *value, *wanted = element_attribute(x, "value");
         size_t accepts = 1;
@@ -183,8 +185,8 @@ const char *pcm_rule_to_condition(const struct pcm_importer *p, const struct dir
                 return NULL;
         for (int n = 0; n < p->node_count; n++) {
                 const char *value = configured_node_attribute(p, n, name);
-                /* Give up if a value matches only when case is ignored, as Pacemaker does. haven compares
-                 * exactly. */
+                /* Pacemaker compares attribute values without regard to case, but haven compares them
+                 * exactly. Do not convert the rule if that would change its result. */
                 if (value &&
                     (!is_plain_name(value) || (strcasecmp(value, wanted) == 0 && strcmp(value, wanted) != 0)))
                         return NULL;

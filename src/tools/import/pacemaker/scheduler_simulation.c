@@ -1,5 +1,5 @@
 /* Predicts where Pacemaker runs each resource: in the healthy cluster, after the failure of each node, and
- * when that node returns. bench/cibs compares the predictions with crm_simulate.
+ * when that node returns. The tests in bench/cibs compare the predictions with crm_simulate.
  *
  * haven has no scores. A group runs on the first available node of its list, so this file simulates
  * Pacemaker's calculation and turns the outcomes into such a list.
@@ -17,21 +17,24 @@
 #define PROMOTION_SCORE      100 /* promotion score that the agent is assumed to set on every node */
 #define SCORE_MINUS_INFINITY (-(double)PCM_INFINITY)
 
-/* The placement of one unit in one simulated situation. */
+/* Where one top-level Pacemaker resource runs in one run of the scheduler simulation. */
 struct unit_placement {
-        unsigned running_on;            /* bit N: the unit has an instance on node N */
-        int active;                     /* node of the only or the promoted instance; -1 if none */
-        int instance_number[NODES_MAX]; /* the number of the instance on each node */
+        unsigned running_on; /* bit N: the resource has an instance on node N */
+        int active;          /* node of the only or the promoted instance; -1 if none */
+        /* the index of the clone instance on each node; breaks ties when choosing the instance to promote */
+        int instance_number[NODES_MAX];
         double weight[NODES_MAX];
-        /* An idle unit is stopped or colocated with a stopped unit, so it occupies no node. */
+        /* `visited` is set once the resource has been placed. `idle` means that it is stopped or unmanaged,
+         * or must run with such a resource, and therefore adds nothing to a node's load. */
         bool visited, idle;
 };
 
-/* One simulated placement of all units, for a given set of available nodes. */
+/* One simulated placement of all top-level resources, for a given set of available nodes. */
 struct scheduler_run {
         struct pcm_importer *importer;
         unsigned absent; /* bit N: node N is offline or in standby */
-        /* previous placement, indexed by unit position; NULL if nothing runs yet */
+        /* where the resources ran before this simulation step, indexed by their `position`; NULL if nothing
+         * runs yet */
         const struct unit_placement *previous;
         struct unit_placement *placement;
         int count[NODES_MAX];
@@ -66,9 +69,9 @@ static bool has_usable_node(const struct scheduler_run *r, const double *weight)
         return false;
 }
 
-/* Adds to `weight`, for each node, the scores of the units that are colocated with `u`, directly or
- * indirectly. `root` is the unit that is being placed. A unit is skipped if its scores would leave no usable
- * node. */
+/* Adds to each node's entry in `weight` the scores of the resources that are colocated with `u`, directly or
+ * indirectly. `root` is the resource that is being placed. A colocated resource is ignored if its scores
+ * would leave no usable node. */
 static void merge_dependent_scores(struct scheduler_run *r, struct pcm_unit *root, struct pcm_unit *u,
                                    double sign, double *weight)
 {
@@ -83,7 +86,9 @@ static void merge_dependent_scores(struct scheduler_run *r, struct pcm_unit *roo
                         part = part != 0 && fabs(part) < 1 ? copysign(1, factor) : round(part);
                         work[n] = factor < 0 && score < 0 ? weight[n] : add_scores(weight[n], part);
                         if ((root->promotable || root->everywhere) && work[n] < 0 && weight[n] >= 0)
-                                work[n] = weight[n] > 0; /* A dependent never keeps a clone off a node. */
+                                /* Keep the score non-negative, because a resource that is colocated with a
+                                 * clone never bans that clone from a node. */
+                                work[n] = weight[n] > 0;
                 }
                 if (!has_usable_node(r, work))
                         continue;
@@ -124,8 +129,8 @@ static bool is_better_node(const struct scheduler_run *r, const double *weight, 
         return strcmp(r->importer->uname[a], r->importer->uname[b]) < 0;
 }
 
-/* Places one more instance of the unit on the best node in the bit mask `among`. Returns that node, or -1 if
- * none is usable. */
+/* Places one more instance of the resource `u` on the best node in the bit mask `among`. Returns that node,
+ * or -1 if none is usable. */
 static int place_instance(struct scheduler_run *r, const struct pcm_unit *u, unsigned among)
 {
         struct unit_placement *s = &r->placement[u->position];
@@ -228,8 +233,8 @@ static void append_node(struct pcm_unit *u, int node)
                 u->node[u->node_count++] = node;
 }
 
-/* Appends the nodes in the bit mask `among` by descending weight. Nodes with equal weights stay in file
- * order. */
+/* Appends the nodes in the bit mask `among` to the node list of `u`, highest score (`weight`) first. Nodes
+ * with equal weights stay in file order. */
 static void append_nodes_by_weight(const struct pcm_importer *p, struct pcm_unit *u, const double *weight,
                                    unsigned among)
 {
@@ -242,8 +247,9 @@ static void append_nodes_by_weight(const struct pcm_importer *p, struct pcm_unit
         }
 }
 
-/* Builds the unit's node list from the predicted placements. Pacemaker does not use a node whose total score
- * is negative, even if that score is finite. */
+/* Builds the ordered node list of `u`: first the node that Pacemaker would choose in a healthy cluster, then
+ * the failover target, then the other usable nodes. Pacemaker does not use a node whose total score is
+ * negative, even if that score is finite. */
 static void build_node_list(const struct pcm_importer *p, struct pcm_unit *u,
                             const struct unit_placement *healthy, const struct unit_placement *const *without)
 {
@@ -283,7 +289,8 @@ static void find_placement_deviation(const struct pcm_importer *p, struct pcm_un
         }
         for (int n = 0; n < p->node_count && !u->deviation && !u->everywhere; n++) {
                 int to = without[n][u->position].active;
-                /* Set if another group displaces this one, which haven reproduces through its constraints. */
+                /* Set if a mandatory colocation or anti-colocation can explain why the resource moves or
+                 * stops. haven's 'with' and 'apart' settings reproduce that, so no warning is needed. */
                 bool yields = false;
                 for (const struct pcm_colocation *c = u->primaries; c; c = c->next_primary)
                         yields |= c->score < 0 ? isinf(c->score)
@@ -318,7 +325,7 @@ static int compare_by_priority(const void *a, const void *b)
         return x->priority != y->priority ? (x->priority < y->priority ? 1 : -1) : x->position - y->position;
 }
 
-/* Computes the node lists of all units as if the nodes in `standby` could run nothing. */
+/* Computes the node lists of all top-level resources as if the nodes in `standby` could run nothing. */
 static void predict_node_lists(struct pcm_importer *p, struct pcm_unit *const *unit, int count,
                                unsigned standby)
 {
@@ -379,7 +386,9 @@ void pcm_compute_node_lists(struct pcm_importer *p)
         for (struct pcm_unit *u = p->unit; u; u = u->next)
                 if (count++ < UNITS_MAX)
                         unit[count - 1] = u;
-        if (count > UNITS_MAX) { /* Far more units than haven accepts, so skip the simulation. */
+        /* There are far more resources than haven allows groups. Skip the simulation, and order the nodes by
+         * location score alone. */
+        if (count > UNITS_MAX) {
                 for (struct pcm_unit *u = p->unit; u; u = u->next)
                         append_nodes_by_weight(p, u, u->score, ~0U);
                 return;

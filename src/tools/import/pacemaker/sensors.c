@@ -36,7 +36,7 @@ bool element_is_sensor(struct directive *e)
 /* --- Pacemaker on the Heartbeat stack, where ha.cf has the ping targets and possibly pingd itself --- */
 
 struct pingd_settings {
-        const char *attribute; /* NULL if ha.cf does not start pingd */
+        const char *attribute; /* the node attribute that pingd sets; NULL if ha.cf does not start pingd */
         int multiplier;
 };
 
@@ -111,7 +111,8 @@ static bool add_check_to_all_nodes(struct pcm_importer *p, const struct directiv
         return true;
 }
 
-/* Adds an ICMP check for each host. `e` is NULL for the pingd of ha.cf. */
+/* Adds to every node an ICMP check for each of `hosts`. `e` is the Pacemaker ping resource, or NULL if
+ * Heartbeat starts pingd from ha.cf. */
 static void add_ping_checks(struct pcm_importer *p, const struct directive *e, const char *hosts)
 {
         const char *what =

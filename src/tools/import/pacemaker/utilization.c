@@ -1,5 +1,5 @@
 /* Imports Pacemaker's utilization attributes as 'load' and 'capacity'. Resource priorities and
- * anti-colocations decide which group is displaced, and are imported as 'priority'. */
+ * anti-colocations decide which group must stop when not all can run, and are imported as 'priority'. */
 #include "tools/import/pacemaker/pacemaker_internal.h"
 
 #include <math.h>
@@ -30,9 +30,9 @@ static long long compute_unit_load(const struct pcm_unit *u, const char *name)
         return load;
 }
 
-/* Returns how scarce the utilization attribute `name` is: the total load of all units divided by the capacity
- * of the smallest node. If the result is at most 1, everything fits on any node, so the attribute never
- * limits placement. */
+/* Returns how scarce the utilization attribute `name` is: the total load of all resources divided by the
+ * capacity of the smallest node. If the result is at most 1, everything fits on any node, so the attribute
+ * never limits placement. */
 static double load_to_capacity_ratio(const struct pcm_importer *p, const char *name)
 {
         double load = 0, least = INFINITY;
@@ -55,8 +55,8 @@ static bool is_utilization_in_range(const struct pcm_importer *p, const char *na
         return true;
 }
 
-/* Chooses the utilization attribute to import. haven supports only one measure of load, so the scarcest one
- * is used. */
+/* Chooses the utilization attribute to import. haven supports only one measure of load, so the attribute with
+ * the highest ratio of total demand to node capacity is used. */
 static const char *choose_load_attribute(const struct pcm_importer *p)
 {
         struct arena_map seen = {.arena = &p->im->arena};

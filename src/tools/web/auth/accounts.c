@@ -17,10 +17,11 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define ACCOUNTS_MAX        256
-#define PASSWORD_CHECKS_MAX 4 /* maximum concurrent verifications; each needs some memory and a whole CPU */
-/* seconds to delay the answer to a wrong password; the attempt counts against PASSWORD_CHECKS_MAX meanwhile,
- * which slows down guessing */
+#define ACCOUNTS_MAX 256
+/* maximum concurrent password verifications; each needs some memory and a whole CPU */
+#define PASSWORD_CHECKS_MAX 4
+/* Seconds to delay the answer to a wrong password. During the delay, the attempt occupies one of the
+ * PASSWORD_CHECKS_MAX verification slots, which limits the rate of password guessing. */
 #define FAILED_LOGIN_DELAY_S 1
 
 struct web_account {

@@ -5,11 +5,11 @@
 
 #define WEB_ACCOUNT_NAME_SIZE 32
 
-/* Replaces all accounts with those in `text`, the contents of the users file (accounts_format.h). The last
- * line for a name applies. Returns the number of accounts. */
+/* Replaces all accounts with those in `text`, the contents of the users file (accounts_format.h). If a user
+ * name occurs more than once, its last line is used. Returns the number of accounts. */
 int web_accounts_load(const char *text);
-/* Returns a fingerprint of the account's hash, which changes when the password or token does. Returns 0 if
- * there is no such account. */
+/* Returns a fingerprint of the account's stored password or token hash, which changes when the password or
+ * token does. Returns 0 if there is no such account. */
 unsigned long long web_account_fingerprint(const char *name);
 /* Returns true if the account is read-only or does not exist. */
 bool web_account_is_read_only(const char *name);

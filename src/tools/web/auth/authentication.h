@@ -6,8 +6,8 @@
 
 struct web_identity {
         char name[WEB_ACCOUNT_NAME_SIZE]; /* "" for an anonymous request */
-        /* the fingerprint of the account's credentials (web_account_fingerprint()) when the request
-         * arrived */
+        /* The value of web_account_fingerprint() when the request arrived. It is compared later to detect a
+         * change of the account's password or token. */
         unsigned long long fingerprint;
         char session[SESSION_TOKEN_SIZE]; /* the session token; "" for an API token or an anonymous request */
         const char *error;                /* why the API token of the request was rejected, or NULL */

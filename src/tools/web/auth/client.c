@@ -58,8 +58,9 @@ static struct ip parse_address(const char *element, size_t n)
 }
 
 /* Finds the client's address in an X-Forwarded-For header. Each proxy appends the address from which it
- * received the request, and the client can forge all elements before that. The client is therefore taken to
- * be the last address in the list that is not a configured proxy. */
+ * received the request, so only the entries added by configured proxies are reliable; the client can forge
+ * earlier ones. The client is therefore taken to be the last address in the list that is not a configured
+ * proxy. */
 static void read_forwarded_for(struct forwarding_headers *h, const char *list)
 {
         for (size_t n; list += strspn(list, ", \t"), (n = strcspn(list, ", \t")) > 0; list += n) {

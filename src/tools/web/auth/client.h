@@ -21,11 +21,14 @@ struct web_client {
         /* The client's address, for the log. For a request through a proxy that does not report the client's
          * address, this is the proxy's address. */
         char address[IP_TEXT_SIZE];
-        bool trusted; /* may read without a login */
+        /* the client's address is trusted, so it may read the cluster's state without a login */
+        bool trusted;
         /* the request came through a proxy, whether or not that proxy is listed in the configuration */
         bool forwarded;
-        bool secure;      /* the client uses TLS */
-        const char *host; /* the host that the client has asked for, or NULL; valid during the request */
+        bool secure; /* the client uses TLS */
+        /* the value of the Host header, or of X-Forwarded-Host from a configured proxy; NULL if absent; valid
+         * only during the request */
+        const char *host;
 };
 
 /* Adds an address or a network "ADDRESS/BITS" to the list. Returns false if the text is invalid or the list

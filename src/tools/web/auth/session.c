@@ -25,7 +25,9 @@
 /* The session table. It is also written to a file, from which the next haven-web restores it. */
 static struct session_store {
         char format[8];
-        char boot_id[40]; /* the boot ID, because the times are relative to the boot */
+        /* the kernel's boot ID; sessions from another boot are discarded, because their timestamps count from
+         * boot */
+        char boot_id[40];
         struct web_session session[SESSIONS_MAX];
 } store = {.format = "logins1"};
 static struct web_session *const sessions = store.session;
@@ -36,8 +38,8 @@ static char cookie_name[32] = COOKIE_BASE_NAME;
 static char session_file_path[PATH_SIZE];
 static int session_file_fd = -1; /* -1 if sessions are not saved, and so end with this process */
 
-/* Stops saving sessions, and empties the file. An outdated file must not be restored, because a user may have
- * logged out in the meantime. */
+/* Stops saving login sessions after an I/O error, and empties the session file. An outdated file must not be
+ * restored, because a user may have logged out in the meantime. */
 static void disable_persistence(int error)
 {
         log_warning("web: cannot save sessions in %s: %s; users must log in again after haven-web "
@@ -54,7 +56,7 @@ static void write_store_range(const void *part, size_t n)
 {
         off_t at = (const char *)part - (const char *)&store;
 
-        errno = ENOSPC; /* Report a short write as a full disk. */
+        errno = ENOSPC; /* A short write does not set errno, so preset it to report a full disk. */
         if (session_file_fd != -1 && pwrite(session_file_fd, part, n, at) != (ssize_t)n)
                 disable_persistence(errno);
 }

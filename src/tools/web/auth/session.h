@@ -11,7 +11,8 @@
 struct web_session {
         char token[SESSION_TOKEN_SIZE]; /* "" if the slot is free */
         char name[WEB_ACCOUNT_NAME_SIZE];
-        /* web_account_fingerprint() at login; the session ends when that value changes */
+        /* web_account_fingerprint() at login; changing the password changes that value, which ends the
+         * session */
         unsigned long long fingerprint;
         long long created_us, last_used_us;
 };
@@ -22,10 +23,11 @@ void web_sessions_load(const char *run_dir);
 /* Creates a session for the account `name`. If all slots are in use, the least recently used session ends.
  * Never returns NULL. */
 struct web_session *web_session_create(const char *name);
-/* Returns the session that the request's cookie names, and marks it as used. Returns NULL if there is none,
- * or if it has expired. */
+/* Returns the session that the request's cookie names, and restarts its idle timeout. Returns NULL if there
+ * is none, or if it has expired. */
 struct web_session *web_session_from_request(struct MHD_Connection *c);
-/* Returns the session with this token, or NULL if it has ended. Does not count as a use of the session. */
+/* Returns the session with this token, or NULL if it has ended. Does not restart the session's idle
+ * timeout. */
 struct web_session *web_session_find(const char *token);
 void web_session_destroy(struct web_session *s);
 /* Formats the value of the Set-Cookie header. If `s` is NULL, the value deletes the cookie. */

@@ -38,7 +38,7 @@ REMOVALS = [
      "        if (error == -ENOENT || error == -ENOTDIR || error == -ELOOP) {\n                if (fd >= 0)\n",
      "scenarios a_directory_that_cannot_be_read"),
     ("M3", "no full scan follows the loss of file events", "primary/primary.c",
-     "        if (marks.needs_full_scan) /* that is another look's */\n", "        if (false)\n", "scenarios events_lost_in_mid_look"),
+     "\n        if (marks.needs_full_scan)\n", "\n        if (false)\n", "scenarios events_lost_in_mid_look"),
     ("M3", "a primary that receives file events never repeats the full scan", "primary/primary.c",
      "now + (pause > least ? pause : least);", "INT64_MAX;", "scenarios events_lost_in_mid_look"),
     ("M3", "a replica never rescans its own directory", "replica/local_scan.c",

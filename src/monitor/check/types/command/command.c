@@ -20,8 +20,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define OUTPUT_MAX ((size_t)64 * 1024) /* Output that is kept per stream. */
-/* A command that prints this much is considered endless, and fails. */
+/* Bytes that are kept of a command's standard output, and of its standard error. */
+#define OUTPUT_MAX ((size_t)64 * 1024)
+/* A check command that prints this many bytes is assumed to be printing endlessly, and the probe fails. */
 #define RUNAWAY_OUTPUT_SIZE ((size_t)16 * 1024 * 1024)
 #define READS_PER_ITERATION 16
 
@@ -34,8 +35,8 @@ struct output_stream {
 };
 
 struct probe {
-        /* Results of earlier probes, which a mon-style command receives in its environment. NULL for other
-         * commands. */
+        /* Results of earlier probes. A command that was written for the monitoring daemon mon(8) receives
+         * them in its environment. NULL for other commands. */
         struct command_history *history;
         const struct config_check *check;
         struct output_stream stdout_stream; /* Standard output, which has the result. */
@@ -151,7 +152,8 @@ static enum probe_reason reason_from_nagios_status(const struct check_command *k
         }
 }
 
-/* Converts the exit status of haven-look (helpers/local_probe.c) to a reason code. */
+/* Converts the exit status of haven-look, the helper for local checks (helpers/local_probe.c), to a reason
+ * code. */
 static enum probe_reason reason_from_local_helper(int status)
 {
         switch (status) {
@@ -373,12 +375,14 @@ static int send_request(int to, const struct command_buffer *r, const int fd[sta
         return sendmsg(to, &m, MSG_DONTWAIT | MSG_NOSIGNAL) == -1 ? -errno : 0;
 }
 
-/* Creates the command's descriptors in `theirs`. `ours` receives the other end of each, or -1 if there is
+/* Creates the command's standard input, output and error, and the socket for its exit status. `theirs`
+ * receives the ends to pass to haven-commands. `ours` receives this process's end of each, or -1 if there is
  * none. */
 static int open_command_fds(const struct probe *p, int theirs[static COMMAND_FD_COUNT],
                             int ours[static COMMAND_FD_COUNT])
 {
-        bool joined = p->history != NULL; /* mon reads standard output and standard error as one stream. */
+        /* For a command in the style of mon(8), merge standard error into standard output, as mon does. */
+        bool joined = p->history != NULL;
         int two[2];
 
         for (size_t i = 0; i < COMMAND_FD_COUNT; i++)

@@ -10,8 +10,9 @@
 
 #define OUTPUT_MAX 4096 /* Longer output is truncated. */
 
-/* The history of one check. As in mon, `first_failure` is the time of the first failure in the latest series
- * of consecutive failures, and `first_success` is the equivalent for successes. A time of 0 means never. */
+/* The history of one check. As in the monitoring daemon `mon`, `first_failure` is the time of the first
+ * failure in the latest series of consecutive failures, and `first_success` is the equivalent for successes.
+ * A time of 0 means never. */
 struct history_entry {
         const struct config_check *check;
         time_t last_failure, first_failure, last_success, first_success;

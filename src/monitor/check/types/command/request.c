@@ -25,7 +25,8 @@ static const char *get_basename(const char *path)
         return slash == NULL ? path : slash + 1;
 }
 
-/* Adds the variables that mon sets for every monitor. The check's own environment settings override them. */
+/* Adds the environment variables that the monitoring daemon `mon` passes to its monitor scripts. The check's
+ * own environment settings override them. */
 static void append_mon_environment(struct command_buffer *r, const struct config_check *c,
                                    const struct command_history *history)
 {
@@ -56,8 +57,9 @@ static bool is_variable_configured(const struct check_command *k, const char *se
         return false;
 }
 
-/* Removes the default environment variables, which begin at offset `from`, that the check's configuration
- * also sets. If a variable appeared twice, it would depend on the program which value it uses. */
+/* Removes a default environment variable from the request if the check's configuration sets the same
+ * variable. The defaults begin at offset `from`. Duplicates must be avoided, because programs differ in which
+ * value they use. */
 static void drop_overridden_variables(struct command_buffer *r, const struct check_command *k, size_t from)
 {
         size_t to = from;
@@ -148,7 +150,7 @@ static void append_local_helper_command(struct command_buffer *r, const char *di
 
 static void append_name_value(struct command_buffer *r, const char *name, const char *value)
 {
-        char text[640]; /* A query has at most 511 characters. */
+        char text[640]; /* Large enough for the SQL query, which has at most 511 characters. */
 
         if (value == NULL)
                 return;

@@ -12,12 +12,14 @@ struct command_buffer {
         size_t used; /* Bytes used. Exceeds the size of `bytes` if the strings did not fit. */
 };
 
-/* Builds the request for `check`. `directory` contains haven-look and the database helpers. `history` may be
- * NULL unless the check uses the mon style. */
+/* Builds the request that asks haven-commands to run the program for `check`. `directory` is where the helper
+ * programs are installed: haven-look for local checks, and haven-look-TYPE for databases. `history` may be
+ * NULL unless the check is a mon-style command. */
 void command_build_request(const struct config_check *check, const struct command_history *history,
                            const char *directory, struct command_buffer *ret_words);
-/* Builds the settings for a database helper in `ret_words->bytes`. The helper reads them from its standard
- * input, after it has made its memory unreadable to other processes. */
+/* Writes the connection settings of a database check, including the password, to `ret_words->bytes`. The
+ * helper program that runs the check first makes its memory unreadable to other processes, and then reads the
+ * settings from its standard input. */
 void command_build_sql_settings(const struct config_check *check, struct command_buffer *ret_words);
 /* Returns the size of the request. A size above COMMAND_REQUEST_MAX means that the request is too long. */
 size_t command_request_size(const struct command_buffer *w);

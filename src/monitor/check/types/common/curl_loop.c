@@ -354,7 +354,7 @@ void probe_curl_convert_result(CURL *easy, CURLcode code, const char *error_text
         case REASON_CERTIFICATE:
         case REASON_DENIED:
         case REASON_BAD_RESPONSE: probe_set_message(ret_result, "%s", error_text); break;
-        default: break; /* The reason needs no further text. */
+        default: break; /* The other reason codes are clear without libcurl's message. */
         }
         if (code == CURLE_SSL_CACERT_BADFILE || code == CURLE_SSL_CERTPROBLEM)
                 probe_set_message(ret_result, "%s", error_text);

@@ -21,8 +21,8 @@ void probe_curl_close(void *shared);
 /* Returns a handle with the defaults for all checks: no proxy, no signals, no connection reuse, no redirects
  * and no certificate verification. Returns NULL if out of memory. */
 CURL *probe_curl_acquire_handle(struct probe_curl_loop *c);
-/* Starts the transfer. `on_done` is called once from the event loop, unless the handle is returned earlier.
- * Returns 0 or a negative errno. */
+/* Starts the transfer. `on_done` is called once from the event loop, unless the handle is released or
+ * destroyed before the transfer ends. Returns 0 or a negative errno. */
 int probe_curl_start_transfer(struct probe_curl_loop *c, CURL *easy, probe_curl_done_fn *on_done, void *user);
 /* Lets all transfers make progress even though no socket is ready. */
 void probe_curl_perform(struct probe_curl_loop *c);
@@ -39,8 +39,8 @@ struct curl_slist *probe_curl_set_addresses(CURL *easy, const struct ip *source,
  * the system's trust store. */
 void probe_curl_set_tls_verify(CURL *easy, bool verify, const char *ca);
 
-/* Converts libcurl's result to a reason and a detail. For some reasons, libcurl's message `error_text` is
- * included. */
+/* Converts libcurl's result `code` to the `reason` and `detail` of a probe result. For TLS, certificate,
+ * login and protocol errors, libcurl's `error_text` becomes the result's message. */
 void probe_curl_convert_result(CURL *easy, CURLcode code, const char *error_text,
                                struct probe_result *ret_result);
 /* Checks the expiry date of the server's certificate after a successful transfer. Changes `ret_result` to a

@@ -74,7 +74,8 @@ static bool match_regex(const regex_t *regex, const char *text, size_t n)
         return regexec(regex, text, 1, &part, REG_STARTEND) == 0;
 }
 
-/* Matches as UTF-8. Both regcomp() and regexec() take the encoding from the thread's locale. */
+/* Matches the pattern against `text` as UTF-8. The thread's locale is switched temporarily, because regcomp()
+ * and regexec() take the encoding from it. */
 static bool match_as_utf8(struct compiled_pattern *c, const char *text, size_t n)
 {
         locale_t before;
@@ -93,8 +94,8 @@ static bool match_as_utf8(struct compiled_pattern *c, const char *text, size_t n
         return matches;
 }
 
-/* Returns true if the text has neither multibyte characters nor CRLF, so that a second match as UTF-8 is
- * unnecessary. */
+/* Returns true if the text has neither multibyte characters nor CRLF. If a pattern does not match such a text
+ * byte by byte, there is no need to try again as UTF-8. */
 static bool is_ascii_without_crlf(const char *text, size_t n)
 {
         for (size_t i = 0; i < n; i++)

@@ -1,5 +1,6 @@
-/* Shared code for the check types that send one request over TCP, using haven-checker's poller. struct
- * connection must be the first member of the type's struct probe, and is freed with it. */
+/* Shared code for the check types that send one request over TCP, using haven-checker's poller. A struct
+ * tcp_request must be the first member of the check type's struct probe, because this code frees the probe
+ * through that member. */
 #pragma once
 
 #include "monitor/check/probe.h"

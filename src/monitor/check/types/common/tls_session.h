@@ -7,7 +7,7 @@
 
 #include <openssl/ssl.h>
 
-/* One probe of any of these check types. */
+/* The state of one running probe of a check type that uses a TLS session (`tls`, or `redis` over TLS). */
 struct probe {
         uv_poll_t poll;
         int fd;
@@ -42,7 +42,7 @@ bool tls_session_is_connecting(const struct probe *p);
 
 /* Frees the probe and reports the result `e`. */
 void tls_session_finish(struct probe *p, const struct probe_result *e);
-/* Like tls_session_finish(), for an OpenSSL failure. `error` comes from SSL_get_error(). */
+/* Frees the probe and reports an OpenSSL failure as its result. `error` comes from SSL_get_error(). */
 void tls_session_fail(struct probe *p, int error);
 /* Evaluates the server's certificate and stores the result in `e`, without ending the probe. The certificate
  * must remain valid for at least `days` days. If `verify` is set, it must also be trusted and match the name.

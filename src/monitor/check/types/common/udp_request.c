@@ -16,7 +16,7 @@
 struct udp_request {
         uv_poll_t poll;
         uv_timer_t timer;
-        int handles; /* Open libuv handles. */
+        int handles; /* The number of libuv handles not yet closed. The request is freed at 0. */
         int fd;
         uint64_t retransmit_ms;
         struct udp_request_setup setup;

@@ -20,7 +20,7 @@ struct udp_request_setup {
         const struct config_check *check; /* Supplies the destination and the source address. */
         udp_response_fn *on_response;
         probe_done_fn *on_done; /* Called once, after the request has been freed. */
-        void *user;             /* Passed to both callbacks. */
+        void *user;             /* Passed to `on_response` and `on_done`. */
 };
 
 /* Creates the socket without sending anything. Returns 0 or a negative errno. */

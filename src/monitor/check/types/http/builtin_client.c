@@ -23,7 +23,8 @@
 #define REQUEST_MAX         ((size_t)12 * 1024)
 #define READ_SIZE           ((size_t)16 * 1024)
 #define READS_PER_ITERATION 8
-#define OVERHEAD_MAX        ((size_t)256 * 1024) /* Limit on headers and chunk framing together. */
+/* The most bytes of headers and chunk framing that a response may contain. */
+#define OVERHEAD_MAX ((size_t)256 * 1024)
 
 struct probe {
         struct tcp_request connection;
@@ -32,7 +33,7 @@ struct probe {
         struct http_response response;
         size_t bytes; /* Size of the response so far. */
         size_t body_bytes;
-        char *body; /* Kept only if the check has an `expect` pattern. */
+        char *body; /* The response body. It is stored only if the check has an `expect` pattern. */
         size_t body_capacity;
         bool no_memory;
 };

@@ -25,12 +25,12 @@ struct probe {
         CURL *easy;
         struct curl_slist *headers, *connect_to;
         size_t header_bytes;
-        int status;             /* Status of the latest response. */
+        int status;             /* HTTP status code of the latest response. */
         bool protocol_switched; /* The server has switched protocols (status 101), as requested. */
         size_t body_bytes;
         bool has_enough_body; /* The rest of the body is not needed. */
-        char *body;           /* Kept only if the check has an `expect` pattern. */
-        EVP_MD_CTX *digest;   /* Digest of the whole body, or NULL if the check has none. */
+        char *body;           /* The response body. It is stored only if the check has an `expect` pattern. */
+        EVP_MD_CTX *digest;   /* Digest of the whole body, or NULL if the check has no `digest` setting. */
         char error[CURL_ERROR_SIZE];
         probe_done_fn *on_done;
         void *user;

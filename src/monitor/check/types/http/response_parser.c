@@ -20,7 +20,7 @@ enum parser_state {
         STATE_CHUNK_SIZE,
         STATE_CHUNK_EXTENSION,
         STATE_CHUNK_END,
-        /* http_response_parse() handles the following states itself. */
+        /* The following states have no parse_*() function. http_response_parse() handles them directly. */
         STATE_HEADERS_END,
         STATE_BODY,
         STATE_BODY_UNTIL_EOF,
@@ -189,9 +189,9 @@ static enum parser_state state_for_folded_line(struct http_response *r)
                 return STATE_CONTENT_LENGTH;
         if (r->field == FIELD_TRANSFER_ENCODING)
                 return STATE_AMBIGUOUS;
-        /* Skip the continuation line. That also applies if no field precedes it (RFC 9112 2.2). Such a
-         * response must not be classified as HTTP_AMBIGUOUS, because it would then be requested again with
-         * libcurl, where it causes a use after free in version 7.88. */
+        /* Skip the continuation line, even if there is no preceding field for it to continue (RFC 9112 2.2).
+         * Do not report that case as HTTP_AMBIGUOUS. The request would then be repeated with libcurl, and
+         * such a response causes a use after free in libcurl 7.88. */
         r->field = FIELD_OTHER;
         return STATE_HEADER_VALUE;
 }
@@ -340,7 +340,8 @@ static const char *parse_chunk_end(struct http_response *r, const char *p, const
         return consume_line_end(r, begin_chunk(r), p, end);
 }
 
-/* Selects the framing of the body (RFC 9112 6.3). Returns STATE_START after an interim response. */
+/* Determines from the headers how the end of the body is marked (RFC 9112 6.3), and returns the next parser
+ * state. Returns STATE_START after an interim (1xx) response. */
 static enum parser_state select_framing(struct http_response *r)
 {
         if (r->has_coding && r->has_length && !r->chunked)

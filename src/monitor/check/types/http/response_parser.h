@@ -12,14 +12,16 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* The last three events are final: every later call returns the same event and consumes nothing. */
+/* The results of http_response_parse(). HTTP_COMPLETE, HTTP_AMBIGUOUS and HTTP_MALFORMED are final: every
+ * later call returns the same event and consumes no input. */
 enum http_event {
         HTTP_NEED_MORE,    /* All input was consumed, and the response is incomplete. */
         HTTP_HEADERS_DONE, /* The headers of the final response have ended, and `status` is valid. */
         HTTP_BODY_PART,    /* A part of the body, without chunk framing. */
         HTTP_COMPLETE,
-        HTTP_AMBIGUOUS, /* The response is ambiguous and must be left to a full HTTP client. */
-        HTTP_MALFORMED  /* `error` has the reason. */
+        /* This parser cannot interpret the response with certainty, so libcurl must repeat the request. */
+        HTTP_AMBIGUOUS,
+        HTTP_MALFORMED /* The response is invalid. http_response.error gives the reason. */
 };
 
 struct http_bytes {
@@ -29,17 +31,20 @@ struct http_bytes {
 
 struct http_response {
         int status;
-        const char *error; /* A static string, set with HTTP_MALFORMED. */
+        const char *error; /* After HTTP_MALFORMED, a static string that describes the error. */
 
         /* The remaining members are private. */
-        uint64_t length; /* The number being parsed, then the bytes left in the body or chunk. */
+        /* The content length or chunk size while it is being parsed. Afterward, the bytes left in that body
+         * or chunk. */
+        uint64_t length;
         uint8_t state;
-        uint8_t after_lf; /* The state that follows the LF of a CRLF. */
+        uint8_t after_lf; /* After a CR, the parser state to enter once the LF has been read. */
         uint8_t field;    /* The header field being parsed. */
         uint8_t word_size;
         char word[18]; /* The start of a field name or transfer coding, in lower case. */
         bool head_request, has_length, has_coding, chunked, in_trailers;
-        bool has_digit, has_space; /* Seen in the current number or word. */
+        /* Whether a digit or a space has occurred in the number or token being parsed. */
+        bool has_digit, has_space;
 };
 
 /* Initializes the parser. `head_request` means that the request method was HEAD, so the response has no

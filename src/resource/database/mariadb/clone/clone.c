@@ -29,8 +29,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#define POSITION_FILE           "xtrabackup_binlog_info"
-#define POSITION_FILE_V11       "mariadb_backup_binlog_info" /* Name used by MariaDB 11.1 and later. */
+#define POSITION_FILE "xtrabackup_binlog_info"
+/* Name of mariabackup's binary log position file in MariaDB 11.1 and later. */
+#define POSITION_FILE_V11       "mariadb_backup_binlog_info"
 #define RECENT_CLONES_MAX       3
 #define RECENT_CLONES_WINDOW_MS (30 * 60 * 1000)
 
@@ -58,8 +59,9 @@ static int move_directory_entries(const char *from, const char *to)
         return r;
 }
 
-/* Carries out the moves that the file "replace" describes. "out NAME" means that the previous data is being
- * moved to DATA/.haven/NAME. "in" means that the copy is being moved into DATA. */
+/* Replaces the data with the received copy, starting at the stage that the file DATA/.haven/replace records.
+ * "out NAME" means that the previous data is being moved to DATA/.haven/NAME. "in" means that the copy is
+ * being moved into DATA. */
 static int replace_data(struct data_context *d)
 {
         const struct data_settings *s = &d->settings;
@@ -237,10 +239,10 @@ static const char *describe_job_failure(const char *message, char line[static DA
         return line;
 }
 
-/* Returns true if the received copy has a position file, which is renamed to POSITION_FILE if necessary.
- * Without the position, the replica would apply all of the primary's transactions again. Only the file in the
- * new copy is renamed, because existing data may contain a POSITION_FILE_V11 file from a copy that was made
- * long ago. */
+/* Returns true if the received copy has the file in which mariabackup records the binary log position.
+ * Without that position, the replica would apply all of the primary's transactions again. If the file has its
+ * newer name, POSITION_FILE_V11, it is renamed to POSITION_FILE. This is done only in the new copy, because
+ * such a file in the existing data may hold a position from long ago. */
 static bool ensure_position_file(const struct data_settings *s)
 {
         char new[MARIA_PATH_SIZE], name[MARIA_PATH_SIZE], name_11[MARIA_PATH_SIZE];
@@ -384,7 +386,8 @@ static enum data_step_result finish_clone(struct data_context *d)
         if (!good)
                 return DATA_STEP_FAILED;
         bool empty = maria_classify_datadir(&d->settings, line) == MARIA_DATADIR_EMPTY;
-        /* Data that never belonged to this group gets a unique name, so that no later copy deletes it. */
+        /* Keep previous data that never belonged to this group in a directory with a unique name, so that no
+         * later full copy deletes it. */
         if (!empty && !maria_data_belongs_to_group(&d->settings))
                 text_format(name, sizeof(name), "found-%llu", (unsigned long long)time(NULL));
         if (maria_install_new_data(d, name) != 0)
@@ -412,8 +415,9 @@ static enum data_step_result finish_clone(struct data_context *d)
         return DATA_STEP_PENDING;
 }
 
-/* Starts a full copy. The data is invalidated before anything is removed, and stays invalid until the replica
- * has caught up again (K7). */
+/* Starts to replace the data with a full copy of the primary's. Before anything is removed, the data is
+ * marked as invalid, so that this node cannot be promoted until it has caught up again (replication rule
+ * K7). */
 static enum data_step_result start_clone(struct data_context *d, const char *why)
 {
         struct maria_engine *m = maria_get_engine(d);
@@ -529,8 +533,9 @@ void maria_serve_clone_requests(struct data_context *d)
                                 d,
                                 "could not send a copy of the data to a replica: %s; the replica will ask for the copy again",
                                 describe_job_failure(d->job.output_tail, line));
-                /* Wait before the next copy. A replica that has received its copy still holds the lock with
-                 * which it requested the copy for a moment. */
+                /* Wait before sending another copy. A replica requests a copy by holding a user lock, and
+                 * releases that lock only shortly after the transfer. Until then, the lock would look like a
+                 * new request. */
                 m->next_clone_send = data_now_ms() + (d->job.status == 0 ? 5000 : 1000);
                 data_job_clear(d);
         }

@@ -46,7 +46,8 @@ bool maria_stream_init_sender(struct maria_stream *s, int fd, const char *secret
 
 void maria_stream_make_hello(uint8_t hello[static STREAM_HELLO_SIZE])
 {
-        /* Sizes of the packet header (length, sequence number) and of the error marker and code. */
+        /* The hello has the form of a MariaDB error packet. HEAD is the size of the packet header (length,
+         * sequence number), and CODE that of the error marker and error code. */
         enum { HEAD = 4, CODE = 3 };
         const uint8_t head[HEAD + CODE] = {
                 STREAM_HELLO_SIZE - HEAD,  0, 0, 0, 0xff, ERROR_SERVER_SHUTDOWN & 0xff,
@@ -55,8 +56,8 @@ void maria_stream_make_hello(uint8_t hello[static STREAM_HELLO_SIZE])
 
         randombytes_buf(random, sizeof(random));
         memcpy(hello, head, sizeof(head));
-        /* A client may display the message, so encode the random bytes as base64. With the terminating NUL,
-         * they fill the rest of the hello. */
+        /* A database client that connects may display the hello as an error message, so encode the random
+         * bytes as base64. With the terminating NUL, they fill the rest of the hello. */
         sodium_bin2base64((char *)hello + sizeof(head), STREAM_HELLO_SIZE - sizeof(head), random,
                           sizeof(random), sodium_base64_VARIANT_URLSAFE);
 }

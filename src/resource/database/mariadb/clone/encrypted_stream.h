@@ -35,11 +35,12 @@ void maria_stream_make_hello(uint8_t hello[static STREAM_HELLO_SIZE]);
 
 /* Both of the following functions set a timeout of STREAM_TIMEOUT_S for reads and writes on `fd`. */
 
-/* Reads the hello and sends the greeting. Returns false and sets errno if the connection fails. */
+/* Performs the sender's side of the handshake: reads the receiver's hello, and replies with the stream header
+ * and the message `first`. Returns false and sets errno if the connection fails. */
 bool maria_stream_init_sender(struct maria_stream *s, int fd, const char *secret,
                               const uint8_t first[static STREAM_FIRST_MESSAGE_SIZE]);
-/* Reads and authenticates the sender's reply to `hello`. The whole greeting must already have arrived.
- * Returns false if the sender does not have the secret. */
+/* Reads and authenticates the sender's reply to `hello`. The whole reply (STREAM_GREETING_SIZE bytes) must
+ * already have arrived. Returns false if the sender does not have the secret. */
 bool maria_stream_init_receiver(struct maria_stream *s, int fd, const char *secret,
                                 const uint8_t hello[static STREAM_HELLO_SIZE],
                                 uint8_t ret_first[static STREAM_FIRST_MESSAGE_SIZE]);

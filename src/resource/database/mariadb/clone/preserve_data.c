@@ -22,8 +22,9 @@
 #include <unistd.h>
 
 #define REDUNDANT_MARKER "before/haven.redundant"
-#define BINLOG_LINK_NAME                                                                                     \
-        "haven.binlog" /* Link from preserved data to its binary logs, if they were in another directory. */
+/* Name of the symbolic link in a preserved data directory that points to its binary logs, if those were
+ * stored outside the data directory. */
+#define BINLOG_LINK_NAME "haven.binlog"
 
 /* Builds an unused path by appending the current time to `prefix`, and also a counter if necessary. */
 static const char *make_unique_path(const char *prefix, char path[static MARIA_PATH_SIZE])
@@ -107,8 +108,8 @@ void maria_mark_old_data_redundant(const struct data_settings *s)
                 "The primary had all transactions in this directory. The next full copy deletes it.\n";
         char path[MARIA_PATH_SIZE];
 
-        (void)file_replace(maria_private_path(s, REDUNDANT_MARKER, path), text, sizeof(text) - 1,
-                           0600); /* If this fails, the directory is merely kept. */
+        /* Ignore errors: without the marker file, the old data is kept instead of deleted. */
+        (void)file_replace(maria_private_path(s, REDUNDANT_MARKER, path), text, sizeof(text) - 1, 0600);
 }
 
 static void remove_linked_logs(const struct data_settings *s)
@@ -157,8 +158,8 @@ bool maria_is_relay_file(const char *file)
         return belongs_to_log(file, MARIA_RELAY_LOG_NAME);
 }
 
-/* Creates the directory for the preserved binary logs. The link is created first, so that an interrupted move
- * continues into the same directory. */
+/* Creates the directory for the preserved binary logs, and a symbolic link to it in `kept`. The link is
+ * created first, so that a retry after an interruption finds and uses the same directory. */
 static int make_log_directory(const char *base, const char *kept, char target[static MARIA_PATH_SIZE])
 {
         char link[MARIA_PATH_SIZE], prefix[MARIA_PATH_SIZE];

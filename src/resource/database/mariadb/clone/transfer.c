@@ -33,7 +33,7 @@
 #define PRIVATE_DIR           ".haven"
 #define PATH_BUFFER_SIZE      4096
 #define KEEPALIVE_INTERVAL_MS 5000
-/* Time for the primary to connect; it checks for requests at least twice per second. */
+/* Time limit for the primary to connect. The primary checks for copy requests at least twice per second. */
 #define ACCEPT_TIMEOUT_MS   10000
 #define BYTES_PER_MB        1000000
 #define RESERVED_FREE_BYTES (UINT64_C(64) << 20)
@@ -245,7 +245,7 @@ static void close_connection(struct pending_connection *c)
 }
 
 /* Accepts a connection and sends the hello (encrypted_stream.h). With SO_RCVLOWAT, poll() reports the socket
- * as readable only when the sender's whole greeting has arrived. */
+ * as readable only when the sender's whole reply (STREAM_GREETING_SIZE bytes) has arrived. */
 static void accept_and_send_hello(int listening, struct pending_connection *c)
 {
         int enough = STREAM_GREETING_SIZE;
@@ -313,7 +313,8 @@ static void remove_old_data(const char *data)
         char path[PATH_BUFFER_SIZE];
         DIR *dir = opendir(data);
 
-        /* Partly deleted data must never be mistaken for a valid copy of the group's data. */
+        /* First delete the file that marks the data as belonging to the group, so that partly deleted data is
+         * never mistaken for a valid copy. */
         text_format(path, sizeof(path), "%s/" PRIVATE_DIR "/group", data);
         if (unlink(path) == -1 && errno != ENOENT)
                 exit_with_error("cannot delete %s: %s", path, data_error_text(errno));
@@ -342,8 +343,8 @@ static void ensure_free_space(const struct clone_paths *p, uint64_t size, bool m
         clear_directory(p->new_dir);
         if (get_free_space(p->data) >= size + RESERVED_FREE_BYTES)
                 return;
-        /* This directory has only data that the primary has too; otherwise haven-data would have renamed it
-         * (preserve_data.c). */
+        /* Delete the data that the previous full copy replaced. This is safe: if the directory held anything
+         * that the primary lacks, haven-data would have renamed it (preserve_data.c). */
         clear_directory(p->previous_dir);
         if (get_free_space(p->data) >= size + RESERVED_FREE_BYTES)
                 return;

@@ -73,7 +73,7 @@ void maria_cmdline_build(const struct data_context *d, struct maria_cmdline *o, 
         maria_cmdline_add(o, "--loose-debug-no-sync=0");
         maria_cmdline_add(o, "--sync-binlog=1");
         maria_cmdline_add(o, "--innodb-flush-log-at-trx-commit=1");
-        maria_cmdline_add(o, "--flush=1"); /* Syncs MyISAM tables after each statement. */
+        maria_cmdline_add(o, "--flush=1"); /* Flushes MyISAM tables to disk after each statement. */
         maria_cmdline_add(o, "--slave-net-timeout=5");
         maria_cmdline_add(o, "--rpl-semi-sync-master-enabled=0");
         maria_cmdline_add(o, "--rpl-semi-sync-slave-enabled=0");
@@ -81,8 +81,8 @@ void maria_cmdline_build(const struct data_context *d, struct maria_cmdline *o, 
         maria_cmdline_add(o, "--rpl-semi-sync-master-wait-point=AFTER_SYNC");
         maria_cmdline_add(o, "--rpl-semi-sync-master-wait-no-slave=1");
         maria_cmdline_add(o, "--rpl-semi-sync-master-timeout=9223372036854775807");
-        /* This option comes last because it can be long, and process_has_argument() reads only the beginning
-         * of the command line. */
+        /* This option comes last because it can be long. haven recognizes a server that it has started by the
+         * --relay-log option, and process_has_argument() reads only the beginning of the command line. */
         if (maria_build_bind_address(&d->settings, c, bind))
                 maria_cmdline_add(o, "--bind-address=%s", bind);
 }

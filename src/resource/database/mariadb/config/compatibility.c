@@ -229,7 +229,7 @@ static void print_other_changes(struct data_context *d, const struct maria_file_
                s->user);
 }
 
-/* The overrides are omitted for a server that haven already controls. */
+/* The options that haven overrides are not listed for a server that haven already controls. */
 void maria_print_compatibility(struct data_context *d)
 {
         struct maria_file_options file;

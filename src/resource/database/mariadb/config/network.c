@@ -78,8 +78,8 @@ static void add_address_if_missing(const char *list, uint16_t port, const struct
                 text_format(lacking + n, MARIA_BIND_ADDRESS_SIZE - n, "%s%s", n > 0 ? "," : "", text);
 }
 
-/* Lists the required addresses that `list`, a value of bind_address, does not cover. If `list` is NULL, the
- * sockets that listen on `port` are examined instead. */
+/* Lists the required addresses (the node's own and the virtual IPs) that `list`, a value of bind_address,
+ * does not cover. If `list` is NULL, the sockets that listen on `port` are examined instead. */
 static bool find_missing_addresses(const struct data_settings *s, const char *list, uint16_t port,
                                    char lacking[static MARIA_BIND_ADDRESS_SIZE])
 {

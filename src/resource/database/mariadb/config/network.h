@@ -14,13 +14,14 @@ bool maria_find_unbound_addresses(const struct data_settings *s, uint16_t port,
  * no override. */
 bool maria_build_bind_address(const struct data_settings *s, const struct maria_config *c,
                               char bind[static MARIA_BIND_ADDRESS_SIZE]);
-/* Returns true if bind_address would have to be "*", because this version of the server accepts only one
- * address. */
+/* Returns true if bind_address would have to be "*", because required addresses are missing from it and this
+ * version of the server accepts only one address. */
 bool maria_bind_needs_wildcard(const struct data_settings *s, const struct maria_config *c);
 
 /* Returns the address of a node that the server would look up in DNS when that node connects, or NULL if
  * there is none. */
 const char *maria_find_address_needing_dns(const struct data_settings *s, const struct maria_config *c);
-/* Environment entry that shortens the server's DNS timeout; added if the server has to look up a node's
- * address. With the default of ten seconds, replication would time out while the name server is down. */
+/* Environment entry that shortens the MariaDB server's DNS timeout. It is set if the server has to look up a
+ * node's address. With the default of ten seconds, replication would time out while the name server is
+ * down. */
 #define MARIA_RESOLVER_ENV "RES_OPTIONS=timeout:1 attempts:1"

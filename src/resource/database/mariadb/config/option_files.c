@@ -95,7 +95,9 @@ struct option_parser {
         const struct data_settings *s;
         struct maria_config *config;
         char socket[DATA_PATH_SIZE], data[DATA_PATH_SIZE];
-        FILE *filtered; /* Receives the options that are not omitted; may be NULL. */
+        /* The filtered option file, which receives every option that must_omit_option() does not reject; may
+         * be NULL. */
+        FILE *filtered;
         bool omitted;
         /* List to which every option is added; NULL if no list is needed or memory ran out. */
         struct maria_file_options *list;
@@ -177,7 +179,8 @@ static void complete_log_names(struct maria_config *c)
                           ".index");
 }
 
-/* Appends an option to r->list. must_omit_option() has already normalized the line. */
+/* Appends an option to r->list. must_omit_option() has already replaced the underscores in the option's name
+ * with hyphens. */
 static void append_to_option_list(struct option_parser *r, const char *line, bool omitted)
 {
         static const char *const filters[] = {"replicate-do-", "replicate-ignore-", "replicate-wild-"};
@@ -266,7 +269,9 @@ static int choose_socket(struct option_parser *r, char why[static DATA_TEXT_SIZE
         char *slash = strrchr(directory, '/');
         if (slash != NULL)
                 *slash = '\0';
-        bool same = strcmp(data, r->s->data) == 0 || /* A new replica might not have the directory yet. */
+        /* The strings are compared first, because realpath() fails if a new replica does not have the
+         * directory yet. */
+        bool same = strcmp(data, r->s->data) == 0 ||
                     (realpath(data, there) != NULL && realpath(r->s->data, here) != NULL &&
                      strcmp(here, there) == 0);
         if (same && slash != NULL && access(directory, W_OK | X_OK) == 0 &&
@@ -298,7 +303,8 @@ static void parse_options(struct option_parser *r, char *text, char last[static 
                         if (option[0] != '\0')
                                 parse_option_line(r, option);
                         text_copy(option, sizeof(option), line);
-                } else if (option[0] != '\0' && r->filtered != NULL) { /* The value contains a newline. */
+                } else if (option[0] != '\0' && r->filtered != NULL) {
+                        /* This line continues the previous option, whose value contains a newline. */
                         text_format(option + strlen(option), sizeof(option) - strlen(option), "\n%s", line);
                 }
         }
@@ -405,8 +411,9 @@ bool maria_config_is_supported(const struct maria_config *c, char why[static DAT
         return true;
 }
 
-/* Reads the options into `now`. Writes those that are not omitted to `path`, if `always` is set or any option
- * is omitted. Returns 1 if any is omitted, 0 if not, or a negative errno with a message in `why`. */
+/* Reads the option files into `now`, and filters out the options that must_omit_option() rejects. Writes the
+ * remaining options to `path` if any was rejected or `always` is set. Returns 1 if any was rejected, 0 if
+ * none was, or a negative errno with a message in `why`. */
 static int filter_options(const struct data_settings *s, struct maria_config *now, const char *path,
                           bool always, char why[static DATA_TEXT_SIZE])
 {

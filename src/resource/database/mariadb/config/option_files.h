@@ -42,7 +42,9 @@ bool maria_config_is_supported(const struct maria_config *c, char why[static DAT
 struct maria_file_options {
         size_t count;
         struct maria_file_option {
-                char *name;        /* Spelled with hyphens, and without "loose-". */
+                /* Option name, spelled with hyphens instead of underscores, and without the prefix
+                 * "loose-". */
+                char *name;
                 const char *value; /* "ON" if the option has no value. */
                 bool ignored;      /* haven cancels the effect of this option. */
         } * option;
@@ -63,8 +65,8 @@ bool maria_value_is_on(const char *value);
  * `why`. Also updates the members of `config` that may change while haven-data runs. */
 int maria_config_write_filtered(const struct data_settings *s, struct maria_config *config, const char *path,
                                 char why[static DATA_TEXT_SIZE]);
-/* Writes an option file that has the server's options, but no groups of other programs. Returns false with a
- * message in `why` on failure. */
+/* Writes an option file that has the server's options, but not the sections for other programs, such as
+ * [client]. Returns false with a message in `why` on failure. */
 bool maria_config_write_server_options(const struct data_settings *s, const struct maria_config *config,
                                        const char *path, char why[static DATA_TEXT_SIZE]);
 

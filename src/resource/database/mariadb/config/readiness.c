@@ -12,15 +12,18 @@
 #include <string.h>
 #include <unistd.h>
 
-#define CHECK_INTERVAL_MS    10000
-#define COMPARISON_EXPIRY_MS 35000 /* The result of a comparison is reported for at most this long. */
-#define RECENT_ACK_MS        100   /* Commits are not stuck if one was acknowledged this recently. */
-#define CHECKSUM_JOB         "options-checksum"
-#define VALIDATION_JOB       "options-validation"
+#define CHECK_INTERVAL_MS 10000
+/* A warning that the settings differ from the primary's is dropped if they have not been compared again
+ * within this time. */
+#define COMPARISON_EXPIRY_MS 35000
+/* Waiting commits do not count as stuck if the replica has acknowledged any commit within this time. */
+#define RECENT_ACK_MS  100
+#define CHECKSUM_JOB   "options-checksum"
+#define VALIDATION_JOB "options-validation"
 
-/* Processes the result of the checksum or validation job. Validation runs only after the options have
- * changed, because it loads all plugins. Invalid options are validated repeatedly, because installing a
- * plugin can make them valid. */
+/* Processes the result of the job that checksums or validates the option files. Validation runs only after
+ * the options have changed, because it loads all plugins. Invalid options are validated repeatedly, because
+ * installing a plugin can make them valid. */
 static void handle_job_result(struct data_context *d)
 {
         struct maria_readiness *r = &maria_get_engine(d)->readiness;
@@ -88,9 +91,9 @@ static void close_unencrypted_sessions(struct maria_engine *m)
         mysql_free_result(result);
 }
 
-/* Reads the binary log filters from the server, because the option files may have changed since it started.
- * The filters are fixed at startup. The query is deferred while commits are stuck waiting for a replica,
- * because it would block behind them. */
+/* Reads the binary log filters (binlog-do-db, binlog-ignore-db) from the running server. The server keeps the
+ * filters that it started with, whereas the option files may have changed since then. The query is deferred
+ * while commits are stuck waiting for a replica, because it would block behind them. */
 static void query_binlog_filter(struct maria_engine *m)
 {
         struct maria_readiness *r = &m->readiness;

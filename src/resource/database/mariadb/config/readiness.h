@@ -6,9 +6,9 @@
 
 #include <mysql.h>
 
-/* Queries the plugins and the settings that clients would notice after a failover. Needs no privileges. The
- * variable system_time_zone cannot be compared, because its value depends on whether the server was started
- * in summer or in winter. */
+/* Queries the plugins and settings that should be equal on all nodes, because clients would notice a
+ * difference after a failover. Needs no privileges. The variable system_time_zone cannot be compared, because
+ * its value depends on whether the server was started in summer or in winter. */
 #define MARIA_SETTINGS_SQL                                                                                      \
         "select lower(variable_name), ifnull(variable_value, '') from information_schema.global_variables"      \
         " where variable_name in ('autocommit', 'auto_increment_increment', 'character_set_server',"            \
@@ -26,18 +26,23 @@
 
 struct maria_readiness {
         uint64_t next_check, files_next; /* Times of the next checks of the server and of its option files. */
-        uint64_t compared_at;            /* Time at which `mismatch_warning` was determined. */
+        /* Time at which the server's settings were last compared with the primary's, which sets
+         * `mismatch_warning`. */
+        uint64_t compared_at;
         pid_t server_pid; /* The process that `promotion_warning` and `restart_warning` describe. */
         pid_t filter_pid; /* The process that `filter` describes. */
         char filter[DATA_TEXT_SIZE]; /* The server's binary log filter, as an option; "" if there is none. */
-        pid_t job_pid;               /* Process ID of this module's job in d->side_job; 0 if there is none. */
-        char checksum[48];           /* Checksum of the options that were validated last. */
+        /* Process ID of the background job (d->side_job) that checksums or validates the option files; 0 if
+         * there is none. */
+        pid_t job_pid;
+        char checksum[48]; /* Checksum of the options that were validated last. */
         char config_warning[DATA_TEXT_SIZE], promotion_warning[DATA_TEXT_SIZE],
                 restart_warning[DATA_TEXT_SIZE],
                 mismatch_warning[DATA_TEXT_SIZE]; /* Warning messages; "" means no warning. */
 };
 
-/* Runs the checks that are due, and reports the warnings for this loop iteration. */
+/* Runs the periodic checks of the server's settings and option files if they are due, and reports the
+ * resulting warnings. Called in each loop iteration. */
 void maria_readiness_check(struct data_context *d);
 /* Compares the primary's result of MARIA_SETTINGS_SQL with that of the local server. */
 void maria_compare_settings(struct data_context *d, uint8_t primary, MYSQL_RES *theirs);

@@ -7,7 +7,8 @@
  * would not start or the check fails. */
 bool maria_validate_options(const struct data_context *d, char why[static DATA_TEXT_SIZE]);
 
-/* Starts the validation in the background, as d->side_job. Returns 0 or a negative errno. */
+/* Starts the validation of the option files in the background, as d->side_job. Returns 0 or a negative
+ * errno. */
 int maria_validate_start(struct data_context *d, const char *job);
 /* Returns the result of the background validation, in the same way as maria_validate_options(). */
 bool maria_validate_result(const struct data_context *d, char why[static DATA_TEXT_SIZE]);

@@ -27,7 +27,8 @@
 #define EVENT_TYPE_GTID_LIST  163
 #define EVENT_TYPE_ENCRYPTION 164 /* All following events are encrypted. */
 #define MAGIC_SIZE            4
-#define GTID_LIST_COUNT_MASK  0x0fffffff /* The remaining bits are flags. */
+/* Selects the number of entries from the first word of a GTID list event; the remaining bits are flags. */
+#define GTID_LIST_COUNT_MASK 0x0fffffff
 
 static uint64_t read_little_endian(const uint8_t *at, unsigned bytes)
 {
@@ -86,7 +87,7 @@ struct binlog_reader {
 };
 
 /* Returns the entry for `domain`, adding one if necessary. The array cannot overflow, because the domain was
- * already added to r->end.end, which has the same capacity. */
+ * already added to r->end.position, which has the same capacity. */
 static struct domain_divergence *get_domain_divergence(struct binlog_reader *r, uint32_t domain)
 {
         for (size_t i = 0; i < r->domain_count; i++)
@@ -111,7 +112,7 @@ static int read_gtid(struct binlog_reader *r, uint32_t server, uint32_t size)
                 return 0;
         r->current = get_domain_divergence(r, g.domain);
         /* If the other server has this transaction, it also has all earlier transactions of the domain, so
-         * forget those found so far. */
+         * forget the transactions that were recorded as missing so far. */
         if (gtid_history_contains(r->history, g)) {
                 *r->current = (struct domain_divergence){.domain = g.domain};
                 r->current = NULL;
@@ -220,7 +221,8 @@ static int read_file(const char *path, struct binlog_reader *r)
         r->file = fopen(path, "re");
         if (r->file == NULL)
                 return -errno;
-        setvbuf(r->file, NULL, _IOFBF, 1 << 20); /* Seeks within the buffer need no disk reads. */
+        /* Use a large buffer, so that seeking from one event to the next rarely needs a disk read. */
+        setvbuf(r->file, NULL, _IOFBF, 1 << 20);
         int e = read_events(r);
         fclose(r->file);
         return e;

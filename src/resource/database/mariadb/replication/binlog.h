@@ -22,10 +22,13 @@ int binlog_read_end_state(const char *path, struct binlog_end_state *ret_end);
 
 /* Describes the transactions in a log file that another server does not have. */
 struct binlog_divergence {
-        off_t header_size;     /* Size of the file header, which is needed to read the events. */
-        off_t first_offset;    /* Offset of the first such transaction; 0 if the file has none. */
-        bool in_earlier_files; /* Earlier files also have such transactions. */
-        bool changes_data; /* The transactions include more than FLUSH, ANALYZE and OPTIMIZE statements. */
+        off_t header_size; /* Size of the file header, which is needed to read the events. */
+        /* Offset of the first transaction that the other server lacks; 0 if the file has none. */
+        off_t first_offset;
+        bool in_earlier_files; /* The other server also lacks transactions from earlier log files. */
+        /* The transactions that the other server lacks include more than FLUSH, ANALYZE and OPTIMIZE
+         * statements. */
+        bool changes_data;
 };
 
 /* Finds the transactions that another server does not have. `history` is the other server's

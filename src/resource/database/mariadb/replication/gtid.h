@@ -28,8 +28,8 @@ const char *gtid_set_format(const struct gtid_set *s, char *text, size_t size);
 /* Adds `g` unless the set has a later transaction of its domain. Returns false if the set is full. */
 bool gtid_set_add(struct gtid_set *s, struct gtid g);
 void gtid_set_merge(struct gtid_set *s, const struct gtid_set *other);
-/* Returns true if `s` includes everything up to `other`. Only sequence numbers are compared, so both must
- * belong to the same history. */
+/* Returns true if `s` includes everything up to `other`. Only sequence numbers are compared, so both sets
+ * must come from servers whose data has not diverged. */
 bool gtid_set_includes(const struct gtid_set *s, const struct gtid_set *other);
 /* Returns the sum of the sequence numbers, which increases with each transaction. */
 uint64_t gtid_set_sequence_sum(const struct gtid_set *s);

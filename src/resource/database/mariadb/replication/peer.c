@@ -16,15 +16,17 @@
 
 #define POLL_INTERVAL_MS      500
 #define FAST_POLL_INTERVAL_MS 50
-#define URGENT_RESPONSE_WAIT_MS                                                                              \
-        20 /* Time to wait for an urgent response instead of deferring it to the next look. */
-#define QUERY_TIMEOUT_MS 2500
+/* If a peer's response is urgent (maria_peer_needs_fast_poll()), block this long for it instead of checking
+ * again in the next loop iteration. */
+#define URGENT_RESPONSE_WAIT_MS 20
+#define QUERY_TIMEOUT_MS        2500
 /* Timeout for the server's greeting. It is longer than QUERY_TIMEOUT_MS because the server first looks up the
  * client's address in DNS (config/network.h). */
 #define GREETING_TIMEOUT_MS        5000
 #define EVENTS_QUERY_INTERVAL_MS   5000
 #define SETTINGS_QUERY_INTERVAL_MS 10000
-/* A refusal is reported only after this time. Refusals during a start or a key rotation end sooner. */
+/* A server that refuses this node's connections is reported only after this time. Harmless refusals, during a
+ * server start or a key rotation, end sooner. */
 #define REFUSAL_REPORT_DELAY_MS 5000
 
 #define ERROR_ACCESS_DENIED 1045
@@ -85,8 +87,8 @@ static void handle_connect_progress(struct data_context *d, struct maria_peer *p
         }
         m->refusal[p - m->peer] = (struct maria_connection_refusal){0};
         p->state = PEER_READY;
-        /* Delay the comparison of the settings, so that the queries that a failover waits for are sent
-         * first. */
+        /* Delay the comparison of the two servers' settings, so that the queries that a failover waits for
+         * are sent first. */
         p->settings_next = data_now_ms() + QUERY_TIMEOUT_MS;
 }
 
@@ -214,7 +216,8 @@ static void handle_query_result(struct data_context *d, struct maria_peer *p, MY
                 maria_events_copy_status(d, result);
                 p->events_next = data_now_ms() + EVENTS_QUERY_INTERVAL_MS;
         } else if (p->querying_clone_end && m->clone_end.file[0] == '\0') {
-                /* Ignore the response, because another copy has been started in the meantime. */
+                /* Ignore the response: it gives the end position of a full copy that has since been replaced
+                 * by another. */
         } else if (p->querying_clone_end) {
                 m->clone_end.answered = true;
                 m->clone_end.known =

@@ -18,7 +18,7 @@ static uint64_t node_mask(uint8_t node)
 }
 
 /* Returns the replica that must acknowledge commits, or DATA_NO_NODE. MariaDB can wait for only one, so a
- * synchronous replica takes precedence over one that is joining. */
+ * synchronous replica takes precedence over one that is still becoming synchronous. */
 static uint8_t choose_sync_replica(const struct data_context *d)
 {
         uint64_t wait = d->desired.wait & ~node_mask(d->settings.self);
@@ -37,9 +37,10 @@ static bool acquire_invitation_lock(struct maria_engine *m, const char *node)
                              node, node);
 }
 
-/* Makes `node` the only replica that can acknowledge commits. Unlocks its confirm account, and locks and
- * disconnects the confirm accounts of all other nodes. Then takes a user lock, which tells `node` that it may
- * connect with that account. With DATA_NO_NODE, locks all confirm accounts. */
+/* Makes `node` the only replica that can acknowledge commits. A replica acknowledges only through its account
+ * haven:confirm:NODE. The function unlocks that account for `node`, and locks and disconnects it for all
+ * other nodes. It then takes a user lock, which tells `node` that it may connect with the account. With
+ * DATA_NO_NODE, all of these accounts are locked. */
 static bool allow_acks_only_from(struct data_context *d, uint8_t node)
 {
         struct maria_engine *m = maria_get_engine(d);
@@ -82,7 +83,8 @@ static bool enable_semisync(struct maria_engine *m)
         return maria_execute(m, "set global rpl_semi_sync_master_enabled = 1");
 }
 
-/* Sets up semi-synchronous replication before the first write (K4). */
+/* Sets up semi-synchronous replication before a promotion, so that even the first write waits for the
+ * synchronous replica (replication rule K4). */
 static bool prepare_semisync(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
@@ -93,8 +95,9 @@ static bool prepare_semisync(struct data_context *d)
         return allow_acks_only_from(d, node) && enable_semisync(m);
 }
 
-/* Keeps commits waiting in strict mode while there is no synchronous replica (K11). The last synchronous
- * replica keeps its account, so that it can acknowledge the waiting commits when it returns. */
+/* With the setting synchronous-strict, keeps commits waiting while there is no synchronous replica
+ * (replication rule K11). The account of the last synchronous replica stays unlocked, so that this replica
+ * can acknowledge the waiting commits when it returns. */
 static bool block_commits_without_replica(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
@@ -106,9 +109,10 @@ static bool block_commits_without_replica(struct data_context *d)
         return m->state.semisync_enforced || enable_semisync(m);
 }
 
-/* Applies want.wait to a running primary. The primary always waits for a member of the synchronous set. It
- * waits for a joining replica only once that replica is connected and has nearly caught up, so that writes do
- * not stall. In strict mode, the primary waits for a joining replica at once. */
+/* Makes a running primary wait for acknowledgments from the replica that the cluster names in
+ * d->desired.wait. The primary always waits for a replica that is already synchronous. If the replica is
+ * still becoming synchronous, the primary waits only once the replica is connected and has nearly caught up,
+ * so that writes do not stall. With synchronous-strict, the primary waits at once. */
 static enum data_step_result update_sync_replica(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
@@ -127,8 +131,8 @@ static enum data_step_result update_sync_replica(struct data_context *d)
                         (m->state.semisync_nodes & bit) != 0 && m->peer[node].last_response != 0 &&
                         gtid_set_sequence_sum(&m->peer[node].received) + 100 >= m->peer[node].local_position;
 
-                /* The previous synchronous replica has been removed, so writes need not wait until the
-                 * joining replica is ready. */
+                /* The previous synchronous replica has been removed, and its successor is not ready yet. Turn
+                 * semi-synchronous replication off, so that writes continue in the meantime. */
                 if (joins && !d->desired.strict && m->state.semisync_enabled &&
                     m->state.unlocked_nodes != bit)
                         good = maria_execute(m, "set global rpl_semi_sync_master_enabled = 0");
@@ -148,7 +152,8 @@ static enum data_step_result update_sync_replica(struct data_context *d)
 /* Pauses writes while a replica outside the cluster acknowledges commits, and returns true while they are
  * paused. MariaDB accepts the acknowledgment of any semi-synchronous replica, so the group's own replica
  * could miss an acknowledged commit. Writes resume once the cluster has recorded that the group's replica is
- * not synchronous. In strict mode, they resume only when the external replica is gone. */
+ * not synchronous. With the setting synchronous-strict, they resume only when the external replica is
+ * gone. */
 static bool pause_for_external_replica(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
@@ -232,8 +237,8 @@ static enum data_step_result maintain_primary(struct data_context *d)
         return DATA_STEP_DONE;
 }
 
-/* Ends replication before a promotion. The whole relay log must be applied first, because its transactions
- * have been acknowledged. */
+/* Ends replication before a promotion. The whole relay log must be applied first, because it holds commits
+ * that have been acknowledged. */
 static enum data_step_result finish_replication(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);

@@ -21,10 +21,13 @@
 #define ERROR_KEY_NOT_FOUND 1032
 #define ERROR_DUPLICATE_KEY 1062
 
-/* State of the search for the first transaction that is complete and not yet applied. */
+/* State of the search through the relay log for the first transaction that is complete and not yet
+ * applied. */
 struct relay_search {
-        char file[256];        /* Relay log file of the transaction that is being examined. */
-        uint64_t offset;       /* Offset of that transaction; 0 if all transactions so far are applied. */
+        char file[256]; /* Relay log file of the transaction that is being examined. */
+        /* Offset in `file` of the transaction that is being examined; 0 if all transactions so far are
+         * applied. */
+        uint64_t offset;
         bool single_statement; /* The transaction is a single statement without a COMMIT. */
         bool found;
         bool interrupted; /* The connection to the server failed, so the search must be repeated. */
@@ -197,8 +200,8 @@ static struct relay_search find_unapplied_transaction(struct data_context *d)
         char applied[GTID_TEXT_SIZE];
         struct relay_search s = {0};
 
-        /* Read the applied position again, because the SQL thread may still have been running during the
-         * look. */
+        /* Read the applied position again, because the SQL thread may have advanced it since maria_inspect()
+         * read it. */
         if (!maria_query_string(m, "select @@global.gtid_slave_pos", applied, sizeof(applied)))
                 return (struct relay_search){.interrupted = true};
         gtid_set_parse(applied, &m->state.slave_pos);
@@ -267,8 +270,9 @@ static bool is_data_loss_accepted(const struct data_context *d)
         return d->desired.goal == DATA_GOAL_PRIMARY && d->desired.begin != DATA_START_VERIFIED;
 }
 
-/* Handles a relay log that cannot be applied, and that the next step will delete. Invalidates the data unless
- * the loss was accepted. */
+/* Gives up on a relay log that cannot be applied; the next step deletes it. Acknowledged transactions may
+ * then be missing, so the data is marked as invalid unless an operator has accepted the loss
+ * (--accept-loss). */
 static enum data_step_result abandon_relay_log(struct data_context *d, const char *why)
 {
         struct maria_engine *m = maria_get_engine(d);
@@ -329,7 +333,8 @@ enum data_step_result maria_apply_relay_log(struct data_context *d)
                 data_set_status(d, "cannot apply the relay log: %s", m->sql_error);
                 return DATA_STEP_FAILED;
         }
-        /* Some errors are temporary, so the thread was restarted even after an error. */
+        /* The SQL thread was restarted above even if it had failed, because some errors are temporary. Report
+         * the error anyway. */
         if (failed)
                 data_set_status(d, "cannot apply the relay log: %s", slave->sql_error_text);
         else
@@ -343,8 +348,8 @@ bool maria_relay_prepare_discard(struct data_context *d)
 
         if (d->observed.data != DATA_REPLICA_VERIFIED || (!m->relay_pending && maria_relay_is_applied(m)))
                 return true;
-        /* A replica that used its follow account has acknowledged nothing, so its relay log can be discarded
-         * safely. */
+        /* A replica that was connected with its asynchronous account (haven:follow:NODE) has acknowledged
+         * nothing, so its relay log can be discarded safely. */
         if (!m->relay_pending &&
             strncmp(m->state.slave.user, MARIA_SYNC_USER_PREFIX, strlen(MARIA_SYNC_USER_PREFIX)) != 0)
                 return true;

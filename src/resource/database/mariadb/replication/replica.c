@@ -9,9 +9,10 @@
 
 #include <string.h>
 
-#define ERROR_ACCESS_DENIED        1045 /* The primary rejects the account or password. */
-#define ERROR_TLS_CONNECTION       2026 /* The primary has no certificate, or an untrusted one. */
-#define ERROR_ACCOUNT_LOCKED       4151 /* The primary has locked this node's confirm account. */
+#define ERROR_ACCESS_DENIED  1045 /* The primary rejects the account or password. */
+#define ERROR_TLS_CONNECTION 2026 /* The primary has no certificate, or an untrusted one. */
+/* The primary has locked the account with which this node acknowledges commits. */
+#define ERROR_ACCOUNT_LOCKED       4151
 #define ERROR_GTID_NOT_IN_BINLOG   1236 /* The primary never had the requested GTID, or has purged it. */
 #define ERROR_SAME_SERVER_ID       1593
 #define ERROR_GTID_OUT_OF_ORDER    1950 /* A different local transaction has the same sequence number. */
@@ -36,8 +37,8 @@ static void choose_replication_account(struct data_context *d, char user[static 
 }
 
 /* Advances gtid_slave_pos to include the transactions that this server wrote as the primary, which appear
- * only in its binary log. The positions are read again, because the SQL thread may have been running during
- * the look. */
+ * only in its binary log. The positions are read again, because the SQL thread may have advanced them since
+ * maria_inspect(). */
 static bool advance_slave_position(struct maria_engine *m)
 {
         MYSQL_RES *result = maria_query(m, "select @@global.gtid_binlog_pos, @@global.gtid_slave_pos");
@@ -311,9 +312,9 @@ static enum data_step_result replicate_from_primary(struct data_context *d)
         const struct maria_slave_status *s = &m->state.slave;
         char user[64];
 
-        /* Connect with the confirm account, which can acknowledge commits, if the primary is new or has
-         * invited this node to. If the account turns out to be locked, handle_io_thread_state() falls back to
-         * the follow account. */
+        /* If the primary is new or has invited this node to acknowledge commits, connect with the account
+         * that may do so (haven:confirm:NODE). If that account turns out to be locked,
+         * handle_io_thread_state() falls back to the asynchronous account (haven:follow:NODE). */
         if (m->owner != d->desired.owner || m->peer[d->desired.owner].accepts_acks)
                 m->use_semisync = true;
         if (data_is_asynchronous(d))
@@ -414,7 +415,8 @@ static enum data_step_result clone_if_needed(struct data_context *d, bool somebo
 
         if (maria_get_engine(d)->needs_clone)
                 return maria_clone_from_primary(d, NULL);
-        if (data_job_is_running(d)) { /* The job is left over from the primary role. */
+        /* The job was started while this node was the primary, for example to send a copy of the data. */
+        if (data_job_is_running(d)) {
                 data_job_terminate(d);
                 return DATA_STEP_PENDING;
         }

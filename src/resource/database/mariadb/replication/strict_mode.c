@@ -1,6 +1,6 @@
-/* Resolves a deadlock of strict mode (K11). In strict mode, commits wait until a replica is synchronous, but
- * in MariaDB the waiting commits can themselves keep a replica from becoming synchronous. This happens in two
- * ways:
+/* Resolves a deadlock of strict mode (the setting synchronous-strict; replication rule K11). In strict mode,
+ * commits wait until a replica is synchronous, but in MariaDB the waiting commits can themselves keep a
+ * replica from becoming synchronous. This happens in two ways:
  *
  * - A waiting commit holds locks that mariadb-backup needs, so a replica cannot get a full copy of the
  *   data.
@@ -35,8 +35,9 @@ static bool query_returns_row(struct maria_engine *m, const char *question)
         return maria_query_string(m, question, row, sizeof(row));
 }
 
-/* Returns true if a replica is connected with its confirm account and reports that it is receiving. The
- * connection alone proves nothing, because that of a hung replica can stay open for a long time. */
+/* Returns true if a replica is connected with the account that may acknowledge commits, and reports that it
+ * is receiving. The connection alone proves nothing, because a hung replica can stay connected for a long
+ * time. */
 static bool can_replica_acknowledge(const struct maria_engine *m)
 {
         return m->state.semisync_nodes != 0 && m->peer[__builtin_ctzll(m->state.semisync_nodes)].is_receiving;

@@ -7,7 +7,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define RECHECK_IF_EQUAL_MS     30000 /* Interval after a comparison that found no difference. */
+/* Time until the configuration is compared with the primary's again, if the last comparison found no
+ * difference. */
+#define RECHECK_IF_EQUAL_MS     30000
 #define RECHECK_IF_DIFFERENT_MS 10000
 
 /* Lists the settings to compare. Omits those that are specific to a node or to its replication role, and

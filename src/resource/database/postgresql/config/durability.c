@@ -10,7 +10,8 @@
 
 #include <string.h>
 
-/* Matches the unsafe values. PostgreSQL accepts any unique prefix of a Boolean value. */
+/* Matches the values of synchronous_commit and fsync with which a failover can lose commits. PostgreSQL
+ * accepts any unique prefix of a Boolean value. */
 #define UNSAFE_VALUES_REGEX "'^(off?|f|fa|fal|fals|false|no?|0|local|remote_write)$'"
 
 /* Overrides unsafe server-wide values of synchronous_commit and fsync. The column `applied` of
@@ -79,8 +80,8 @@ static void fix_subscriptions(struct data_context *d)
         PQclear(r);
 }
 
-/* Warns about unsafe values for a role, database, subscription or extension. Extensions such as pglogical
- * have their own synchronous_commit for their workers. */
+/* Warns about unsafe values of synchronous_commit for a role, database, subscription or extension. Extensions
+ * such as pglogical have their own synchronous_commit for their workers. */
 static void warn_about_unsafe_settings(struct data_context *d)
 {
         static const char sql[] =

@@ -11,9 +11,11 @@
 
 #define LINE_SIZE  8192
 #define WHITESPACE " \t\r"
-#define SOURCE_LINE_COMMENT                                                                                  \
-        " # line " /* Appended to each of the user's rules, with its original line number. */
-#define IDENT_DIGEST_COMMENT "# User name maps: " /* Followed by a digest of pg_ident.conf. */
+/* In the generated haven_hba.conf, this is appended to each rule that was copied from the user's pg_hba.conf,
+ * followed by the rule's original line number. */
+#define SOURCE_LINE_COMMENT " # line "
+/* Header line of the generated haven_hba.conf, followed by a digest of pg_ident.conf. */
+#define IDENT_DIGEST_COMMENT "# User name maps: "
 
 struct hba_rule {
         /* `method` and `option` are valid only for a local rule. */
@@ -193,8 +195,8 @@ static bool is_source_address(const struct data_settings *s, const struct ip *ip
         return false;
 }
 
-/* Writes the rules for the replication role. The user can admit that role from further addresses, with a rule
- * that names only that role. */
+/* Writes the pg_hba rules for haven's replication role, which may connect only from the nodes' addresses. The
+ * administrator can allow further addresses with a rule in pg_hba.conf that names only that role. */
 static void write_replication_rules(const struct data_context *d, FILE *to, const char *at,
                                     const char *directory)
 {
@@ -300,7 +302,8 @@ unsigned int pg_hba_source_line(const char *text, unsigned int line)
 }
 
 /* Copies the next of the user's rules with normalized spacing. Returns its line number, or 0 if there are no
- * more. Rules for physical replication are skipped, because they usually name the other node. */
+ * more. Rules for physical replication are skipped, because they usually name the other node and so differ
+ * between the nodes. */
 static unsigned int next_user_rule(const char **at, char to[static LINE_SIZE])
 {
         char line[LINE_SIZE], field[1024];

@@ -1,9 +1,9 @@
 /* Lets the user lower max_connections and the other limits that must be at least as high on a PostgreSQL
  * standby as on its primary.
  *
- * A standby does not start with a lower limit than the one in pg_control_data, and only a server that starts
- * as a primary records a lower one there. haven starts every server as a standby, and raises the limits on
- * the command line as far as necessary. A lower value would therefore never take effect.
+ * A standby does not start with a lower limit than the one in global/pg_control, and only a server that
+ * starts as a primary records a lower one there. haven starts every server as a standby, and raises the
+ * limits on the command line as far as necessary. A lower value would therefore never take effect.
  *
  * To solve this, a server with raised limits is restarted once as a primary, right after its promotion and
  * before haven reports it as the primary. That takes time, so it is done only after a clean shutdown of the
@@ -16,7 +16,8 @@
 #include <string.h>
 
 #define RESTART_INTERVAL_MS 60000
-#define WAL_TAIL_BYTES      512 /* Bytes of WAL to examine; more than a checkpoint record and a page header. */
+/* Bytes of WAL to examine; more than a checkpoint record and a page header. */
+#define WAL_TAIL_BYTES 512
 
 unsigned int pg_limits_raised_mask(const struct data_context *d)
 {

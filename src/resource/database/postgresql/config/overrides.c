@@ -15,11 +15,11 @@
 
 /* When and where an override is applied. */
 enum override_mode {
-        /* Only if the user's value differs, and normally in haven's main file. Used mainly for parameters
-         * that need a restart. */
+        /* Override the parameter only if the user's value differs, normally in the generated
+         * haven_postgresql.conf. Used mainly for parameters that need a restart. */
         OVERRIDE_IF_DIFFERENT,
-        /* Always, and on the command line, so that a later reload of the user's files cannot change the
-         * parameter. */
+        /* Always override the parameter, on the command line, so that a later reload of the user's files
+         * cannot change the parameter. */
         OVERRIDE_ALWAYS,
         OVERRIDE_THIS_START, /* On the command line only, for the current start. */
 };
@@ -138,8 +138,8 @@ const char *pg_limit_name(int limit)
         return limit_parameters[limit].name;
 }
 
-/* max_wal_senders has a minimum, because a copy of the data takes two WAL senders and haven's own queries
- * take one. */
+/* haven raises max_wal_senders to at least the number of nodes plus 2. Besides the replicas' own WAL senders,
+ * pg_basebackup needs two and haven's queries need one. */
 uint32_t pg_limit_configured(const struct data_context *d, int limit)
 {
         uint32_t value = pg_conf_number(get_user_conf(d), limit_parameters[limit].name,
@@ -180,9 +180,9 @@ static unsigned long long clamp(unsigned long long value, unsigned long long lea
         return value < least ? least : value > most ? most : value;
 }
 
-/* Sizes WAL retention (wal_keep_size and max_slot_wal_keep_size) according to the size of the disk. These
- * values are left alone as the administrator's decision: a wal_keep_size that is larger than haven's or was
- * set with ALTER SYSTEM, and any explicit max_slot_wal_keep_size. */
+/* Sizes WAL retention (wal_keep_size and max_slot_wal_keep_size) according to the size of the disk. haven
+ * respects the administrator's choice, and keeps a wal_keep_size that is larger than haven's or was set with
+ * ALTER SYSTEM, and any explicit max_slot_wal_keep_size. */
 static void override_wal_retention(const struct data_context *d)
 {
         const struct pg_conf_entry *keep = pg_conf_find(get_user_conf(d), "wal_keep_size");
@@ -226,7 +226,8 @@ static void override_recovery(const struct data_context *d)
         add_override(d, "promote_trigger_file", "", "", OVERRIDE_IF_DIFFERENT,
                      "only haven may promote the server");
         /* Turn restore_command off for a former primary. haven must see that the server has reached the end
-         * of its own WAL before it can compare the histories, and a slow restore_command would hide that. */
+         * of its own WAL before it can compare that WAL with the new primary's, and a slow restore_command
+         * would hide that. */
         if (pg_has_marker(d, PG_MARKER_PROMOTED))
                 add_override(
                         d, "restore_command", "", "", OVERRIDE_THIS_START,

@@ -20,9 +20,9 @@
 /* Parameters that earlier haven releases wrote to postgresql.auto.conf at each start. In a file from such a
  * release, these entries are obsolete.
  *
- * Those releases wrote other parameters too, which are deliberately not listed. A limit such as
- * max_connections might be the only record of the user's value. listen_addresses = '*' stays because clients
- * might depend on any of the addresses. */
+ * Those releases wrote other parameters too, which are deliberately not listed and so are kept. The entry for
+ * a limit such as max_connections might be the only record of the user's value. listen_addresses = '*' stays
+ * because clients might depend on any of the addresses. */
 static const char *const legacy_names[] = {"hba_file",
                                            "port",
                                            "hot_standby",

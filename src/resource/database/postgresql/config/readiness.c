@@ -144,9 +144,9 @@ static void check_promotion_readiness(struct data_context *d)
                 pg_clear_warning(d, PG_WARN_PROMOTION);
 }
 
-/* Returns true if the error that pg_file_settings shows for the parameter really calls for a restart. It does
- * not if the command line already sets the parameter to haven's value. PostgreSQL then reports an error for
- * as long as the command line overrides the parameter. */
+/* Returns true if the error that pg_file_settings shows for the parameter really means that a restart is
+ * needed. PostgreSQL also shows an error for as long as the command line overrides the parameter. If the
+ * command line already has the value that haven requires, a restart would change nothing. */
 static bool is_restart_pending(const struct data_context *d, const char *name)
 {
         const struct pg_override *o = pg_override_find(pg_overrides_compute(d, NULL), name);
@@ -193,8 +193,8 @@ static void warn_if_restart_pending(struct data_context *d)
                                 : "a restart is required");
 }
 
-/* Restarts a replica whose limits or listen addresses are outdated. This is done only while it has a primary,
- * because otherwise it might have to be promoted at any moment. */
+/* Restarts a replica whose limits (such as max_connections) or listen addresses are outdated. This is done
+ * only while it has a primary, because otherwise it might have to be promoted at any moment. */
 static void restart_replica_if_outdated(struct data_context *d)
 {
         struct pg_engine *pg = pg_get_engine(d);

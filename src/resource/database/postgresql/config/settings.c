@@ -33,8 +33,8 @@ static FILE *open_memory_stream(struct memory_stream *t)
         return t->file;
 }
 
-/* Writes and frees the text. Returns the result of pg_conf_write_if_changed(), and sets the status text on
- * failure. */
+/* Writes the contents of the memory stream to `path`, and frees the stream. Returns the result of
+ * pg_conf_write_if_changed(), and sets the status text on failure. */
 static int save_memory_stream(struct data_context *d, struct memory_stream *t, const char *path)
 {
         int r = fclose(t->file) == 0 ? pg_conf_write_if_changed(path, t->bytes) : -ENOMEM;
@@ -169,8 +169,8 @@ bool pg_uses_generated_config(const struct data_context *d)
                strstr(file, "/" PG_MAIN_CONF_FILE) != NULL;
 }
 
-/* Returns the path of the last valid copy of the user's settings. The copy is outside the data directory,
- * which is copied to other nodes. */
+/* Returns the path of the last valid copy of the user's settings. The copy is kept outside the data
+ * directory, so that it is not transferred to other nodes. */
 static char *last_valid_config_path(const struct data_context *d, char to[static PG_PATH_SIZE])
 {
         const char *memory = d->settings.memory;
@@ -215,7 +215,8 @@ static int write_main_file(struct data_context *d)
         return save_memory_stream(d, &t, pg_data_path(d, PG_MAIN_CONF_FILE, path));
 }
 
-/* Replaces the first line for a parameter in one of haven's files, or appends one. NULL removes the line. */
+/* Replaces the first line for a parameter in one of haven's files, or appends one. A NULL `value` removes the
+ * line. */
 static int replace_line(struct data_context *d, const char *file, const char *name, const char *value)
 {
         char path[PG_PATH_SIZE], start[96], *old = pg_conf_load_text(pg_data_path(d, file, path)), *at = old,
@@ -308,10 +309,11 @@ static bool is_set_in_auto_conf(const struct pg_conf *conf, const char *name)
         return false;
 }
 
-/* Sets a parameter in the role file. PostgreSQL rejects a whole reload if any file has a syntax error or an
- * unknown parameter, so such an error in the user's files would block the change. In that case, haven's main
- * file is made to include the last valid copy of the user's settings instead. pg_settings_refresh() undoes
- * this once the user's files are repaired. */
+/* Sets a parameter in haven_replication.conf, the generated file for settings that depend on the server's
+ * role. PostgreSQL rejects a whole reload if any file has a syntax error or an unknown parameter, so such an
+ * error in the user's files would block the change. In that case, haven_postgresql.conf is made to include
+ * the last valid copy of the user's settings instead. pg_settings_refresh() undoes this once the user's files
+ * are repaired. */
 static bool set_in_role_file(struct data_context *d, const char *name, const char *value)
 {
         const struct pg_config_files *f = &pg_get_engine(d)->files;
@@ -356,8 +358,8 @@ bool pg_role_file_write(struct data_context *d)
         struct memory_stream t;
         FILE *to = open_memory_stream(&t);
 
-        /* Name the primary already before the start, because after a rewind, the server needs the primary's
-         * WAL before it accepts connections. */
+        /* Set primary_conninfo before the server starts, because after a rewind, the server needs the
+         * primary's WAL before it accepts connections. */
         if (pg_may_replicate(d)) {
                 pg_build_primary_conninfo(d, conninfo, sizeof(conninfo));
                 pg_slot_name(d, d->settings.self, slot, sizeof(slot));

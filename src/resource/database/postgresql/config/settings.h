@@ -30,13 +30,15 @@ struct pg_overrides {
 };
 
 /* Overrides (overrides.c). These functions use the user's files as they were last read. */
-/* Computes all overrides. With `control`, the limits are raised to the values that a standby needs to start.
- * The result is valid until the next call, or until the files are read again. */
+/* Computes all settings that haven must override. If `control` is not NULL, max_connections and similar
+ * limits are raised to the values in `control`, because a standby does not start with lower ones. The result
+ * is valid until the next call, or until the files are read again. */
 const struct pg_overrides *pg_overrides_compute(const struct data_context *d,
                                                 const struct pg_control_data *control);
 const struct pg_override *pg_override_find(const struct pg_overrides *all, const char *name);
 /* The "limits" are the PG_LIMIT_COUNT parameters that must be at least as high on a standby as on its
- * primary. These functions return a limit's name, its configured value, and its value in pg_control_data. */
+ * primary. These functions return a limit's name, its configured value, and its value in
+ * global/pg_control. */
 const char *pg_limit_name(int limit);
 uint32_t pg_limit_configured(const struct data_context *d, int limit);
 uint32_t pg_limit_in_control_file(const struct pg_control_data *control, int limit);
@@ -51,20 +53,20 @@ bool pg_config_prevents_tls(const struct data_context *d, char to[static DATA_TE
 bool pg_find_missing_file(const struct data_context *d, char to[static DATA_TEXT_SIZE]);
 
 /* Configuration files (settings.c). */
-/* Reads the user's files, and has PostgreSQL validate them if they have changed. Returns false, with the
- * reason in pg->files.error, if they are invalid. */
+/* Reads the user's PostgreSQL configuration files, and has PostgreSQL validate them if they have changed.
+ * Returns false, with the reason in pg->files.error, if they are invalid. */
 bool pg_settings_read(struct data_context *d);
-/* Like pg_settings_read(), for a running server. Also updates haven's files, and reloads the server if they
- * have changed. */
+/* Like pg_settings_read(), for a running server. Also updates the configuration files that haven generates,
+ * and reloads the server if they have changed. */
 void pg_settings_refresh(struct data_context *d);
 /* Applies a change of the user's pg_hba.conf to the running server. */
 void pg_hba_refresh(struct data_context *d);
-/* Writes haven's files for a start as a standby. Call this after pg_settings_read(). Returns false and sets
- * the status text on failure. */
+/* Writes the configuration files that haven generates for a start as a standby. Call this after
+ * pg_settings_read(). Returns false and sets the status text on failure. */
 bool pg_settings_write(struct data_context *d);
 /* Returns true if an error in the user's files keeps the running server from accepting haven's changes. */
 bool pg_is_reload_blocked(const struct data_context *d);
-/* Returns false for a server that an earlier release started, which has all of haven's settings in
+/* Returns false for a server that an earlier haven release started, which has all of haven's settings in
  * postgresql.auto.conf. */
 bool pg_uses_generated_config(const struct data_context *d);
 /* Reads the value of a parameter from the running server's command line. Returns false if it is not set
@@ -73,33 +75,39 @@ bool pg_read_cmdline_option(const struct data_context *d, const char *name, char
 
 /* Findings of pg_hba_generate(), for `haven check` (hba.c). */
 struct pg_hba_findings {
-        /* Line of the user's rule that haven's own local rule overrides; 0 if there is none. */
+        /* Line number of the rule in pg_hba.conf that is overridden by the rule that haven adds for its own
+         * local connections; 0 if there is none. */
         unsigned int shadowed_line;
-        bool added_local_rule;           /* haven had to add a local rule. */
+        /* haven had to add a rule that lets haven-data connect over the Unix socket. */
+        bool added_local_rule;
         unsigned int first_hostssl_line; /* The first line with a hostssl rule; 0 if there is none. */
 };
 /* Writes the path of the user's pg_hba.conf, and returns `to`. */
 char *pg_hba_path(const struct data_context *d, char to[static PG_PATH_SIZE]);
-/* Returns the text of haven's authentication file, which the caller must free. Returns NULL and sets errno if
- * the user's file cannot be read. */
+/* Returns the text of the generated haven_hba.conf, which the caller must free. Returns NULL and sets errno
+ * if the user's pg_hba.conf cannot be read. */
 char *pg_hba_generate(const struct data_context *d, struct pg_hba_findings *ret_notes);
-/* Writes haven's authentication file. Returns 1 if it was written, 0 if it is unchanged, or a negative
- * errno. */
+/* Writes haven_hba.conf, the server's generated client authentication file. Returns 1 if it was written, 0 if
+ * it is unchanged, or a negative errno. */
 int pg_hba_write(const struct data_context *d);
-/* Returns the line of the user's file from which `line` of haven's file was copied, or 0 if there is none. */
+/* Maps a line number in `text`, the contents of the generated haven_hba.conf, to the line in the user's
+ * pg_hba.conf from which it was copied. Returns 0 if the line was not copied. */
 unsigned int pg_hba_source_line(const char *text, unsigned int line);
-/* Compares the user's rules in two of haven's authentication files. Returns true and describes the first
+/* Compares the user's rules in the haven_hba.conf texts of two nodes. Returns true and describes the first
  * difference if there is one. */
 bool pg_hba_differs(const char *ours, const char *theirs, char *to, size_t size);
 
 /* Starting (server.c). */
-/* Starts a server as a primary with the user's limits, after it has been promoted and shut down cleanly. */
+/* Starts the server directly as a primary, so that a lowered value of max_connections or a similar limit
+ * takes effect. The server must have been promoted and then shut down cleanly. */
 enum data_step_result pg_start_as_primary(struct data_context *d);
 
-/* Lowering limits (limits.c). */
-/* Returns a bit mask of the limits that are higher in the running server than in the user's files. */
+/* Lowering max_connections and similar limits (limits.c). */
+/* Returns a bit mask of the limits (such as max_connections; see pg_limit_name()) that are higher in the
+ * running server than in the user's files. */
 unsigned int pg_limits_raised_mask(const struct data_context *d);
-/* Returns true if a replica must restart to adapt its limits to those of the primary. */
+/* Returns true if a replica must restart to adapt max_connections or a similar limit to the value of the
+ * primary. */
 bool pg_limits_need_restart(struct data_context *d, bool paused);
 
 /* Periodically compares a replica's configuration with the primary's (compare.c). */

@@ -13,7 +13,8 @@ const char *pg_delay_format(const struct data_context *d, char to[static PG_DELA
         return d->desired.delay == 0 ? NULL : to;
 }
 
-/* Returns true if haven's role file sets the delay. A delay in the user's own files is left unchanged. */
+/* Returns true if the generated haven_replication.conf sets recovery_min_apply_delay. A delay in the user's
+ * own files is left unchanged. */
 static bool is_set_by_haven(const struct data_context *d)
 {
         char path[PG_PATH_SIZE], *text = pg_conf_load_text(pg_data_path(d, PG_ROLE_CONF_FILE, path));
@@ -29,9 +30,9 @@ void pg_delay_update(struct data_context *d)
 
         if (pg->state.delay == d->desired.delay || (d->desired.delay == 0 && !is_set_by_haven(d)))
                 return;
-        /* The delay belongs in haven's role file (config/settings.h), because a value set with ALTER SYSTEM
-         * would be copied to other nodes. A server that an earlier haven release started does not read that
-         * file, so it must be restarted. */
+        /* The delay belongs in the generated haven_replication.conf (config/settings.h), because a value set
+         * with ALTER SYSTEM would be copied to other nodes. A server that an earlier haven release started
+         * does not read that file, so it must be restarted. */
         if (!pg_uses_generated_config(d))
                 pg->needs_restart = !d->desired.alone;
         else

@@ -59,7 +59,8 @@ void pg_build_primary_conninfo(const struct data_context *d, char *to, size_t si
         pg_conninfo_add(to, size, "application_name", name);
         pg_conninfo_add(to, size, "connect_timeout", "2");
         pg_conninfo_add(to, size, "tcp_user_timeout", "5000");
-        /* Setting the timeout here leaves it unchanged for the primary's other replication clients. */
+        /* Set wal_sender_timeout for this connection only, so that the primary's other replication clients
+         * keep their value. */
         pg_conninfo_add(to, size, "options", "-c wal_sender_timeout=5s");
         if (d->settings.tls != DATA_TLS_PREFER) {
                 pg_conninfo_add(to, size, "sslmode", ssl_mode(d));
@@ -127,8 +128,8 @@ static uint32_t find_local_timeline(const struct data_context *d, uint64_t posit
         return timeline;
 }
 
-/* Classifies the SQLSTATE of a failed START_REPLICATION. Any other error, such as a lost connection or a
- * shutdown, says nothing about the histories. */
+/* Classifies the SQLSTATE of a failed START_REPLICATION. Only the two codes below tell anything about the
+ * primary's WAL; other errors, such as a lost connection or a shutdown, make the comparison unavailable. */
 static enum pg_compare_result classify_sqlstate(const char *state)
 {
         if (strcmp(state, "58P01") == 0) /* SQLSTATE undefined_file. */
@@ -187,7 +188,7 @@ static enum pg_compare_result test_streaming(struct data_context *d, PGconn *con
 }
 
 /* Returns true if the primary's control file shows `timeline`. A newly promoted server records its timeline
- * there only at its first checkpoint. Before that, pg_run_rewind would conclude that there is nothing to
+ * there only at its first checkpoint. Before that, pg_rewind would conclude that there is nothing to
  * rewind. */
 static bool has_checkpointed_timeline(struct data_context *d, uint32_t timeline)
 {
@@ -239,9 +240,9 @@ static bool find_divergence_point(struct data_context *d, PGconn *conn, uint32_t
         own[n > 0 ? n : 0] = '\0';
         pg_get_engine(d)->divergence_lsn = n < 0 ? 0 : pg_history_find_divergence(own, ours, history, theirs);
         text_format(line, sizeof(line), "\n%u\t", ours);
-        /* The number is reused if the primary also has a timeline with this number, but a different history
-         * before it. The same timeline would have begun at the same position, and so have the same history
-         * file. */
+        /* Detect two different timelines with the same number. If the primary's timeline with the local
+         * number were the same timeline, the primary's history file would begin with the contents of the
+         * local one. */
         *ret_same_number = n >= 0 && (ours == theirs || strstr(history, line) != NULL) &&
                            strncmp(history, own, (size_t)n) != 0;
         PQclear(r);
@@ -414,8 +415,8 @@ static enum pg_compare_result compare_histories(struct data_context *d, PGconn *
                 return PG_COMPARE_UNAVAILABLE;
         enum pg_compare_result verdict =
                 same_number ? PG_COMPARE_TIMELINE_CONFLICT : test_streaming(d, conn, ours, from);
-        /* The replica is ahead of the primary on the same timeline, so the primary will write different WAL
-         * at positions that the replica already has. */
+        /* The replica is ahead of the primary on the same timeline. That is a conflict, because the primary
+         * will write different WAL at positions that the replica already has. */
         if (verdict == PG_COMPARE_DIVERGED && ours == theirs)
                 verdict = PG_COMPARE_TIMELINE_CONFLICT;
         if (verdict == PG_COMPARE_CAN_STREAM &&

@@ -15,11 +15,13 @@
 static struct {
         enum {
                 HISTORY_INHERITED, /* An earlier haven-data process started the server. */
-                HISTORY_UNCHECKED, /* This process started the server. */
+                /* This haven-data process started the server, and has not compared its WAL with the primary's
+                 * yet. */
+                HISTORY_UNCHECKED,
                 /* The server started from a new copy or a rewind, and is not consistent yet. */
                 HISTORY_COPIED,
                 /* The server cannot finish starting without more WAL, so it may connect to the primary before
-                 * the comparison. */
+                 * its WAL has been compared with the primary's. */
                 HISTORY_NEEDS_WAL,
                 HISTORY_VERIFIED
         } phase;
@@ -36,9 +38,9 @@ void pg_history_reset(const struct data_context *d)
                 history_check.phase = HISTORY_UNCHECKED;
 }
 
-/* Lets a server that is stuck in its startup connect to the primary. A comparison requires a server that
- * accepts connections. A server that lacks WAL, for example because its first start after a rewind was
- * interrupted, cannot get that far without the primary. */
+/* Lets a server that is stuck in its startup connect to the primary before its WAL has been compared with the
+ * primary's. The comparison requires a server that accepts connections. A server that lacks WAL, for example
+ * because its first start after a rewind was interrupted, cannot get that far without the primary. */
 static void unblock_stuck_startup(struct data_context *d)
 {
         const struct pg_engine *pg = pg_get_engine(d);
@@ -58,17 +60,18 @@ void pg_history_update(struct data_context *d)
         else if (history_check.phase == HISTORY_NEEDS_WAL ||
                  (history_check.phase == HISTORY_COPIED &&
                   (!pg_has_primary(d) || pg_may_have_unique_data(d))))
-                /* Compare the WAL after all. Data that is unique did not come from haven's own copy; it can
-                 * be a backup that an administrator has restored. */
+                /* The server is running now, so require the WAL comparison that its start has skipped. Only
+                 * haven's own copy of the primary is exempt. Data that may exist on no other node is not such
+                 * a copy; it can be a backup that an administrator has restored. */
                 history_check.phase = HISTORY_UNCHECKED;
         else if (pg_has_primary(d) && !pg_history_needs_check(d))
                 pg_history_mark_verified(d);
 }
 
-/* Returns true if a server that was already running is in the synchronous set and is configured to replicate.
- * Such a server needs no comparison. The test uses want.set instead of want.mark, because a restarted
- * haven-core sets want.mark only after haven-data's first report. Disconnecting the replica until then would
- * stall the primary's commits. */
+/* Returns true if a server that was already running is a synchronous replica and is configured to replicate.
+ * Its WAL then need not be compared with the primary's. The test uses d->desired.set instead of
+ * d->desired.mark, because a restarted haven-core sets `mark` only after haven-data's first report.
+ * Disconnecting the replica until then would stall the primary's commits. */
 static bool is_already_synchronous(const struct data_context *d)
 {
         return (d->desired.set >> d->settings.self & 1) != 0 && pg_get_engine(d)->state.conninfo[0] != '\0';
@@ -84,9 +87,9 @@ bool pg_history_needs_check(const struct data_context *d)
         }
 }
 
-/* An asynchronous replica may keep an existing connection while the comparison is due, because it never
- * counts as synchronous. If a delayed replica were disconnected, it would not reconnect until its delay had
- * passed. */
+/* An asynchronous replica may keep an existing connection until its WAL has been compared with the primary's,
+ * because it never counts as synchronous. If a delayed replica were disconnected, it would not reconnect
+ * until its delay had passed. */
 bool pg_history_blocks_connection(const struct data_context *d)
 {
         const struct pg_server_state *seen = &pg_get_engine(d)->state;

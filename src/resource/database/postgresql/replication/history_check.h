@@ -15,24 +15,26 @@
 
 #include "resource/database/engine.h"
 
-/* Resets the state for a new server process. Call this before the configuration for a start is written. */
+/* Forgets, for a new server process, that the WAL was compared with the primary's. Call this before the
+ * configuration for a start is written. */
 void pg_history_reset(const struct data_context *d);
-/* Updates the record of whether the WAL still has to be compared. Call this in each step of a replica, both
- * while its server starts and while it runs. */
+/* Updates the record of whether the WAL still has to be compared with the primary's. Call this in each step
+ * of a replica, both while its server starts and while it runs. */
 void pg_history_update(struct data_context *d);
 /* Returns true if the WAL must be compared with the primary's. */
 bool pg_history_needs_check(const struct data_context *d);
-/* Returns true if the server must not be connected to the primary. May be called only if there is a
- * primary. */
+/* Returns true if the server must not connect to the primary yet, because its WAL must first be compared with
+ * the primary's. May be called only if there is a primary. */
 bool pg_history_blocks_connection(const struct data_context *d);
-/* Returns true if all local WAL had been replayed at the last look. Until then, a difference may lie in the
- * part that is not replayed yet. */
+/* Returns true if the server had replayed all local WAL when it was last queried. Until then, a comparison
+ * with the primary is inconclusive, because a difference may lie in the WAL that is not replayed yet. */
 bool pg_is_local_wal_replayed(struct data_context *d);
-/* Records that the comparison has found no difference. */
+/* Records that the local WAL is a prefix of the primary's, so that the replica may connect in the current
+ * epoch. */
 void pg_history_mark_verified(const struct data_context *d);
 
-/* Writes the role file for a standby that has not accepted connections yet (config/settings.c). Returns false
- * and sets the status text on failure. */
+/* Writes haven_replication.conf, which has the replication settings, for a standby that has not accepted
+ * connections yet (config/settings.c). Returns false and sets the status text on failure. */
 bool pg_role_file_write(struct data_context *d);
 
 /* Returns true if pg_wal has the segment after the one that is being replayed, or if that is unknown

@@ -12,7 +12,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* Maximum lag in bytes at which commits begin to wait for a joining replica. */
+/* Commits begin to wait for a replica that is becoming synchronous only when it lags by less than this many
+ * bytes. */
 #define JOIN_LAG_MAX_BYTES    (16 * 1024 * 1024)
 #define PROMOTION_WAIT_MS     900 /* Time to wait for a promotion within one loop iteration. */
 #define WAKEUP_INTERVAL_MS    20
@@ -61,9 +62,10 @@ static enum data_step_result create_database(struct data_context *d)
         return r == 0 ? DATA_STEP_PENDING : DATA_STEP_FAILED;
 }
 
-/* Waits for the promotion to complete. PostgreSQL removes standby.signal before it accepts writes, and the
- * file is recreated at once. A server that has just failed to reach its primary sleeps for
- * wal_retrieve_retry_interval despite the promotion request, so a reload is used to wake it. */
+/* Waits for the promotion to complete. PostgreSQL removes standby.signal before it accepts writes, and haven
+ * recreates the file at once, so that any later start is again as a standby. A server that has just failed to
+ * reach its primary sleeps for wal_retrieve_retry_interval despite the promotion request, so a reload is used
+ * to wake it. */
 static void await_promotion(struct data_context *d)
 {
         static const char sql[] =
@@ -120,8 +122,9 @@ static bool prepare_promotion(struct data_context *d)
         return pg_unlogged_restore(d) && enter_epoch(d);
 }
 
-/* Flags the data as unique (PG_MARKER_UNIQUE_DATA) while there is no synchronous replica, because commits
- * then exist only on this node. Removes the flag once a replica has caught up. */
+/* Creates the flag file PG_MARKER_UNIQUE_DATA, which keeps haven from deleting the data, while there is no
+ * synchronous replica (`nodes` is 0). Commits then exist only on this node. Removes the file once a replica
+ * has caught up. */
 static void update_unique_data_marker(struct data_context *d, uint64_t nodes)
 {
         if (nodes == 0) {
@@ -157,7 +160,7 @@ static enum data_step_result promote_server(struct data_context *d)
         struct pg_engine *pg = pg_get_engine(d);
 
         if (!d->promoting) {
-                /* Synchronous replication must be in effect before the first write (K4). */
+                /* Synchronous replication must be in effect before the first write (replication rule K4). */
                 uint64_t nodes = d->desired.wait & ~d->desired.may_join;
 
                 if (!pg_set_sync_replicas(d, nodes)) {
@@ -190,7 +193,8 @@ static enum data_step_result promote_server(struct data_context *d)
 }
 
 /* Creates or updates the replication role. The password is sent as a SCRAM verifier, because statements might
- * be logged. The catalogs are granted explicitly, because hosting setups hide them from PUBLIC. */
+ * be logged. Access to the system catalogs is granted explicitly, because shared hosting setups revoke it
+ * from PUBLIC. */
 static bool create_replication_role(struct data_context *d)
 {
         static const char grants[] =
@@ -217,7 +221,7 @@ static bool create_replication_role(struct data_context *d)
                 done = done && granted != NULL;
                 PQclear(granted);
                 /* The replication role may not have this privilege through PUBLIC, and a former primary needs
-                 * it to run pg_run_rewind. */
+                 * it to run pg_rewind. */
                 (void)pg_execute(pg->conn, DATA_TIMEOUT_MS,
                                  "grant connect on database postgres to " PG_REPLICATION_USER);
         }
@@ -289,14 +293,14 @@ static void run_post_promotion_tasks(struct data_context *d)
                 pg->post_promotion_done = create_replication_role(d);
                 pg_start_checkpoint(
                         d,
-                        /* The checkpoint writes the new timeline to the control file, where pg_run_rewind
-                               * on other nodes reads it. */
+                        /* The checkpoint writes the new timeline to the control file, where pg_rewind on
+                         * other nodes reads it. */
                         false);
         }
 }
 
-/* Returns the replicas that commits must wait for. A joining replica is added once it has nearly caught up,
- * and then stays in the list. */
+/* Returns the replicas that commits must wait for. A replica that is becoming synchronous is added once it
+ * has nearly caught up, and then stays in the list. */
 static uint64_t choose_sync_replicas(const struct data_context *d)
 {
         uint64_t had = pg_sync_names_parse(d, pg_get_engine(d)->state.sync_names),

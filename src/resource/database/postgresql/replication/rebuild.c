@@ -18,7 +18,7 @@
 
 static struct {
         bool accept_loss;
-        bool deleted; /* The deletion has begun. */
+        bool deleted; /* The deletion of the old tables and WAL has begun. */
         dev_t device; /* The device for which add_file_size() sums `bytes`. */
         uint64_t bytes;
 } rebuild_state;
@@ -141,8 +141,8 @@ static enum data_step_result start_deletion(struct data_context *d)
         return r == 0 ? DATA_STEP_PENDING : DATA_STEP_FAILED;
 }
 
-/* Prepares the deletion of the data. Afterwards, the directory is never started, even by a later haven-data
- * process. */
+/* Prepares the deletion of the data. Afterwards, no server is started on the partly deleted directory, not
+ * even by a later haven-data process. */
 static enum data_step_result prepare_data_deletion(struct data_context *d)
 {
         struct pg_engine *pg = pg_get_engine(d);
@@ -164,7 +164,8 @@ static enum data_step_result prepare_data_deletion(struct data_context *d)
                                 data_error_text(-r));
                 return DATA_STEP_FAILED;
         }
-        /* Without standby.signal, the remains would look like unique data from outside haven, and be kept. */
+        /* Without standby.signal, the remaining files would look like the data of a primary that ran outside
+         * haven's control, and haven would keep them. */
         (void)pg_create_standby_signal(d);
         pg_remove_marker(d, PG_MARKER_RAN_UNMANAGED);
         data_log_event(

@@ -51,7 +51,7 @@ static enum data_step_result check_against_primary(struct data_context *d)
                         pg_history_mark_verified(d);
                 }
                 data_set_status(d, "connecting to the primary %s", owner);
-                /* Makes the server retry now. */
+                /* A reload makes the server retry its connection to the primary at once. */
                 pg_execute(pg->conn, DATA_TIMEOUT_MS, "select pg_reload_conf()");
                 return DATA_STEP_PENDING;
         case PG_COMPARE_DIVERGED:
@@ -125,10 +125,10 @@ static enum data_step_result maintain_running_replica(struct data_context *d, bo
         return DATA_STEP_DONE;
 }
 
-/* Restores the marker after a rewind, if the data had one before. This is safe because the server accepts
- * connections only when its data is consistent and includes all that the primary had at the rewind. Since
- * then, either the primary has waited for this node, or haven-core knows of a synchronous set without this
- * node. */
+/* Marks the data as a valid copy again after pg_rewind, if it was valid before. The server accepts
+ * connections only when its data is consistent and includes all that the primary had at the rewind. Later
+ * commits are no risk either: the primary has waited for this node to confirm them, or else haven-core knows
+ * that this node is no longer synchronous. */
 static void revalidate_after_rewind(struct data_context *d)
 {
         struct pg_engine *pg = pg_get_engine(d);
@@ -139,7 +139,8 @@ static void revalidate_after_rewind(struct data_context *d)
 }
 
 /* Stops replication on a server whose data will be replaced; returns true once it has stopped. The server
- * would otherwise move its slot back to WAL that is gone, and the copy needs that slot. */
+ * would otherwise move its replication slot on the primary back to WAL that no longer exists, and
+ * pg_basebackup needs that slot. */
 static bool stop_replication(struct data_context *d)
 {
         const struct pg_engine *pg = pg_get_engine(d);
@@ -170,9 +171,9 @@ static enum data_step_result resync_if_needed(struct data_context *d, bool nobod
         return pg_run_rewind(d) == DATA_STEP_FAILED ? DATA_STEP_FAILED : DATA_STEP_PENDING;
 }
 
-/* Requests a new copy if rewound data cannot start, and keeps the old directory. If the source of a rewind
- * fails before another replica has its latest WAL, the rewound data can refer to a checkpoint that the next
- * primary's history lacks. */
+/* Requests a new copy if the server cannot start after pg_rewind; the old directory is kept. This can happen
+ * if the primary from which the data was rewound fails before another replica has its latest WAL. The rewound
+ * data then refers to a checkpoint that the next primary does not have. */
 static bool clone_if_rewind_unusable(struct data_context *d)
 {
         struct pg_engine *pg = pg_get_engine(d);
@@ -199,7 +200,7 @@ enum data_step_result pg_step_as_replica(struct data_context *d)
         }
         bool copies = d->empty && !nobody;
 
-        /* The findings about one primary do not apply to the next. */
+        /* The primary has changed, so discard the results of comparing the data with the previous primary. */
         if (!nobody && pg->redundant && pg->compared_primary != d->desired.owner && !pg->replacing &&
             !pg->swapping)
                 pg->redundant = pg->diverged = pg->needs_clone = false;
@@ -216,7 +217,8 @@ enum data_step_result pg_step_as_replica(struct data_context *d)
                         "the server was started outside haven and is read-only; haven restarts it when maintenance mode ends");
                 return DATA_STEP_DONE;
         }
-        /* A server whose empty database is about to be replaced keeps running until then. */
+        /* Restart a server that accepts writes or that haven did not start. If its database is empty and
+         * about to be replaced by a copy, leave it running until the copy is complete. */
         if (pg->state.responsive && (!pg->state.in_recovery || !pg->state.managed) && !copies)
                 pg->needs_restart = true;
         if (pg->needs_restart) {

@@ -1,7 +1,7 @@
-/* Resynchronizes a PostgreSQL replica with the primary: with pg_run_rewind if the WAL allows it, and
- * otherwise with a new copy from pg_basebackup. The copy is made next to the old data directory and replaces
- * it once it is complete. The old directory is deleted only if storage/preserve_data.c finds that nothing in
- * it is unique. */
+/* Resynchronizes a PostgreSQL replica with the primary: with pg_rewind if the WAL allows it, and otherwise
+ * with a new copy from pg_basebackup. The copy is made next to the old data directory and replaces it once it
+ * is complete. The old directory is deleted only if storage/preserve_data.c finds that it contains nothing
+ * that exists only on this node. */
 #include "resource/database/postgresql/storage/layout.h"
 
 #include "base/text.h"
@@ -38,7 +38,7 @@ static const char *primary_name(const struct data_context *d)
         return d->settings.node[d->desired.owner].name;
 }
 
-/* Extracts the last error message, such as "pg_run_rewind: error: ...", from the job's output. */
+/* Extracts the last error message, such as "pg_rewind: error: ...", from the job's output. */
 static void extract_job_error(const struct data_context *d, char *to, size_t size)
 {
         char message[sizeof(d->job.output_tail)], *at = message, *line;
@@ -170,8 +170,8 @@ static void reset_inherited_markers(const struct data_context *d)
                 pg_remove_marker(d, mark);
 }
 
-/* Frees the name `old`, such as DATA.haven-old. A directory that an earlier replacement has kept there gets a
- * numeric suffix. */
+/* Makes the path `old`, such as DATA.haven-old, available for the data that is being replaced. If previously
+ * replaced data is still there, that directory is renamed with a numeric suffix. */
 static int rotate_old_directory(const char *old)
 {
         char numbered[PG_PATH_SIZE];
@@ -271,7 +271,8 @@ static enum data_step_result install_new_data(struct data_context *d)
                                from, pg->saved_dir);
         else
                 data_log_event(d, "copied the data from %s", from);
-        /* If either step fails, the start of the server or pg_clone_cleanup() repeats it. */
+        /* Failures can be ignored here: the next server start repeats the move, and pg_clone_cleanup()
+         * repeats the removal. */
         if (pg_layout_move_into_place(d))
                 (void)remove_leftovers(d, "remove");
         return DATA_STEP_DONE;

@@ -19,7 +19,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define REPLY_TIMEOUT_MS          2500 /* Replicas send a reply every second. */
+/* A replica counts as unresponsive after this time without a reply. Replicas normally reply every second. */
+#define REPLY_TIMEOUT_MS          2500
 #define SHUTDOWN_REPLY_TIMEOUT_MS 1600
 #define DUMMY_STANDBY_NAME        "\"-\","
 
@@ -36,7 +37,8 @@ static uint8_t find_node_for_standby(const struct data_context *d, const char *s
                        : DATA_NO_NODE;
 }
 
-/* Returns the position of `standby` in the list, counting from 1, or 0 if it is not listed. */
+/* Returns the position of `standby` in `list`, a value of synchronous_standby_names, counting from 1, or 0 if
+ * it is not listed. */
 static int find_standby_priority(const char *list, const char *standby)
 {
         size_t n = strlen(standby);
@@ -97,7 +99,8 @@ static bool all_priorities_differ(const struct data_context *d, uint64_t nodes, 
         return true;
 }
 
-/* Returns the list for no synchronous replica. In strict mode, commits must still wait (K11). */
+/* Returns the value of synchronous_standby_names for a primary without a synchronous replica. With the
+ * setting synchronous-strict, commits must wait even then (replication rule K11). */
 static const char *empty_standby_list(const struct data_context *d)
 {
         return d->desired.strict ? PG_SYNC_NAMES_BLOCK_ALL : "";
@@ -106,8 +109,9 @@ static const char *empty_standby_list(const struct data_context *d)
 void pg_sync_names_build(const struct data_context *d, uint64_t nodes, char *to, size_t size)
 {
         const char *before = pg_get_engine(d)->state.sync_names;
-        /* Find a number of leading dummy names that moves every node to a new position. Each node rules out
-         * at most one number, so the loop below ends. */
+        /* Find a number of leading dummy names that gives every node a different position in
+         * synchronous_standby_names than before. A WAL sender's priority then shows whether it has read the
+         * new value. Each node rules out at most one number, so the loop below ends. */
         int dummies = 0, most = __builtin_popcountll(nodes) + 2;
 
         text_copy(to, size, empty_standby_list(d));
@@ -169,8 +173,8 @@ static void poll_checkpoint(struct data_context *d)
         }
 }
 
-/* Updates pg->sync_enforced, which shows whether commits check the list, and starts a checkpoint to prove it
- * if necessary. */
+/* Updates pg->sync_enforced, which is true if commits are known to honor synchronous_standby_names. If that
+ * is not known yet, starts a checkpoint, whose completion proves it (see the top of this file). */
 static void verify_sync_enforced(struct data_context *d)
 {
         struct pg_engine *pg = pg_get_engine(d);
@@ -187,7 +191,8 @@ static void verify_sync_enforced(struct data_context *d)
                 text_copy(pg->sync_enforced_for, sizeof(pg->sync_enforced_for), pg->state.start_time);
                 pg_save_engine_state(d);
         } else if (!pg->sync_enforced && strcmp(pg->sync_enforced_for, pg->state.start_time) == 0) {
-                /* An earlier haven-data process proved it for this server process. */
+                /* According to the state file, an earlier haven-data process has verified that this server
+                 * process honors synchronous_standby_names. */
                 pg->sync_enforced = true;
         } else if (!pg->sync_enforced && pg->checkpoint_conn == NULL) {
                 pg_start_checkpoint(d, true);
@@ -255,17 +260,18 @@ void pg_inspect_replicas(struct data_context *d)
                                     ? 0
                                     : find_standby_priority(pg->state.sync_names, pg_get_string(rows, i, 0));
 
-                /* A sender has read the current list if its priority equals its position in that list. On a
-                 * standby, the expected priority is 0: such a sender releases no commits, and rereads the
-                 * list at the promotion. A sender whose replica has confirmed nothing yet also shows no
-                 * priority. */
+                /* A WAL sender has read the current synchronous_standby_names if its priority equals its
+                 * position in that list. On a standby, the expected priority is 0: such a sender releases no
+                 * commits, and rereads the list at the promotion. A sender whose replica has confirmed
+                 * nothing yet also shows no priority. */
                 read = read && atoi(pg_get_string(rows, i, 2)) == place;
         }
-        /* As soon as haven has requested a list without a node, stop reporting that commits wait for that
-         * node. The senders may have read the new list before this session has. */
+        /* As soon as haven has asked to remove a node from synchronous_standby_names, stop reporting that
+         * commits wait for that node. The WAL senders may have read the new list before this session has. */
         if (pg->sync_requested)
                 listed &= pg->requested_sync_nodes;
-        /* A replica that joins again may have lost its data, so it must reach the present position (K1). */
+        /* A replica that starts a new attempt to become synchronous may have lost its data. Forget its
+         * earlier progress, so that it must reach the primary's present position (replication rule K1). */
         pg->sync_nodes &= ~(d->desired.may_join & ~pg->joining);
         pg->joining = d->desired.may_join;
         if (pg->sync_enforced && read && record_sync_start_lsn(pg, listed & ~pg->sync_nodes))

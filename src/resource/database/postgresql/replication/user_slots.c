@@ -11,8 +11,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#define COPY_MARKER         "haven.copy"    /* The slot is a copy of the primary's slot. */
-#define ORIGINAL_MARKER     "haven.primary" /* The slot existed while this node was the primary. */
+/* Marker file in a replication slot's directory: the slot is haven's copy of a slot of the primary. */
+#define COPY_MARKER "haven.copy"
+/* Marker file in a replication slot's directory: the slot existed while this node was the primary. */
+#define ORIGINAL_MARKER     "haven.primary"
 #define COMPARE_INTERVAL_MS 9000
 
 enum {
@@ -83,7 +85,8 @@ static bool has_slot_marker(const struct data_context *d, const char *slot, cons
         return access(slot_marker_path(d, slot, mark, path), F_OK) == 0;
 }
 
-/* Replaces the slot's mark; NULL removes it. */
+/* Creates the marker file `mark` (COPY_MARKER or ORIGINAL_MARKER) in the slot's directory, and removes the
+ * other one. NULL removes both. */
 static void set_slot_marker(const struct data_context *d, const char *slot, const char *mark)
 {
         static const char *const marks[] = {COPY_MARKER, ORIGINAL_MARKER};
@@ -149,8 +152,8 @@ static void update_slot_copy(struct data_context *d, const PGresult *here, int i
         }
 }
 
-/* In maintenance mode, no slot is created or dropped. The copies are still advanced, because they would
- * otherwise retain all WAL. */
+/* In maintenance mode, no slot is created or dropped. The local copies of the primary's slots are still
+ * advanced, because they would otherwise retain all WAL. */
 static void update_slot_copies(struct data_context *d, const PGresult *here, const PGresult *there)
 {
         for (int i = 0; i < PQntuples(here); i++)
@@ -162,8 +165,8 @@ static void update_slot_copies(struct data_context *d, const PGresult *here, con
                         create_slot_copy(d, there, k);
 }
 
-/* Returns why a slot is stale, or NULL if it is not. Copies are skipped, because the primary reports the
- * originals. */
+/* Returns why a slot is stale, or NULL if it is not. A replica's copies of the primary's slots are skipped,
+ * because the primary reports the originals. */
 static const char *find_stale_reason(const struct data_context *d, const PGresult *here, int i, bool compared)
 {
         const char *name = pg_get_string(here, i, COLUMN_NAME);

@@ -109,7 +109,8 @@ static bool choose_staging_directory(struct data_context *d, const char *name, c
         return r == 0;
 }
 
-/* Chooses the destination of the WAL. Leaves `to` empty if the WAL is in the data directory. */
+/* Chooses the directory into which pg_basebackup copies the WAL. Leaves `to` empty if the WAL is in the data
+ * directory. */
 static bool prepare_wal_destination(struct data_context *d, struct pg_clone_destination *to)
 {
         char path[PG_PATH_SIZE];

@@ -1,4 +1,5 @@
-/* Moves the WAL and the tablespaces of a PostgreSQL data directory between their homes and haven's variants
+/* Moves the WAL and the tablespaces of a PostgreSQL data directory between the directories that the
+ * administrator chose ("homes") and haven's alternative directories with a suffix .haven-* ("variants")
  * (layout.h). Functions that return int return 0 or a negative errno. */
 #include "resource/database/postgresql/storage/layout.h"
 
@@ -19,16 +20,17 @@
 #define NESTED_VARIANT_NAME "contents"
 #define VARIANT_NEW         "new"
 #define VARIANT_DISCARDED   "discarded"
-/* Prefix of the files "temporary-KIND.LINK", which record temporary variants. */
+/* Prefix of the files "temporary-KIND.LINK" next to the state file. Each holds the path of a temporary WAL or
+ * tablespace directory, so that haven can find and delete it later. */
 #define RECORD_FILE_PREFIX "temporary-"
 #define DIGITS             "0123456789"
-#define LINK_TARGET_MAX    (PG_PATH_SIZE - 64) /* Leaves space for a suffix. */
+#define LINK_TARGET_MAX    (PG_PATH_SIZE - 64) /* Leaves space for a suffix such as ".haven-old.2". */
 
 struct linked_dir {
         const char *name;
         char link[PG_PATH_SIZE], target[PG_PATH_SIZE];
-        /* Path of a symbolic link to the destination of a move. It exists only during the move, so that a
-         * move can be resumed after a crash, and then replaces `link`. */
+        /* Path of a temporary symbolic link that points to the destination while the files are being moved,
+         * so that the move can be resumed after a crash. At the end of the move, it is renamed to `link`. */
         char journal[PG_PATH_SIZE];
         char prefix[16]; /* Prefix of a tablespace's directory for this major version; "" for the WAL. */
 };
@@ -120,9 +122,10 @@ bool pg_is_mount_point(const char *path)
         return device_differs_from_parent(path);
 }
 
-/* Names of variants. */
+/* Names of haven's alternative WAL and tablespace directories ("variants"), such as DIR.haven-old. */
 
-/* Returns the suffix of a variant's path, such as ".haven-old.2", or NULL for any other path. */
+/* If `path` is one of haven's alternative directories for the WAL or a tablespace, returns its suffix, such
+ * as ".haven-old.2". Otherwise returns NULL. */
 static const char *find_variant_suffix(const char *path)
 {
         const char *suffix = NULL;
@@ -171,8 +174,8 @@ static bool can_create_sibling_dir(const char *home)
                strcmp(strrchr(home, '/') + 1, NESTED_VARIANT_NAME) != 0;
 }
 
-/* Writes the path of a variant up to and including ".haven-", on the file system of `path`, and returns its
- * length. */
+/* Builds the beginning of the path of an alternative directory on the same file system as `path`:
+ * "PATH.haven-", or "PATH/contents.haven-" if nothing can be created next to `path`. Returns the length. */
 static size_t build_variant_prefix(const char *path, char to[static PG_PATH_SIZE])
 {
         const char *suffix = find_variant_suffix(path);
@@ -208,9 +211,10 @@ static int read_recorded_path(const char *record, char to[static PG_PATH_SIZE])
         return n < 0 ? (int)n : to[0] == '/' ? 0 : -EBADMSG;
 }
 
-/* Chooses the path of a temporary variant. The path is recorded next to the state file before the variant
- * exists, so that the variant is found after a crash. The number at the end of the path is a hash of the data
- * directory and the part's name, so that servers or parts with the same home get different paths. */
+/* Chooses the path of a temporary directory for the WAL or tablespace `name`. The path is recorded next to
+ * the state file before the directory exists, so that the directory is found after a crash. The path ends in
+ * a hash of the data directory's path and `name`, so that servers or tablespaces with the same location get
+ * different paths. */
 static int register_temporary_path(const struct data_context *d, const char *name, const char *path,
                                    const char *kind, char to[static PG_PATH_SIZE])
 {
@@ -223,9 +227,10 @@ static int register_temporary_path(const struct data_context *d, const char *nam
         return file_replace(build_state_path(d, text, record), to, strlen(to), 0600);
 }
 
-/* Moving parts. */
+/* Moving the WAL and the tablespaces. */
 
-/* Initializes `p` from the link called `name`. Returns -EINVAL or -ENOENT if there is no such link. */
+/* Initializes `p` from the symbolic link `name`, which is "pg_wal" or a tablespace's OID. Returns -EINVAL or
+ * -ENOENT if there is no such link. */
 static int read_linked_dir(const struct data_context *d, const char *name, struct linked_dir *p)
 {
         bool is_wal = strcmp(name, PG_WAL_LINK) == 0;
@@ -238,8 +243,8 @@ static int read_linked_dir(const struct data_context *d, const char *name, struc
         return read_link(p->link, p->target);
 }
 
-/* Returns true if a directory entry belongs to the part. A home may also contain lost+found, the
- * administrator's files, and the tablespace of another major version. */
+/* Returns true if a directory entry belongs to the WAL or tablespace `p`. The directory may also contain
+ * lost+found, the administrator's files, and the tablespace of another major version. */
 static bool entry_belongs_to_dir(const struct linked_dir *p, const char *entry)
 {
         static const char *const in_wal[] = {"archive_status", "summaries", "RECOVERYXLOG",
@@ -256,9 +261,9 @@ static bool entry_belongs_to_dir(const struct linked_dir *p, const char *entry)
                starts_with(entry, "pgsql_tmp.haven-");
 }
 
-/* Returns true if the part can be moved into `directory`, which must not already have files of that part. The
- * directory must not contain a variant with kept data either, because pg_run_rewind would delete it, like
- * everything that the primary does not have. */
+/* Returns true if the WAL or tablespace `p` can be moved into `directory`, which must not have such files
+ * already. It must not contain a subdirectory with preserved data (such as contents.haven-old) either,
+ * because pg_rewind deletes everything that the primary does not have. */
 static bool is_destination_free(const struct linked_dir *p, const char *directory)
 {
         DIR *dir = opendir(directory);
@@ -313,8 +318,8 @@ static bool has_move_journal(const struct linked_dir *p)
         return lstat(p->journal, &st) == 0 || errno != ENOENT;
 }
 
-/* Carries out the move that the journal describes. A failed move is undone; if that fails too, the journal
- * remains. */
+/* Moves the files of `p` to `to`, and then renames the link p->journal, which points to `to`, to p->link. A
+ * failed move is undone. If that fails too, p->journal remains, so that the move is resumed later. */
 static int finish_move(struct linked_dir *p, const char *to)
 {
         int r = move_files(p, p->target, to);
@@ -347,7 +352,8 @@ static int mkdir_with_same_mode(const char *model, const char *path)
         return r != 0 || chmod(path, st.st_mode & 07777) == 0 ? r : -errno;
 }
 
-/* Moves the files and redirects the link. */
+/* Moves the files of the WAL or a tablespace to `to`, and points the symbolic link in the data directory
+ * there. */
 static int move_linked_dir(struct linked_dir *p, const char *to)
 {
         int r = is_destination_free(p, to) ? mkdir_with_same_mode(p->target, to) : -EEXIST;
@@ -445,7 +451,8 @@ static int is_oid(const struct dirent *entry)
         return is_number(entry->d_name);
 }
 
-/* Applies `action` to each part. The names are read first, because an action replaces the link. */
+/* Applies `action` to the WAL and to each tablespace that is outside the data directory. pg_tblspc is listed
+ * in advance, because an action replaces the symbolic links in it. */
 static bool for_each_linked_dir(struct data_context *d, linked_dir_fn *action)
 {
         char path[PG_PATH_SIZE];

@@ -7,7 +7,7 @@
  * writable. The suffixes are:
  *
  *   new.ID        A copy in progress. Temporary.
- *   discarded.ID  Replaced data that is not unique. Temporary.
+ *   discarded.ID  Replaced data that the primary has. Temporary.
  *   old, old.N    Replaced data that is kept.
  *   N             Data in use, while the home is occupied.
  *
@@ -26,26 +26,30 @@
 char *pg_resolve_data_path(const struct data_context *d, const char *suffix, char to[static PG_PATH_SIZE]);
 bool pg_is_inside_data_dir(const struct data_context *d, const char *path);
 bool pg_is_mount_point(const char *path);
-/* Writes the path of the file that records the home of the WAL, in case the data directory is lost. Returns
- * `to`. */
+/* Builds the path of the file that records which directory the administrator chose for the WAL. That file is
+ * needed if the data directory, with its pg_wal link, is lost. Returns `to`. */
 char *pg_layout_wal_record_path(const struct data_context *d, char to[static PG_PATH_SIZE]);
-/* Determines the home of a part on this node from the local link, or else uses `on_primary` (NULL for the
- * WAL). `to` is "" if the part has no home of its own. Returns 0 or a negative errno. */
+/* Finds the directory that the administrator chose for the WAL or for a tablespace; `name` is "pg_wal" or the
+ * tablespace's OID. Uses the symbolic link in the local data directory, or else `on_primary`, the location on
+ * the primary (NULL for the WAL). `to` is "" if there is no separate directory. Returns 0 or a negative
+ * errno. */
 int pg_layout_find_home_dir(const struct data_context *d, const char *name, const char *on_primary,
                             char to[static PG_PATH_SIZE]);
-/* Chooses and records the directory that receives the new copy of a part. Returns 0 or a negative errno. */
+/* Chooses and records the temporary directory that receives the new copy of the WAL or of a tablespace.
+ * Returns 0 or a negative errno. */
 int pg_layout_choose_staging_dir(const struct data_context *d, const char *name, const char *home,
                                  char to[static PG_PATH_SIZE]);
 /* The next two functions require that the server is stopped. They return false and set the status text on
  * failure. */
-/* Moves the WAL and the tablespaces out of their homes, before the data directory is replaced or discarded.
- * With `keep`, they go to "old" variants; otherwise they go to "discarded" variants, which are deleted
- * later. */
+/* Moves the WAL and the tablespaces out of their regular directories, before the data directory is replaced
+ * or discarded. With `keep`, they go to directories with the suffix .haven-old. Otherwise the suffix is
+ * .haven-discarded.ID, and they are deleted later. */
 bool pg_layout_move_aside(struct data_context *d, bool keep);
-/* Completes an interrupted move, and moves each part to its home if that is free. Must be called before a
- * start. */
+/* Moves the WAL and each tablespace into the directory that the administrator chose for it, if that directory
+ * is free. First completes any interrupted move. Must be called before the server is started. */
 bool pg_layout_move_into_place(struct data_context *d);
-/* Finds up to `most` temporary variants that can be deleted, and returns their number. */
+/* Finds up to `most` temporary WAL or tablespace directories (unfinished copies and discarded data) that can
+ * be deleted, and returns their number. */
 size_t pg_layout_find_leftovers(const struct data_context *d, char (*ret_paths)[PG_PATH_SIZE], size_t most);
 
 /* A directory that receives part of a new copy (clone_destination.c). */
@@ -54,9 +58,10 @@ struct pg_clone_destination {
         char disk[PG_PATH_SIZE];            /* An existing directory on the target file system. */
         uint64_t bytes;
 };
-/* Returns the destinations for a new copy of the primary: the data directory first, then its other parts.
- * Checks that there is enough space, and that the copy can replace the data afterwards. The caller frees the
- * result. Returns NULL and sets the status text on failure. */
+/* Returns the destinations for a new copy of the primary: the data directory first, then any separate
+ * directories for the WAL and the tablespaces. Checks that there is enough space, and that the copy can
+ * replace the data afterwards. The caller frees the result. Returns NULL and sets the status text on
+ * failure. */
 struct pg_clone_destination *pg_destinations_prepare(struct data_context *d, size_t *ret_count);
 /* Recreates this node's symbolic links to files and log directories in the new copy, because pg_basebackup
  * omits them. */

@@ -4,9 +4,9 @@
  * contains the name of the node that created it, and other nodes ignore it. This is needed because a copy or
  * rewind brings the primary's marks along, and earlier haven releases do not remove them.
  *
- * A directory that may have unique data is never rewound or deleted; it is replaced by a new copy and kept
- * (replication/resync.c). Before any other directory is rewound or replaced, its configuration files and the
- * WAL that the primary lacks are saved. */
+ * A directory that may have data that no other node has is never rewound or deleted; it is replaced by a new
+ * copy and kept (replication/resync.c). Before any other directory is rewound or replaced, its configuration
+ * files and the WAL that the primary lacks are saved. */
 #include "resource/database/postgresql/postgresql_internal.h"
 
 #include "base/file.h"
@@ -29,8 +29,8 @@ static const char *const marker_files[PG_MARKER_COUNT] = {[PG_MARKER_RAN_UNMANAG
                                                           [PG_MARKER_PROMOTED] = "haven.promoted",
                                                           [PG_MARKER_PROMOTING] = "haven.promoting"};
 
-/* A mark counts unless it clearly names another node. An empty, incomplete or unreadable file therefore
- * counts as this node's mark. */
+/* A marker file contains the name of the node that created it, and is ignored only if it clearly names
+ * another node. An empty, incomplete or unreadable file counts as this node's. */
 bool pg_has_marker(const struct data_context *d, enum pg_marker mark)
 {
         char path[PG_PATH_SIZE], name[DATA_NAME_SIZE + 2] = "";
@@ -42,21 +42,22 @@ bool pg_has_marker(const struct data_context *d, enum pg_marker mark)
         return !text_is_valid_name(name) || strcmp(name, d->settings.node[d->settings.self].name) == 0;
 }
 
-/* The marks of a promotion are not synced, because that would delay a failover. PostgreSQL syncs the
- * directory when it removes standby.signal. */
+/* PG_MARKER_PROMOTED and PG_MARKER_PROMOTING are not flushed to disk, because that would delay a failover.
+ * PostgreSQL fsyncs the directory anyway when it removes standby.signal. */
 int pg_create_marker(const struct data_context *d, enum pg_marker mark)
 {
         char path[PG_PATH_SIZE];
 
         if (access(pg_data_path(d, marker_files[mark], path), F_OK) == 0 && pg_has_marker(d, mark))
                 return 0;
-        /* Delete another node's mark instead of overwriting it. After a power failure, an overwritten file
-         * could have its old contents again. */
+        /* Delete a marker file that was copied from another node instead of overwriting it. After a power
+         * failure, an overwritten file could have its old contents again. */
         (void)unlink(path);
         int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
         if (fd == -1)
                 return -errno;
-        /* On a full disk, this write fails. The empty file still counts as this node's mark. */
+        /* On a full disk, this write fails. The empty file still counts as this node's marker in
+         * pg_has_marker(). */
         (void)dprintf(fd, "%s\n", d->settings.node[d->settings.self].name);
         close(fd);
         return mark == PG_MARKER_PROMOTED || mark == PG_MARKER_PROMOTING ? 0 : pg_touch_file(path);
@@ -87,8 +88,8 @@ bool pg_may_have_unique_data(const struct data_context *d)
         return pg_has_run_unmanaged(d) || pg_has_marker(d, PG_MARKER_UNIQUE_DATA);
 }
 
-/* PostgreSQL removes old segments in order, so if the segment that contains `fork` exists, the later ones do
- * too. */
+/* PostgreSQL removes old segments in order, so if the segment that contains `fork`, the point of divergence
+ * from the primary, exists, the later ones do too. */
 bool pg_can_save_diverged_wal(const struct data_context *d, uint64_t fork)
 {
         char wal[PG_PATH_SIZE];

@@ -28,7 +28,8 @@
 #include <unistd.h>
 
 #define STASH_MARKER_FILE "haven.unlogged"
-/* Base backups and pg_run_rewind skip names with this prefix. */
+/* Subdirectory of a database's directory in which the files of UNLOGGED tables are saved. Base backups and
+ * pg_rewind skip names that begin with "pgsql_tmp". */
 #define STASH_DIR           "pgsql_tmp.haven-unlogged"
 #define CHECKPOINT_SIZE_MAX 256    /* Maximum size of a checkpoint record plus a page header. */
 #define GIST_PAGE_ID        0xFF81 /* The last two bytes of each page of a GiST index. */
@@ -268,7 +269,8 @@ static int remove_stash(const char *directory, void *user)
         return r;
 }
 
-/* Returns the checkpoint to which the stash belongs, or 0 if there is no valid stash. */
+/* Returns the shutdown checkpoint at which the files of the UNLOGGED tables were saved, or 0 if there are no
+ * valid saved files. */
 static uint64_t stashed_checkpoint(const struct data_context *d)
 {
         char path[PG_PATH_SIZE], text[32] = "";
@@ -286,8 +288,8 @@ static int write_marker(const struct data_context *d, uint64_t checkpoint)
                             text_format(text, sizeof(text), "%" PRIu64 "\n", checkpoint), 0600);
 }
 
-/* Removes the stash. The marker is emptied first, which needs no disk space, because a partial stash must
- * never be restored. */
+/* Removes the saved files of the UNLOGGED tables in all databases. STASH_MARKER_FILE is emptied first, so
+ * that a partly removed set of files is never restored. Emptying the file works even on a full disk. */
 static int discard_all_stashes(const struct data_context *d)
 {
         char path[PG_PATH_SIZE];
@@ -311,13 +313,14 @@ static bool check_stash_result(struct data_context *d, int r)
 static int stash_all_databases(const struct data_context *d, uint64_t checkpoint)
 {
         bool any = false;
-        /* If the stash already belongs to this checkpoint, it is from a start that failed, and can be
-         * reused. */
+        /* If the UNLOGGED tables were already saved for this checkpoint, that was done for a start that
+         * failed, and the saved files can be reused. */
         bool same = stashed_checkpoint(d) == checkpoint;
         int r = same ? 0 : discard_all_stashes(d);
 
         if (r == 0 && !same)
-                /* Also remove any stash that an interrupted attempt has left without writing the marker. */
+                /* Also remove any saved files of an attempt that was interrupted before it wrote
+                 * STASH_MARKER_FILE. */
                 r = pg_for_each_database(d, remove_stash, NULL);
         if (r == 0)
                 r = pg_for_each_database(d, stash_database, &any);

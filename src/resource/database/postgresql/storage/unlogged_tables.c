@@ -11,13 +11,13 @@
 #include <string.h>
 #include <unistd.h>
 
-/* The names are read at least this often even if the files are unchanged, because renaming a table changes no
- * file. */
+/* The names of the UNLOGGED tables are read at least this often even if the files are unchanged, because
+ * renaming a table changes no file. */
 #define NAME_REFRESH_INTERVAL_MS 60000
 
 struct unlogged_scan {
         struct data_context *d;
-        uint32_t digest; /* Digest of all init forks; 0 if there are none. */
+        uint32_t digest; /* Digest of the file numbers of all UNLOGGED relations; 0 if there are none. */
         bool with_names;
         struct pg_name_list names;
 };
@@ -40,8 +40,8 @@ static PGconn *connect_by_oid(struct data_context *d, const char *oid)
         return conn;
 }
 
-/* Adds the names of the tables with the given file numbers. Other tables of the database are skipped, because
- * a database has one directory in each tablespace that it uses. */
+/* Adds the names of the UNLOGGED tables with the given file numbers to s->names. The database's other
+ * UNLOGGED tables are in other tablespaces, and are added when their own directory is scanned. */
 static void add_table_names(struct unlogged_scan *s, const char *directory, const unsigned long *numbers,
                             size_t count)
 {

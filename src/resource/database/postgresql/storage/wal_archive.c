@@ -21,13 +21,15 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define SPOOL_DIR                                                                                            \
-        "pg_wal/pgsql_tmp.haven-unarchived" /* pg_run_rewind does not copy names with this prefix from its source. */
+/* Directory in which haven keeps WAL files that are not archived yet. pg_rewind does not copy names that
+ * begin with "pgsql_tmp" from its source. */
+#define SPOOL_DIR             "pg_wal/pgsql_tmp.haven-unarchived"
 #define EXTERNAL_SPOOL_SUFFIX "haven-unarchived"
 #define ARCHIVE_STATUS_DIR    "pg_wal/archive_status"
 #define READY_SUFFIX          ".ready"
 #define RETRY_MS              2000
-/* Delay before warning that the former primary is missing. In a switchover, it returns sooner than this. */
+/* After a promotion, haven waits this long for the former primary to reconnect before it warns of a possible
+ * gap in the WAL archive. After a switchover, the former primary reconnects sooner. */
 #define FORMER_PRIMARY_GRACE_MS 10000
 #define COMMAND_TIMEOUT_MS      20000
 
@@ -88,8 +90,8 @@ static void mark_archived(const struct data_context *d, const char *name)
                 (void)pg_fsync_parent(done);
 }
 
-/* Adds a WAL file to the spool, as a hard link if `by_link` is set and otherwise as a copy. A link is safe
- * only if the server will not recycle the segment, which would overwrite it.
+/* Saves an unarchived WAL file in SPOOL_DIR, as a hard link if `by_link` is set and otherwise as a copy. A
+ * link is safe only if the server will not recycle the segment, which would overwrite it.
  *
  * Returns 0 or a negative errno. Without `by_link`, returns 1 after it has copied a file; copying is slow, so
  * the caller should continue in a later iteration. */
@@ -109,8 +111,8 @@ static int spool_file(const struct data_context *d, const char *name, bool by_li
         return r != 0 ? r : !by_link;
 }
 
-/* Spools the unarchived files. PostgreSQL does not sync its .ready files, so after a crash, a complete
- * segment without any status also counts as unarchived. */
+/* Saves all unarchived WAL files in SPOOL_DIR. PostgreSQL does not fsync its .ready files, so after a crash,
+ * a complete segment without any status also counts as unarchived. */
 static int spool_unarchived_files(const struct data_context *d, bool by_link, bool crashed)
 {
         char wal[PG_PATH_SIZE];
@@ -137,7 +139,7 @@ static int spool_unarchived_files(const struct data_context *d, bool by_link, bo
 
 /* Moves the first WAL file from the directory `from` to `to`. Returns 1 if a file was moved, 0 if there is
  * none, or a negative errno. A file that shares its inode with a segment in pg_wal is copied, because
- * pg_run_rewind overwrites segments in place. */
+ * pg_rewind overwrites segments in place. */
 static int move_first_wal_file(const char *from, const char *to)
 {
         char name[PG_WAL_NAME_SIZE], source[PG_PATH_SIZE], target[PG_PATH_SIZE];
@@ -177,7 +179,8 @@ bool pg_archive_spool_pending(struct data_context *d, uint32_t state, bool *ret_
         return r == 0;
 }
 
-/* An interrupted command may leave a partial file in the archive, so the command gets time to finish. */
+/* An interrupted archive_command may leave a partial file in the archive, so the command gets time to
+ * finish. */
 bool pg_archive_is_idle(struct data_context *d)
 {
         if (d->side_job.pid != 0 && data_now_ms() > pg_get_engine(d)->archive.started_at + COMMAND_TIMEOUT_MS)
@@ -225,8 +228,8 @@ enum data_step_result pg_archive_move_spool_out(struct data_context *d)
          * directory. */
         if (pg_is_file_absent(pg_data_path(d, ARCHIVE_STATUS_DIR, from)) || pg_has_run_unmanaged(d))
                 return DATA_STEP_DONE;
-        /* Spool any remaining files, except after an interrupted rewind. The .ready files may then have come
-         * from the primary that pg_run_rewind was copying from. */
+        /* Save any remaining unarchived WAL files in SPOOL_DIR. Skip this after an interrupted pg_rewind,
+         * because the .ready files may then have been copied from the primary. */
         int r = pg_get_engine(d)->archive.mode == PG_ARCHIVE_OFF || pg_get_engine(d)->replacing
                         ? 0
                         : spool_unarchived_files(d, true, false);
@@ -277,8 +280,8 @@ static bool queue_for_archiver(const struct data_context *d, const char *name)
         return pg_touch_file(build_data_path(d, ARCHIVE_STATUS_DIR, name, READY_SUFFIX, to)) == 0;
 }
 
-/* Nothing is synced, because that would delay the promotion. A file that reappears in the spool after a crash
- * does no harm. */
+/* Nothing is flushed to disk, because that would delay the promotion. A file that reappears in the spool
+ * after a crash does no harm. */
 void pg_archive_requeue_spooled(const struct data_context *d)
 {
         char directory[PG_PATH_SIZE], path[PG_PATH_SIZE];
@@ -305,9 +308,9 @@ void pg_archive_requeue_spooled(const struct data_context *d)
         closedir(dir);
 }
 
-/* Handles a spooled file when there is no archive_command that haven could run, for example because the
- * server uses an archive_library. A primary passes the file to its own archiver. Otherwise the operator is
- * asked to archive the file. */
+/* Handles an unarchived WAL file in SPOOL_DIR when there is no archive_command that haven could run, for
+ * example because the server uses an archive_library. A primary passes the file to its own archiver.
+ * Otherwise the operator is asked to archive the file. */
 static void archive_without_command(struct data_context *d)
 {
         struct pg_engine *pg = pg_get_engine(d);
@@ -370,8 +373,9 @@ static void start_archive_command(struct data_context *d)
         PQclear(r);
 }
 
-/* Archives the next spooled file and updates the warning. A file that fails does not hold up the later ones,
- * because it may already be in the archive, and some commands refuse duplicates. */
+/* Archives the next WAL file in SPOOL_DIR, and updates the warning about unarchived files. A file that fails
+ * does not hold up the later ones, because it may already be in the archive, and some archive commands refuse
+ * duplicates. */
 static void archive_next_spooled_file(struct data_context *d, unsigned int outside, bool may_begin)
 {
         struct pg_archive_state *a = &pg_get_engine(d)->archive;
@@ -400,7 +404,8 @@ static void archive_next_spooled_file(struct data_context *d, unsigned int outsi
                        path, a->error[0] == '\0' ? "" : "; ", a->error);
 }
 
-/* Warns if the primary's archiver is failing, because only this node can archive those files. */
+/* Warns if the primary's archiver is failing, because only this node can archive the WAL files that are
+ * waiting. */
 static void warn_if_archiver_failing(struct data_context *d)
 {
         PGresult *r = pg_query(
@@ -462,8 +467,9 @@ void pg_archive_maintain(struct data_context *d, bool thorough)
          * primary restarts as a standby by itself, so haven had no chance to spool them before the start. */
         if (pg->archive.mode == PG_ARCHIVE_ON && (thorough || pg->archive.copying))
                 pg->archive.copying = spool_unarchived_files(d, false, false) > 0;
-        /* A former primary must not archive until its history has been compared with the new primary's
-         * (PG_MARKER_PROMOTED). Its files could have the same names as different files of the new primary. */
+        /* A former primary must not archive until its history has been compared with the new primary's (which
+         * removes PG_MARKER_PROMOTED). Its WAL files could have the same names as the new primary's, but
+         * different contents. */
         archive_next_spooled_file(d, find_next_wal_file(outside, "", name),
                                   d->desired.goal == DATA_GOAL_REPLICA && !leaving &&
                                           !pg_has_run_unmanaged(d) && !pg_has_marker(d, PG_MARKER_PROMOTED));
