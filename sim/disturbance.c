@@ -14,7 +14,7 @@ static void set_network_down(struct world *w, enum disturbance_type kind, uint8_
                         world_cut_arbiter_link(w, node, down);
         }
         for (uint8_t g = 0; (kind == DISTURB_CARRIER || kind == DISTURB_CABLES) && g < w->config.groups; g++)
-                world_set_not_ready(w, node, g, down);
+                world_set_prerequisite_missing(w, node, g, down);
 }
 
 void disturbance_run(struct world *w, enum disturbance_type kind, uint64_t nodes, span length)

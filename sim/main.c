@@ -91,7 +91,7 @@ static void print_failure(const struct options *o, uint64_t seed, const struct s
         free(description);
 }
 
-static void run_job_seeds(const struct options *o, int job, struct sim_stats *t)
+static void run_schedules_of_job(const struct options *o, int job, struct sim_stats *t)
 {
         for (uint64_t seed = o->first_seed + (uint64_t)job;
              seed <= o->last_seed && !stop_requested && !(o->stop && t->failed); seed += (uint64_t)o->jobs) {
@@ -152,7 +152,7 @@ static int start_job(const struct options *o, int job, int *ret_fd)
         struct sim_stats *t = calloc(1, sizeof(*t));
         if (!t)
                 _exit(2);
-        run_job_seeds(o, job, t);
+        run_schedules_of_job(o, job, t);
         fflush(stdout);
         _exit(send_all(ends[1], t, sizeof(*t)) ? 0 : 2);
 }
@@ -188,7 +188,7 @@ static int run_schedules(const struct options *o)
                 return 2;
         clock_gettime(CLOCK_MONOTONIC, &from);
         if (o->jobs == 1)
-                run_job_seeds(o, 0, t);
+                run_schedules_of_job(o, 0, t);
         else
                 ok = run_jobs(o, t);
         clock_gettime(CLOCK_MONOTONIC, &to);

@@ -30,12 +30,12 @@ static void set_up_uncommitted_failover(struct scenario_context *s)
         for (int i = 0; i < 200 && node_shared_state(s, 0)->lease_end.us == lease.us; i++)
                 scenario_run_for(s, span_ms(1)); /* wait until a heartbeat has just been acknowledged */
         for (uint8_t i = 1; i < 3; i++) {
-                world_cut_pair(s->w, 0, i, true);
-                world_cut_pair(s->w, 3, i, true);
+                world_cut_links_between(s->w, 0, i, true);
+                world_cut_links_between(s->w, 3, i, true);
         }
         scenario_run_for(s, span_ms(100 + 4 * (int64_t)s->seed));
-        world_cut_pair(s->w, 0, 4, true);
-        world_cut_pair(s->w, 3, 4, true);
+        world_cut_links_between(s->w, 0, 4, true);
+        world_cut_links_between(s->w, 3, 4, true);
         for (int i = 0;
              i < 20000 && !node_shared_state(s, 1)->is_leader && !node_shared_state(s, 2)->is_leader; i++)
                 scenario_run_for(s, span_us(20));
@@ -51,8 +51,8 @@ static void set_up_uncommitted_failover(struct scenario_context *s)
         world_isolate_node(s->w, 4, true);
         scenario_run_for(s, span_ms(5));
         world_power_on(s->w, 4);
-        world_cut_pair(s->w, 0, 4, false);
-        world_cut_pair(s->w, 3, 4, false);
+        world_cut_links_between(s->w, 0, 4, false);
+        world_cut_links_between(s->w, 3, 4, false);
 }
 
 static void test_uncommitted_failover_inherited(struct scenario_context *s)
@@ -61,7 +61,7 @@ static void test_uncommitted_failover_inherited(struct scenario_context *s)
         scenario_run_for(s, span_s(2));
         for (uint8_t i = 0; i < 5; i++)
                 world_isolate_node(s->w, i, false);
-        scenario_expect_settles(s, span_s(5));
+        scenario_expect_settled_within(s, span_s(5));
 }
 
 /* Tests rule 11. The leader moves group1 to itself, and loses contact with the owner before the owner has
@@ -72,13 +72,13 @@ static void test_uncommitted_move_from_lost_node(struct scenario_context *s)
 {
         scenario_expect(s, world_leader(s->w) == 0, "node 0 does not lead");
         scenario_expect_holder(s, 1, 1);
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_set_service_faults(s->w, 0, (struct service_faults){.start_delay = span_s(2)});
         scenario_issue_command(s, COMMAND_MOVE, 1, 0, SPAN_ZERO);
         scenario_run_for(s, span_ms(20));
-        world_cut_pair(s->w, 0, 1, true);
+        world_cut_links_between(s->w, 0, 1, true);
         scenario_run_for(s, span_ms(150));
-        world_cut_pair(s->w, 0, 2, true);
+        world_cut_links_between(s->w, 0, 2, true);
         scenario_run_for(s, span_s(3));
         scenario_expect(s, world_split_brain_time(s->w, 1).us == 0, "two held group1");
 }
@@ -86,11 +86,11 @@ static void test_uncommitted_move_from_lost_node(struct scenario_context *s)
 /* Tests rule 10. Node 1 receives the assignment of group1, but has no lease to start it. The node is then cut
  * off, and the group is reassigned. A lease grant then reaches the node, but the message with the newer
  * replicated state is lost. The node must reject that lease, or it would start the group. */
-static void test_lease_grant_without_document(struct scenario_context *s)
+static void test_lease_grant_without_new_state(struct scenario_context *s)
 {
         scenario_expect(s, world_leader(s->w) == 0, "node 0 does not lead");
         scenario_issue_command(s, COMMAND_STOP, 1, NODE_NONE, SPAN_ZERO);
-        scenario_wait_up_to(s, span_s(1));
+        scenario_run_for_fraction_of(s, span_s(1));
         /* Node 1 still receives the leader's heartbeats, but the lease in each one expires before it
          * arrives. */
         world_set_link_delay(s->w, 0, 1, span_ms(450));
@@ -120,7 +120,7 @@ static void test_lease_grant_without_document(struct scenario_context *s)
                 world_set_disk_fault(s->w, i, SPAN_ZERO, false);
         scenario_run_for(s, span_s(1));
         world_isolate_node(s->w, 1, false);
-        scenario_expect_settles(s, span_s(5));
+        scenario_expect_settled_within(s, span_s(5));
 }
 
 /* Tests rule 10. A node releases a reassigned group as soon as it receives the reassignment, without waiting
@@ -134,13 +134,13 @@ static void test_release_before_commit(struct scenario_context *s)
         for (; waited < 450 && (node_shared_state(s, 0)->term == term || !node_shared_state(s, 0)->is_leader);
              waited++)
                 scenario_run_for(s, span_ms(1));
-        world_cut_pair(s->w, 0, 1, false);
+        world_cut_links_between(s->w, 0, 1, false);
         scenario_run_for(s, span_ms(480 - waited));
         world_isolate_node(s->w, 1, true);
         scenario_run_for(s, span_s(2));
         for (uint8_t i = 0; i < 5; i++)
                 world_isolate_node(s->w, i, false);
-        scenario_expect_settles(s, span_s(5));
+        scenario_expect_settled_within(s, span_s(5));
 }
 
 /* Tests rule 1: a candidate's own vote counts only once it is on disk. Without the rule, node 2 becomes the
@@ -149,23 +149,23 @@ static void test_release_before_commit(struct scenario_context *s)
 static void test_own_vote_lost_in_reboot(struct scenario_context *s)
 {
         scenario_expect(s, world_leader(s->w) == 0, "node 0 does not lead");
-        world_cut_pair(s->w, 0, 2, true);
+        world_cut_links_between(s->w, 0, 2, true);
         world_set_disk_fault(s->w, 2, span_s(20), false);
         scenario_run_for(s, span_ms(200));
-        scenario_wait_up_to(s, span_ms(300));
+        scenario_run_for_fraction_of(s, span_ms(300));
         world_isolate_node(s->w, 0, true);
         scenario_run_for(s, span_ms(1200));
-        world_cut_pair(s->w, 1, 2, true);
+        world_cut_links_between(s->w, 1, 2, true);
         world_set_disk_fault(s->w, 2, SPAN_ZERO, false);
         world_power_off(s->w, 2); /* also erases the term in shared memory */
         world_power_on(s->w, 2);
-        world_cut_pair(s->w, 0, 2, false);
+        world_cut_links_between(s->w, 0, 2, false);
         scenario_run_for(s, span_s(2));
         scenario_issue_command(s, COMMAND_STOP, 1, NODE_NONE, SPAN_ZERO);
         scenario_run_for(s, span_s(1));
         scenario_expect_holder(s, 1, NODE_NONE);
         world_isolate_node(s->w, 0, true);
-        world_cut_pair(s->w, 1, 2, false);
+        world_cut_links_between(s->w, 1, 2, false);
         scenario_run_for(s, span_s(3));
         scenario_expect_holder(s, 1, NODE_NONE); /* the committed stop command is still in effect */
 }
@@ -176,18 +176,18 @@ static void test_own_vote_lost_in_reboot(struct scenario_context *s)
 static void test_two_candidates_in_one_term(struct scenario_context *s)
 {
         scenario_expect(s, world_leader(s->w) == 0, "node 0 does not lead");
-        world_cut_pair(s->w, 1, 2, true);
+        world_cut_links_between(s->w, 1, 2, true);
         for (uint8_t voter = 3; voter < 5; voter++)
                 for (uint8_t candidate = 1; candidate < 3; candidate++)
                         world_set_link_delay(s->w, voter, candidate, span_ms(150));
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_power_off(s->w, 0);
         scenario_run_for(s, span_s(10));
         for (uint8_t voter = 3; voter < 5; voter++)
                 for (uint8_t candidate = 1; candidate < 3; candidate++)
                         world_set_link_delay(s->w, voter, candidate, SPAN_ZERO);
-        world_cut_pair(s->w, 1, 2, false);
-        scenario_expect_settles(s, span_s(5));
+        world_cut_links_between(s->w, 1, 2, false);
+        scenario_expect_settled_within(s, span_s(5));
 }
 
 /* Tests rule 11. A version of the replicated state is committed when a quorum has saved it. The leader must
@@ -197,14 +197,14 @@ static void test_leader_loses_unsaved_version(struct scenario_context *s)
         scenario_expect(s, world_leader(s->w) == 0, "node 0 does not lead");
         world_isolate_node(s->w, 2, true);
         scenario_run_for(s, span_s(1));
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_set_disk_fault(s->w, 0, span_ms(300), false);
         scenario_issue_command(s, COMMAND_STOP, 1, NODE_NONE, SPAN_ZERO);
         scenario_run_for(s, span_ms(100));
         world_power_off(s->w, 0);
         world_set_disk_fault(s->w, 0, SPAN_ZERO, false);
         world_isolate_node(s->w, 1, true);
-        world_cut_pair(s->w, 0, 2, false);
+        world_cut_links_between(s->w, 0, 2, false);
         world_power_on(s->w, 0);
         scenario_run_for(s, span_s(3));
         world_isolate_node(s->w, 1, false);
@@ -214,12 +214,12 @@ static void test_leader_loses_unsaved_version(struct scenario_context *s)
 /* Tests rule 11. The new owner cannot reach the old owner, so the old owner keeps running the group. */
 static void test_new_owner_cannot_reach_old(struct scenario_context *s)
 {
-        world_cut_pair(s->w, 1, 2, true);
-        scenario_wait_up_to(s, span_ms(100));
+        world_cut_links_between(s->w, 1, 2, true);
+        scenario_run_for_fraction_of(s, span_ms(100));
         scenario_move_group(s, 1, 2);
         scenario_run_for(s, span_s(3));
         scenario_expect_holder(s, 1, 1);
-        world_cut_pair(s->w, 1, 2, false);
+        world_cut_links_between(s->w, 1, 2, false);
         scenario_run_for(s, span_s(3));
         scenario_expect_holder(s, 1, 2);
 }
@@ -229,7 +229,7 @@ static void test_new_owner_cannot_reach_old(struct scenario_context *s)
 static void test_partition_heals_during_stop(struct scenario_context *s)
 {
         world_set_conflict_detection(s->w, true);
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_isolate_node(s->w, 0, true);
         scenario_run_for(s, span_ms(1500));
         scenario_expect_holder(s, 0, 0); /* node 1 assigned the group to itself, but did not start it */
@@ -251,27 +251,27 @@ static void test_partition_heals_during_stop(struct scenario_context *s)
 static void test_old_leader_cannot_readmit(struct scenario_context *s)
 {
         scenario_expect(s, world_leader(s->w) == 0, "node 0 does not lead");
-        world_cut_pair(s->w, 0, 2, true);
+        world_cut_links_between(s->w, 0, 2, true);
         scenario_run_for(s, span_ms(400));
-        scenario_wait_up_to(s, span_ms(100));
-        world_cut_pair(s->w, 0, 1, true);
+        scenario_run_for_fraction_of(s, span_ms(100));
+        world_cut_links_between(s->w, 0, 1, true);
         for (int i = 0; i < 600 && !node_shared_state(s, 1)->is_leader && !node_shared_state(s, 2)->is_leader;
              i++)
                 scenario_run_for(s, span_ms(1));
         scenario_run_for(s, span_ms(20));
         world_power_off(s->w, 1);
-        world_lose_state(s->w, 1);
-        world_cut_pair(s->w, 1, 2, true);
+        world_delete_state_file(s->w, 1);
+        world_cut_links_between(s->w, 1, 2, true);
         scenario_run_for(s, span_ms(2));
         world_power_on(s->w, 1);
         scenario_run_for(s, span_ms(480));
-        world_cut_pair(s->w, 0, 1, false);
+        world_cut_links_between(s->w, 0, 1, false);
         scenario_run_for(s, span_ms(160));
-        world_cut_pair(s->w, 0, 1, true);
-        world_cut_pair(s->w, 1, 2, false);
+        world_cut_links_between(s->w, 0, 1, true);
+        world_cut_links_between(s->w, 1, 2, false);
         scenario_run_for(s, span_s(2));
         world_isolate_node(s->w, 0, false);
-        scenario_expect_settles(s, span_s(8));
+        scenario_expect_settled_within(s, span_s(8));
 }
 
 /* Tests rule 6. Node 1 returns with a state file from a backup, and has forgotten that it voted for node 0 in
@@ -296,20 +296,20 @@ static void check_vote_from_restored_state(struct scenario_context *s, bool olde
         }
         world_isolate_node(s->w, 2, true);
         world_kill_core(s->w, 2, span_ms(20));
-        scenario_wait_up_to(s, span_ms(300));
+        scenario_run_for_fraction_of(s, span_ms(300));
         world_kill_core(s->w, 0, span_ms(20)); /* node 1 elects node 0 again */
         scenario_run_for(s, span_s(1));
         world_power_off(s->w, 1);
         world_restore_state(s->w, 1);
         world_isolate_node(s->w, 0, true);
-        world_cut_pair(s->w, 1, 2, false);
+        world_cut_links_between(s->w, 1, 2, false);
         scenario_run_for(s, span_ms(5));
         world_power_on(s->w, 1);
         scenario_run_for(s, span_s(2));
         scenario_expect(s, world_leader(s->w) == NODE_NONE, "elected by an old copy of a state");
         world_isolate_node(s->w, 0, false);
         scenario_run_for(s, span_s(3));
-        scenario_expect_settles(s, span_s(5));
+        scenario_expect_settled_within(s, span_s(5));
 }
 
 static void test_state_restored_from_same_term(struct scenario_context *s)
@@ -334,7 +334,7 @@ const struct scenario scenarios_commits[] = {
         {"grant-without-its-document",
          "rule 10: it may be about a group that was lost",
          {.nodes = 3},
-         test_lease_grant_without_document},
+         test_lease_grant_without_new_state},
         {"taken-and-told-before-it-is-committed",
          "rule 10: the newest document decides who lets go",
          {.nodes = 5},

@@ -12,7 +12,7 @@ static void test_backup_is_restored(struct scenario_context *s)
         scenario_expect(s, world_restore_data(s->w, 1, s->seed % 5 == 0), "nothing to put back");
         scenario_run_for(s, span_s(1));
         world_power_on(s->w, 1);
-        scenario_wait_up_to(s, span_s(1));
+        scenario_run_for_fraction_of(s, span_s(1));
         world_power_on(s->w, 2);
         scenario_run_for(s, span_s(13));
         scenario_expect(s, world_group_holder(s->w, 0) != NODE_NONE, "nobody has it");
@@ -65,11 +65,11 @@ static void test_uncommitted_sync_set_removal(struct scenario_context *s)
         world_cut_replication(s->w, 0, 4, true);
         scenario_run_for(s, span_ms(470));
         for (uint8_t i = 1; i < 4; i++) {
-                world_cut_pair(s->w, 0, i, true);
-                world_cut_pair(s->w, 4, i, true);
+                world_cut_links_between(s->w, 0, i, true);
+                world_cut_links_between(s->w, 4, i, true);
         }
         scenario_run_for(s, span_ms(50));
-        scenario_wait_up_to(s, span_ms(150));
+        scenario_run_for_fraction_of(s, span_ms(150));
         world_power_on(s->w, 4);
         scenario_run_for(s, span_ms(250));
         world_power_off(s->w, 0);
@@ -77,12 +77,12 @@ static void test_uncommitted_sync_set_removal(struct scenario_context *s)
                 scenario_run_for(s, span_ms(1));
         for (uint8_t i = 1; i < 4; i++) {
                 world_cut_replication(s->w, i, 4, true);
-                world_cut_pair(s->w, 4, i, false);
+                world_cut_links_between(s->w, 4, i, false);
         }
         scenario_run_for(s, span_s(2));
         for (uint8_t i = 0; i < 4; i++) {
                 world_cut_replication(s->w, i, 4, false);
-                world_cut_pair(s->w, 0, i, false);
+                world_cut_links_between(s->w, 0, i, false);
         }
         world_power_on(s->w, 0);
         scenario_run_for(s, span_s(20));
@@ -93,7 +93,7 @@ static void test_uncommitted_sync_set_removal(struct scenario_context *s)
 /* Makes an operator accept data loss and choose alpha's outdated data while beta, the only node with the
  * newest writes, is off. The database on alpha becomes the primary at once, but the rest of the group takes
  * five seconds to start. The replicated state keeps the operator's choice until that start has completed. */
-static void accept_data_of_alpha(struct scenario_context *s)
+static void accept_loss_and_promote_alpha(struct scenario_context *s)
 {
         world_back_up_data(s->w, 0);
         world_power_off(s->w, 0);
@@ -126,7 +126,7 @@ static void reconnect_replication(struct scenario_context *s)
  * choice must not make the restored data count as up to date. */
 static void test_restore_with_stale_accept_loss(struct scenario_context *s)
 {
-        accept_data_of_alpha(s);
+        accept_loss_and_promote_alpha(s);
         world_set_disk_fault(s->w, 0, SPAN_ZERO, true);
         reconnect_replication(s);
         world_power_on(s->w, 1);
@@ -155,12 +155,12 @@ static void test_restore_with_stale_accept_loss(struct scenario_context *s)
  * not apply to the restored data. */
 static void test_restore_after_accept_loss(struct scenario_context *s)
 {
-        accept_data_of_alpha(s);
+        accept_loss_and_promote_alpha(s);
         reconnect_replication(s);
         for (int ms = 0; ms < 2000 && scenario_sync_set(s) != 5; ms++)
                 scenario_run_for(s, span_ms(1));
         scenario_expect_sync_set(s, 5);
-        scenario_wait_up_to(s, span_ms(500));
+        scenario_run_for_fraction_of(s, span_ms(500));
         world_power_off(s->w, 0);
         scenario_expect(s, world_restore_data(s->w, 0, false), "nothing to put back");
         scenario_run_for(s, span_ms(100));

@@ -12,13 +12,13 @@ enum { ALPHA, BETA, GAMMA };
 
 static void detach_node(struct scenario_context *s, uint8_t node)
 {
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_detach_node(s->w, node);
         scenario_run_for(s, span_s(1));
         scenario_expect(s, world_is_detached(s->w, node), "node %u has not detached", node);
 }
 
-static void expect_refusal(struct scenario_context *s, uint8_t node, span within, const char *text)
+static void expect_detach_refused(struct scenario_context *s, uint8_t node, span within, const char *text)
 {
         world_detach_node(s->w, node);
         scenario_run_for(s, within);
@@ -29,7 +29,7 @@ static void expect_refusal(struct scenario_context *s, uint8_t node, span within
                 scenario_expect_logged(s, cluster_detach_progress(cluster)->refusal, text);
 }
 
-static void expect_undisturbed(struct scenario_context *s)
+static void expect_groups_uninterrupted(struct scenario_context *s)
 {
         for (uint8_t g = 0; g < 2; g++) {
                 scenario_expect_holder(s, g, g);
@@ -63,7 +63,7 @@ static void test_detach_each_node(struct scenario_context *s)
                 world_attach_node(s->w, node);
                 scenario_run_for(s, span_s(2));
         }
-        expect_undisturbed(s);
+        expect_groups_uninterrupted(s);
 }
 
 static void test_failover_after_reattach(struct scenario_context *s)
@@ -83,7 +83,7 @@ static void test_reattach_during_partition(struct scenario_context *s)
         scenario_run_for(s, span_s(10));
         world_isolate_node(s->w, ALPHA, false);
         scenario_run_for(s, span_s(3));
-        expect_undisturbed(s);
+        expect_groups_uninterrupted(s);
 }
 
 static void test_peer_restarts_alone(struct scenario_context *s)
@@ -120,12 +120,12 @@ static void test_detached_node_reboots(struct scenario_context *s)
         scenario_run_for(s, span_s(10));
         scenario_expect_holder(s, 0, NODE_NONE);
         world_power_on(s->w, ALPHA);
-        scenario_expect_settles(s, span_s(3));
+        scenario_expect_settled_within(s, span_s(3));
         scenario_run_for(s, span_s(5));
         expect_failover_works(s);
 }
 
-static void expect_command_frees_group(struct scenario_context *s, enum cluster_command_type kind)
+static void expect_failover_after_command(struct scenario_context *s, enum cluster_command_type kind)
 {
         scenario_run_for(s, span_s(10));
         scenario_expect(s, !world_node_runs_group(s->w, BETA, 0), "beta has taken group0");
@@ -134,17 +134,17 @@ static void expect_command_frees_group(struct scenario_context *s, enum cluster_
         scenario_expect_holder(s, 0, BETA);
 }
 
-static void test_confirm_off_frees_groups(struct scenario_context *s)
+static void test_confirm_off_allows_failover(struct scenario_context *s)
 {
         detach_node(s, ALPHA);
         world_power_off(s->w, ALPHA);
-        expect_command_frees_group(s, COMMAND_CONFIRM_OFF);
+        expect_failover_after_command(s, COMMAND_CONFIRM_OFF);
 }
 
-static void test_manual_fence_frees_groups(struct scenario_context *s)
+static void test_manual_fence_allows_failover(struct scenario_context *s)
 {
         detach_node(s, ALPHA);
-        expect_command_frees_group(s, COMMAND_FENCE);
+        expect_failover_after_command(s, COMMAND_FENCE);
 }
 
 static void test_commands_wait_for_reattach(struct scenario_context *s)
@@ -154,8 +154,8 @@ static void test_commands_wait_for_reattach(struct scenario_context *s)
         scenario_issue_command(s, COMMAND_NODE_MAINTENANCE_OFF, 0, ALPHA, SPAN_ZERO);
         scenario_issue_command(s, COMMAND_STANDBY, 0, ALPHA, SPAN_ZERO);
         scenario_run_for(s, span_s(3));
-        expect_undisturbed(s);
-        expect_refusal(s, BETA, SPAN_ZERO, "alpha is detached");
+        expect_groups_uninterrupted(s);
+        expect_detach_refused(s, BETA, SPAN_ZERO, "alpha is detached");
         world_attach_node(s->w, ALPHA);
         scenario_run_for(s, span_s(2));
         scenario_expect_holder(s, 0, BETA);
@@ -180,7 +180,7 @@ static void test_shutdown_during_reattach(struct scenario_context *s)
         world_isolate_node(s->w, ALPHA, true);
         world_attach_node(s->w, ALPHA);
         world_shut_down_node(s->w, ALPHA);
-        scenario_wait_up_to(s, span_s(2));
+        scenario_run_for_fraction_of(s, span_s(2));
         world_isolate_node(s->w, ALPHA, false);
         scenario_run_for(s, span_s(3));
         scenario_expect(s, !world_is_powered(s->w, ALPHA), "havend has not stopped");
@@ -195,7 +195,7 @@ static void test_shutdown_in_isolated_reattach(struct scenario_context *s)
         world_shut_down_node(s->w, ALPHA);
         scenario_run_for(s, span_s(7));
         scenario_expect(s, !world_is_powered(s->w, ALPHA), "havend has not stopped");
-        expect_command_frees_group(s, COMMAND_CONFIRM_OFF);
+        expect_failover_after_command(s, COMMAND_CONFIRM_OFF);
 }
 
 static void restart_beta_with_config(struct scenario_context *s, uint32_t file)
@@ -229,7 +229,7 @@ static void test_group_renamed_on_peer(struct scenario_context *s)
         scenario_expect(s, world_start_count(s->w, 0) == 0, "group0 was restarted");
 }
 
-static void test_dependent_moves(struct scenario_context *s)
+static void test_dependent_group_can_move(struct scenario_context *s)
 {
         detach_node(s, ALPHA);
         scenario_move_group(s, 1, GAMMA);
@@ -249,38 +249,38 @@ static void test_detach_refusals(struct scenario_context *s)
 {
         world_power_off(s->w, GAMMA);
         scenario_run_for(s, span_s(2));
-        expect_refusal(s, ALPHA, SPAN_ZERO, "gamma is offline");
+        expect_detach_refused(s, ALPHA, SPAN_ZERO, "gamma is offline");
         world_use_old_release(s->w, GAMMA);
         world_power_on(s->w, GAMMA);
         scenario_run_for(s, span_s(2));
-        expect_refusal(s, ALPHA, SPAN_ZERO, "gamma runs an earlier release");
+        expect_detach_refused(s, ALPHA, SPAN_ZERO, "gamma runs an earlier release");
         scenario_expect(s, world_feature_level(s->w) == 1, "the feature level was raised");
-        expect_undisturbed(s);
+        expect_groups_uninterrupted(s);
 }
 
-static void test_refused_unless_all_saved(struct scenario_context *s)
+static void test_detach_needs_all_nodes_to_save(struct scenario_context *s)
 {
         world_set_disk_fault(s->w, world_leader(s->w) == GAMMA ? BETA : GAMMA, span_s(7), false);
-        expect_refusal(s, ALPHA, span_s(6), "not every node has saved the request");
+        expect_detach_refused(s, ALPHA, span_s(6), "not every node has saved the request");
         for (uint8_t i = BETA; i <= (uint8_t)GAMMA; i++)
                 world_set_disk_fault(s->w, i, SPAN_ZERO, false);
         scenario_run_for(s, span_s(10));
-        expect_undisturbed(s);
+        expect_groups_uninterrupted(s);
         expect_failover_works(s);
 }
 
-static void test_refused_without_arbiter(struct scenario_context *s)
+static void test_no_detach_without_arbiter(struct scenario_context *s)
 {
         for (uint8_t i = ALPHA; i <= (uint8_t)BETA; i++)
                 world_cut_arbiter_link(s->w, i, true);
         scenario_run_for(s, span_s(5));
-        expect_refusal(s, ALPHA, SPAN_ZERO, "would lose the quorum");
+        expect_detach_refused(s, ALPHA, SPAN_ZERO, "would lose the quorum");
 }
 
-static void test_refused_with_fence_arbiter(struct scenario_context *s)
+static void test_no_detach_with_fence_arbiter(struct scenario_context *s)
 {
-        expect_refusal(s, ALPHA, span_s(1), "with 'arbiter fence'");
-        expect_undisturbed(s);
+        expect_detach_refused(s, ALPHA, span_s(1), "with 'arbiter fence'");
+        expect_groups_uninterrupted(s);
 }
 
 const struct scenario scenarios_detach[] = {
@@ -299,7 +299,7 @@ const struct scenario scenarios_detach[] = {
         {"detach-fence-arbiter",
          "refused, because a new core on the peer would fence the node",
          {.nodes = 2, .exclusive_data = true, .fence = true, .arbiter = &arbiter_fence},
-         test_refused_with_fence_arbiter},
+         test_no_detach_with_fence_arbiter},
         {"detach-partition",
          "the groups keep running without a quorum",
          {.nodes = 3, .exclusive_data = true, .fence = true},
@@ -319,11 +319,11 @@ const struct scenario scenarios_detach[] = {
         {"detach-confirm-off",
          "frees the groups",
          {.nodes = 3, .exclusive_data = true},
-         test_confirm_off_frees_groups},
+         test_confirm_off_allows_failover},
         {"detach-fence",
          "frees the groups",
          {.nodes = 3, .exclusive_data = true, .fence = true},
-         test_manual_fence_frees_groups},
+         test_manual_fence_allows_failover},
         {"detach-commands",
          "take effect when the node is back",
          {.nodes = 3},
@@ -355,11 +355,11 @@ const struct scenario scenarios_detach[] = {
         {"detach-after",
          "a group on the node counts as started for its dependents",
          {.nodes = 3, .constraints = CONSTRAINT_AFTER},
-         test_dependent_moves},
+         test_dependent_group_can_move},
         {"detach-restart-with",
          "likewise with restart-with",
          {.nodes = 3, .constraints = CONSTRAINT_AFTER | CONSTRAINT_RESTART},
-         test_dependent_moves},
+         test_dependent_group_can_move},
         {"detach-refused",
          "while a node is offline or runs an earlier release",
          {.nodes = 3},
@@ -367,9 +367,9 @@ const struct scenario scenarios_detach[] = {
         {"detach-unsaved",
          "refused unless every node has saved the mark",
          {.nodes = 3},
-         test_refused_unless_all_saved},
+         test_detach_needs_all_nodes_to_save},
         {"detach-without-arbiter",
          "refused if the quorum depends on the node",
          {.nodes = 2, .arbiter = &arbiter_witness},
-         test_refused_without_arbiter},
+         test_no_detach_without_arbiter},
         {0}};

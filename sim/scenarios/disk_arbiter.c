@@ -28,7 +28,7 @@ static bool run_until_write_begins(struct scenario_context *s, uint8_t node, enu
         return false;
 }
 
-static void repair_and_settle(struct scenario_context *s)
+static void clear_faults_and_expect_recovery(struct scenario_context *s)
 {
         for (uint8_t i = 0; i < 2; i++) {
                 world_cut_arbiter_link(s->w, i, false);
@@ -37,14 +37,14 @@ static void repair_and_settle(struct scenario_context *s)
                 world_isolate_node(s->w, i, false);
         }
         world_run(s->w, span_s(4));
-        scenario_expect_settles(s, span_s(10));
+        scenario_expect_settled_within(s, span_s(10));
         expect_no_split_brain(s);
 }
 
 /* Partitions the nodes until one of them is the leader with the disk's vote, and returns that node. */
 static uint8_t partition_and_elect_by_disk(struct scenario_context *s)
 {
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_isolate_node(s->w, 0, true);
         scenario_run_for(s, span_ms(1500));
         uint8_t leader = world_leader(s->w);
@@ -60,7 +60,7 @@ static void test_renewal_between_read_and_ballot(struct scenario_context *s)
         uint8_t leader = partition_and_elect_by_disk(s);
         if (leader == NODE_NONE)
                 return;
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         scenario_expect(s, run_until_write_begins(s, leader, DISK_RENEWAL, span_s(1)),
                         "the leader does not renew");
         world_disk_hold_writes(s->w, leader, true);
@@ -76,7 +76,7 @@ static void test_renewal_between_read_and_ballot(struct scenario_context *s)
         world_cut_arbiter_link(s->w, leader, true); /* prevents any further renewal */
         scenario_run_for(s, span_s(2));
         expect_no_split_brain(s);
-        repair_and_settle(s);
+        clear_faults_and_expect_recovery(s);
 }
 
 /* Lets both candidates write their ballots to the arbiter disk before either reads the disk. Each then sees
@@ -87,7 +87,7 @@ static void check_neither_ballot_wins(struct scenario_context *s)
                 world_disk_hold_writes(s->w, i, false);
         scenario_run_for(s, span_s(4));
         expect_no_split_brain(s);
-        repair_and_settle(s);
+        clear_faults_and_expect_recovery(s);
 }
 
 /* Lets node 1's ballot reach the arbiter disk after node 0 has won the election. This is harmless while the
@@ -99,9 +99,9 @@ static void check_first_ballot_wins(struct scenario_context *s)
         scenario_run_for(s, span_ms(12));
         world_disk_hold_writes(s->w, 1, false);
         world_isolate_node(s->w, 0, false);
-        scenario_expect_settles(s, span_s(5));
+        scenario_expect_settled_within(s, span_s(5));
         scenario_run_for(s, span_s(5)); /* wait for group1 to fail back to node 1 */
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_reset_stats(s->w);
         world_power_off(s->w, 1);
         scenario_run_for(s, span_s(3));
@@ -138,7 +138,7 @@ static void test_renewal_completes_late(struct scenario_context *s)
         uint8_t leader = partition_and_elect_by_disk(s);
         if (leader == NODE_NONE)
                 return;
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_disk_set_delay(s->w, leader, span_ms(80));
         while (world_disk_pending_write(s->w, leader)) /* let an earlier write finish */
                 world_run(s->w, TIME_STEP);
@@ -154,7 +154,7 @@ static void test_renewal_completes_late(struct scenario_context *s)
         scenario_run_for(s, span_s(3));
         scenario_expect_holder(s, leader, !leader);
         expect_no_split_brain(s);
-        repair_and_settle(s);
+        clear_faults_and_expect_recovery(s);
 }
 
 /* Tests rule 21: any change on the arbiter disk restarts a candidate's wait for the old lease to expire.
@@ -166,7 +166,7 @@ static void test_ballot_overwrites_renewals(struct scenario_context *s)
         uint8_t leader = partition_and_elect_by_disk(s);
         if (leader == NODE_NONE)
                 return;
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_cut_arbiter_link(s->w, !leader, true);
         scenario_run_for(s, span_ms(280));
         world_kill_core(s->w, leader, span_ms(1));
@@ -179,7 +179,7 @@ static void test_ballot_overwrites_renewals(struct scenario_context *s)
         scenario_run_for(s, span_s(3));
         scenario_expect_holder(s, leader, !leader);
         expect_no_split_brain(s);
-        repair_and_settle(s);
+        clear_faults_and_expect_recovery(s);
 }
 
 /* Kills haven-core while one of its writes to the arbiter disk is pending. The restarted process must not
@@ -201,7 +201,7 @@ static void test_late_write_of_previous_core(struct scenario_context *s)
         world_run(s->w, span_ms(400));
         const struct disk_record *now = world_disk_pending_write(s->w, leader);
         scenario_expect(s, now && now->seq == seq, "the new core writes beside the write of the old one");
-        repair_and_settle(s);
+        clear_faults_and_expect_recovery(s);
 }
 
 static void test_leader_killed_in_partition(struct scenario_context *s)
@@ -242,7 +242,7 @@ static void test_slow_disk_in_partition(struct scenario_context *s)
                                 g);
         }
         expect_no_split_brain(s);
-        repair_and_settle(s);
+        clear_faults_and_expect_recovery(s);
 }
 
 /* Tests an arbiter disk on which every operation takes most of a second. When one node fails, the survivor
@@ -254,7 +254,7 @@ static void test_election_with_slow_disk(struct scenario_context *s)
         for (uint8_t i = 0; i < 2; i++)
                 world_disk_set_delay(s->w, i, span_ms(250 + (int64_t)(s->seed % 5) * 20));
         world_run(s->w, span_s(5));
-        scenario_wait_up_to(s, span_ms(900));
+        scenario_run_for_fraction_of(s, span_ms(900));
         world_reset_stats(s->w);
         world_power_off(s->w, dead);
         scenario_run_for(s, span_s(8));
@@ -275,13 +275,13 @@ static void test_failover_awaits_disk_timeout(struct scenario_context *s)
         uint8_t leader = partition_and_elect_by_disk(s);
         if (leader == NODE_NONE)
                 return;
-        scenario_wait_up_to(s, span_ms(300));
+        scenario_run_for_fraction_of(s, span_ms(300));
         world_cut_arbiter_link(s->w, leader, true);
         scenario_run_for(s, span_s(6));
         scenario_expect_holder(s, 0, !leader);
         scenario_expect_holder(s, 1, !leader);
         expect_no_split_brain(s);
-        repair_and_settle(s);
+        clear_faults_and_expect_recovery(s);
 }
 
 /* Tests a leader that has a long lease from a slow arbiter disk, and votes for its peer after a restart of
@@ -297,7 +297,7 @@ static void test_vote_after_long_lease(struct scenario_context *s)
         scenario_expect_holder(s, 0, 1);
         world_cut_arbiter_link(s->w, 0, false); /* node 0 learns the term, and that there is a leader */
         scenario_run_for(s, span_s(1));
-        scenario_wait_up_to(s, span_ms(300));
+        scenario_run_for_fraction_of(s, span_ms(300));
         world_cut_arbiter_link(s->w, 1, true);
         /* This ensures that the restarted haven-core on node 1 receives a vote request before it can send its
          * own. */
@@ -311,7 +311,7 @@ static void test_vote_after_long_lease(struct scenario_context *s)
         scenario_run_for(s, span_s(4));
         expect_no_split_brain(s);
         world_set_link_delay(s->w, 1, 0, SPAN_ZERO);
-        repair_and_settle(s);
+        clear_faults_and_expect_recovery(s);
 }
 
 const struct scenario scenarios_disk_arbiter[] = {

@@ -26,7 +26,7 @@ static void test_leader_with_full_disk_yields(struct scenario_context *s)
         uint8_t leader = world_leader(s->w);
 
         set_disk_full(s, leader, true);
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         scenario_run_for(s, span_s(3));
         scenario_expect(s, world_leader(s->w) != leader && world_leader(s->w) != NODE_NONE, "node %d leads",
                         world_leader(s->w));
@@ -39,7 +39,7 @@ static void test_leader_with_full_disk_yields(struct scenario_context *s)
         scenario_run_for(s, span_s(3));
         scenario_expect_logged(s, world_drain_log(s->w), "can write its state again");
         world_power_off(s->w, world_leader(s->w));
-        scenario_expect_settles(s, span_s(5));
+        scenario_expect_settled_within(s, span_s(5));
 }
 
 /* Powers off the only node that can write. Its groups must fail over as soon as the survivor has disk space
@@ -51,7 +51,7 @@ static void test_survivor_cannot_write(struct scenario_context *s)
         char text[160];
 
         set_disk_full(s, other, true);
-        scenario_wait_up_to(s, span_s(2));
+        scenario_run_for_fraction_of(s, span_s(2));
         scenario_run_for(s, span_s(1));
         survival = cluster_quorum_status(world_node_cluster(s->w, leader), (instant){world_now(s->w).us});
         quorum_status_text(&survival, text, sizeof(text));
@@ -62,7 +62,7 @@ static void test_survivor_cannot_write(struct scenario_context *s)
         scenario_run_for(s, span_s(5));
         scenario_expect(s, world_leader(s->w) == NODE_NONE, "one leads that cannot write");
         set_disk_full(s, other, false);
-        scenario_expect_settles(s, span_s(3));
+        scenario_expect_settled_within(s, span_s(3));
 }
 
 /* Fills the disks of both nodes. No decision is possible, but the running groups continue. The first node
@@ -72,7 +72,7 @@ static void test_both_cannot_write(struct scenario_context *s)
         uint8_t leader = world_leader(s->w), first = (uint8_t)(s->seed % 2);
 
         set_disk_full(s, leader, true);
-        scenario_wait_up_to(s, span_ms(300));
+        scenario_run_for_fraction_of(s, span_ms(300));
         set_disk_full(s, scenario_other_node(s, leader), true);
         scenario_run_for(s, span_s(20));
         for (uint8_t g = 0; g < 2; g++)
@@ -110,21 +110,21 @@ static void test_restart_with_full_disk(struct scenario_context *s)
         uint8_t node = (uint8_t)(s->seed % 2);
 
         set_disk_full(s, node, true);
-        scenario_wait_up_to(s, span_s(2));
+        scenario_run_for_fraction_of(s, span_s(2));
         if (s->seed % 3)
                 world_restart_haven(s->w, node, span_ms(100));
         else
                 world_power_off(s->w, node);
-        scenario_expect_settles(s, span_s(3));
+        scenario_expect_settled_within(s, span_s(3));
         world_power_on(s->w, node);
         scenario_run_for(s, span_s(8));
-        scenario_expect_settles(s, SPAN_ZERO);
+        scenario_expect_settled_within(s, SPAN_ZERO);
         scenario_expect(s, world_leader(s->w) == scenario_other_node(s, node), "node %d leads",
                         world_leader(s->w));
         set_disk_full(s, node, false);
         scenario_run_for(s, span_s(3));
         world_power_off(s->w, scenario_other_node(s, node));
-        scenario_expect_settles(s, span_s(2));
+        scenario_expect_settled_within(s, span_s(2));
 }
 
 /* Tests a cluster in which one node runs an older release. That release does not know that a leader with a
@@ -136,7 +136,7 @@ static void test_full_disk_with_old_release(struct scenario_context *s)
         world_use_old_release(s->w, older);
         set_disk_full(s, leader, true);
         scenario_run_for(s, span_s(3));
-        scenario_wait_up_to(s, span_s(5));
+        scenario_run_for_fraction_of(s, span_s(5));
         for (uint8_t g = 0; g < 2; g++)
                 scenario_expect_max_outage(s, g, SPAN_ZERO);
         set_disk_full(s, leader, false);
@@ -154,29 +154,29 @@ static void test_full_disk_with_one_way_link(struct scenario_context *s)
         set_disk_full(s, full, true);
         scenario_run_for(s, span_s(2));
         scenario_cut_one_way(s, other, full, true);
-        scenario_wait_up_to(s, span_s(2));
+        scenario_run_for_fraction_of(s, span_s(2));
         set_disk_full(s, full, false);
         scenario_run_for(s, span_s(5));
         for (uint8_t g = 0; g < 2; g++)
                 scenario_expect(s, world_split_brain_time(s->w, g).us == 0,
                                 "two held group%u over a one-way link", g);
         scenario_cut_one_way(s, other, full, false);
-        scenario_expect_settles(s, span_s(5));
+        scenario_expect_settled_within(s, span_s(5));
 }
 
 /* Tests a returning node that can write its state file, but has missed changes to the replicated state. The
  * node must receive those changes before it replaces the leader, whose disk is full. */
-static void test_node_returns_with_old_document(struct scenario_context *s)
+static void test_node_returns_with_stale_state(struct scenario_context *s)
 {
         uint8_t leader = world_leader(s->w), other = scenario_other_node(s, leader);
 
         world_power_off(s->w, other);
-        scenario_expect_settles(s, span_s(3));
+        scenario_expect_settled_within(s, span_s(3));
         scenario_issue_command(s, COMMAND_STOP, 1, NODE_NONE, SPAN_ZERO);
         scenario_run_for(s, span_s(2));
         scenario_expect_holder(s, 1, NODE_NONE);
         set_disk_full(s, leader, true);
-        scenario_wait_up_to(s, span_s(1));
+        scenario_run_for_fraction_of(s, span_s(1));
         world_power_on(s->w, other);
         scenario_run_for(s, span_s(6));
         scenario_expect(s, world_leader(s->w) == other, "node %d leads", world_leader(s->w));
@@ -196,10 +196,10 @@ static void test_first_candidate_cannot_write(struct scenario_context *s)
         scenario_expect(s, leader != 0 && leader != NODE_NONE, "node %d leads", leader);
         scenario_move_group(s, 0, leader == 4 ? 3 : 4);
         scenario_run_for(s, span_s(2));
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_reset_stats(s->w);
         world_power_off(s->w, leader);
-        scenario_expect_settles(s, span_s(2));
+        scenario_expect_settled_within(s, span_s(2));
         scenario_expect_max_outage(s, 0, SPAN_ZERO);
 }
 
@@ -234,11 +234,11 @@ const struct scenario scenarios_disk_full[] = {
         {"cannot-write-and-the-other-is-behind",
          "relieved once it has all",
          {.nodes = 2},
-         test_node_returns_with_old_document},
+         test_node_returns_with_stale_state},
         {"cannot-write-and-the-word-is-lost",
          "the same",
          {.nodes = 2, .loss = 0.4},
-         test_node_returns_with_old_document},
+         test_node_returns_with_stale_state},
         {"first-in-rank-cannot-write",
          "those who can do not wait for it",
          {.nodes = 5},

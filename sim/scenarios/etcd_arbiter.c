@@ -24,7 +24,7 @@ static void test_reply_near_lease_end(struct scenario_context *s)
 {
         world_isolate_node(s->w, 0, true);
         scenario_run_for(s, span_ms(1500));
-        scenario_wait_up_to(s, span_ms(600)); /* by now the other node is requesting votes in vain */
+        scenario_run_for_fraction_of(s, span_ms(600)); /* by now the other node is requesting votes in vain */
         uint8_t leader = world_leader(s->w);
         scenario_expect(s, leader != NODE_NONE, "nobody leads by etcd");
         if (leader == NODE_NONE)
@@ -48,7 +48,7 @@ static void test_concurrent_writes(struct scenario_context *s)
         for (uint8_t i = 0; i < 2; i++)
                 world_power_off(s->w, i);
         scenario_run_for(s, span_s(1));
-        world_cut_pair(s->w, 0, 1, true);
+        world_cut_links_between(s->w, 0, 1, true);
         world_etcd_set_delay(s->w, 0, span_us(3000 + 300 * (int64_t)s->seed), SPAN_ZERO);
         for (uint8_t i = 0; i < 2; i++)
                 world_power_on(s->w, i);
@@ -65,9 +65,9 @@ static void test_restore_repeats_revision(struct scenario_context *s)
 {
         uint8_t leader, other;
 
-        world_cut_pair(s->w, 0, 1, true);
+        world_cut_links_between(s->w, 0, 1, true);
         scenario_run_for(s, span_s(2));
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         leader = world_leader(s->w);
         scenario_expect(s, leader != NODE_NONE && run_until_lease_renewal(s, leader), "nobody leads by etcd");
         if (leader == NODE_NONE)
@@ -76,14 +76,14 @@ static void test_restore_repeats_revision(struct scenario_context *s)
         world_change_arbiter_state(s->w, ARBITER_STATE_BACK_UP);
         scenario_expect(s, run_until_lease_renewal(s, leader), "nothing renews its lease");
         world_cut_arbiter_link(s->w, leader, true);
-        world_cut_pair(s->w, 0, 1, false);
+        world_cut_links_between(s->w, 0, 1, false);
         /* in normal operation, the follower reads the etcd key occasionally */
         scenario_run_for(s, span_s(5));
         world_cut_arbiter_link(s->w, leader, false);
         scenario_run_for(s, span_s(2));
         scenario_expect(s, world_leader(s->w) == leader, "another leads");
         world_change_arbiter_state(s->w, ARBITER_STATE_RESTORE);
-        world_cut_pair(s->w, 0, 1, true);
+        world_cut_links_between(s->w, 0, 1, true);
         scenario_run_for(s, span_ms(100));
         int64_t revision = world_etcd_revision(s->w);
         for (int64_t us = 0; us < 300000 && world_etcd_revision(s->w) == revision; us += 200)
@@ -100,7 +100,7 @@ static void test_restore_repeats_revision(struct scenario_context *s)
 /* Tests rule 24. One node is the leader for so long that it renews its lease by reading etcd instead of
  * writing. The other node cannot see these renewals, so it must change the key before it requests a vote. It
  * must get the vote only after the leader has really lost its connection to etcd. */
-static void test_renewal_by_reading(struct scenario_context *s)
+static void test_read_only_lease_renewal(struct scenario_context *s)
 {
         world_isolate_node(s->w, 0, true);
         scenario_run_for(s, span_s(5));
@@ -135,6 +135,6 @@ const struct scenario scenarios_etcd_arbiter[] = {
         {"etcd-renews-quietly",
          "who cannot see renewals wakes the holder first",
          {.nodes = 2, .arbiter = &arbiter_etcd},
-         test_renewal_by_reading},
+         test_read_only_lease_renewal},
         {0},
 };

@@ -12,7 +12,7 @@ static const struct assignment *assignment_seen_by(const struct scenario_context
                                          world_group_id(group));
 }
 
-static void expect_blocked(struct scenario_context *s, uint8_t by)
+static void expect_failover_blocked(struct scenario_context *s, uint8_t by)
 {
         const struct assignment *a = assignment_seen_by(s, by, 0);
 
@@ -24,13 +24,13 @@ static void expect_blocked(struct scenario_context *s, uint8_t by)
  * owner has failed or hangs. */
 static void test_unconfirmed_failure_blocks(struct scenario_context *s)
 {
-        scenario_wait_up_to(s, span_ms(200));
+        scenario_run_for_fraction_of(s, span_ms(200));
         world_power_off(s->w, 0);
         scenario_run_for(s, span_s(30));
-        expect_blocked(s, 1);
+        expect_failover_blocked(s, 1);
         scenario_expect_logged(s, world_drain_log(s->w), "haven confirm-off alpha");
         world_power_on(s->w, 0);
-        scenario_expect_settles(s, span_s(5));
+        scenario_expect_settled_within(s, span_s(5));
 }
 
 static void test_manual_confirm_off(struct scenario_context *s)
@@ -40,9 +40,9 @@ static void test_manual_confirm_off(struct scenario_context *s)
         scenario_expect(s, world_group_holder(s->w, 0) == 0, "a frozen machine let go");
         world_power_off(s->w, 0);
         scenario_run_for(s, span_s(1));
-        expect_blocked(s, 1);
+        expect_failover_blocked(s, 1);
         scenario_issue_command(s, COMMAND_CONFIRM_OFF, 0, 0, SPAN_ZERO);
-        scenario_expect_settles(s, span_s(2));
+        scenario_expect_settled_within(s, span_s(2));
         scenario_expect(s, world_group_holder(s->w, 0) != 0, "a dead node holds it");
 }
 
@@ -58,7 +58,7 @@ static void test_confirm_off_of_live_node(struct scenario_context *s)
 
 static void test_hung_owner_is_fenced(struct scenario_context *s)
 {
-        scenario_wait_up_to(s, span_ms(200));
+        scenario_run_for_fraction_of(s, span_ms(200));
         world_pause_machine(s->w, 0, span_s(100));
         scenario_expect(s, world_group_holder(s->w, 0) == 0, "a frozen machine let go");
         scenario_run_for(s, span_ms(2800));
@@ -100,7 +100,7 @@ static void test_leader_fenced_by_command(struct scenario_context *s)
         scenario_expect(s, leader != NODE_NONE, "there is no leader");
         if (leader == NODE_NONE)
                 return;
-        scenario_wait_up_to(s, span_ms(200));
+        scenario_run_for_fraction_of(s, span_ms(200));
         world_issue_command(s->w, other,
                             (struct cluster_command){.type = COMMAND_FENCE, .id = 1, .node = leader});
         scenario_run_for(s, span_s(6));
@@ -108,20 +108,20 @@ static void test_leader_fenced_by_command(struct scenario_context *s)
         scenario_expect(s, world_is_powered(s->w, other), "the node that sent the command was powered off");
         scenario_expect(s, cluster_fence_state(world_node_cluster(s->w, other), leader) == FENCE_OFF,
                         "the fencing is not recorded");
-        scenario_expect_settles(s, span_s(5));
+        scenario_expect_settled_within(s, span_s(5));
 }
 
 /* Checks that the group of a hung owner fails over only when the watchdog has certainly reset that owner. */
 static void test_watchdog_resets_hung_owner(struct scenario_context *s)
 {
-        scenario_wait_up_to(s, span_ms(200));
+        scenario_run_for_fraction_of(s, span_ms(200));
         world_pause_machine(s->w, 0, span_s(100));
         scenario_run_for(s, span_ms(1900));
         scenario_expect(s, world_group_holder(s->w, 0) == 0, "let go before its watchdog could");
         scenario_run_for(s, span_ms(1300));
         scenario_expect(s, world_group_holder(s->w, 0) != NODE_NONE && world_group_holder(s->w, 0) != 0,
                         "started nowhere else");
-        scenario_expect_settles(s, span_s(10));
+        scenario_expect_settled_within(s, span_s(10));
 }
 
 /* Tests rule 15 with a restarted havend whose configuration lacks group1. The previous havend left group1
@@ -129,7 +129,7 @@ static void test_watchdog_resets_hung_owner(struct scenario_context *s)
  * lease. The watchdog timeout therefore does not prove that group1 has stopped. */
 static void test_watchdog_with_unconfigured_group(struct scenario_context *s)
 {
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_configure_node(s->w, 1, 4, false);
         world_restart_haven(s->w, 1, span_ms(20));
         scenario_run_for(s, span_s(4));
@@ -139,7 +139,7 @@ static void test_watchdog_with_unconfigured_group(struct scenario_context *s)
                         "group1 was started on a second node");
         world_isolate_node(s->w, 1, false);
         world_configure_node(s->w, 1, 0, true);
-        scenario_expect_settles(s, span_s(10));
+        scenario_expect_settled_within(s, span_s(10));
 }
 
 /* Tests a partition of two nodes with a weak arbiter, which lets both sides elect a leader. Each node tries
@@ -148,14 +148,14 @@ static void test_data_holder_wins_fence_race(struct scenario_context *s)
 {
         scenario_issue_command(s, COMMAND_MOVE, 1, 0, SPAN_ZERO); /* both groups run on node 0 */
         scenario_run_for(s, span_s(2));
-        world_cut_pair(s->w, 0, 1, true);
+        world_cut_links_between(s->w, 0, 1, true);
         scenario_run_for(s, span_s(4));
         scenario_expect_holder(s, 0, 0);
         scenario_expect(s, world_is_powered(s->w, 0) && !world_is_powered(s->w, 1),
                         "the holder did not win the race");
-        world_cut_pair(s->w, 0, 1, false);
+        world_cut_links_between(s->w, 0, 1, false);
         world_power_on(s->w, 1);
-        scenario_expect_settles(s, span_s(5));
+        scenario_expect_settled_within(s, span_s(5));
 }
 
 /* Checks how long the standby node waits before it fences the hung node that runs the groups with exclusive
@@ -168,7 +168,7 @@ static void test_delay_before_fencing_holder(struct scenario_context *s)
         for (uint8_t g = 0; g < 2; g++)
                 scenario_issue_command(s, COMMAND_MOVE, g, holder, SPAN_ZERO);
         scenario_run_for(s, span_s(2));
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_pause_machine(s->w, holder, span_s(100));
         /* Wait for one or two fence delays, plus the time that the fence device needs. */
         scenario_run_for(s, holder == 0 ? span_ms(4200) : span_ms(6200));
@@ -185,7 +185,7 @@ static void test_core_killed_before_peer_contact(struct scenario_context *s)
         scenario_expect(s, !world_is_powered(s->w, 1), "the leader did not power the silent node off");
         world_power_on(s->w, 1);
         scenario_run_for(s, span_s(1));
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_kill_core(s->w, 1, span_ms(20));
         scenario_run_for(s, span_s(10));
         scenario_expect(s, world_is_powered(s->w, 0),
@@ -231,7 +231,7 @@ static void test_switchover_target_lacks_storage(struct scenario_context *s)
         world_set_storage_access(s->w, 1, false);
         scenario_move_group(s, 0, 1);
         scenario_run_for(s, span_s(1));
-        world_set_not_ready(s->w, 1, 0, true);
+        world_set_prerequisite_missing(s->w, 1, 0, true);
         scenario_run_for(s, span_s(2));
         scenario_expect_holder(s, 0, 0);
         scenario_expect(

@@ -13,12 +13,12 @@
 
 /* Injects a temporary fault into the machines in the mask `nodes`. Expects that the group is not restarted,
  * and that its outage barely exceeds the fault. Group N must be running on node N. */
-static void expect_survives(struct scenario_context *s, uint8_t group, enum disturbance_type kind,
-                            uint64_t nodes, span length)
+static void disturb_and_expect_no_restart(struct scenario_context *s, uint8_t group,
+                                          enum disturbance_type kind, uint64_t nodes, span length)
 {
         struct epoch epoch = world_group_epoch(s->w, group, group);
 
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_reset_stats(s->w);
         disturbance_run(s->w, kind, nodes, length);
         /* A failover is canceled in favor of the frozen owner only a limited number of times per period. Wait
@@ -45,16 +45,16 @@ static void test_short_disturbances(struct scenario_context *s)
         span length = span_ms(lengths[s->seed % 3]);
 
         for (enum disturbance_type kind = 0; kind < DISTURBANCE_TYPE_COUNT; kind++) {
-                expect_survives(s, group, kind, 1ULL << group, length);
-                expect_survives(s, group, kind, world_all_nodes(s->w), length);
+                disturb_and_expect_no_restart(s, group, kind, 1ULL << group, length);
+                disturb_and_expect_no_restart(s, group, kind, world_all_nodes(s->w), length);
         }
 }
 
-static void test_primary_survives(struct scenario_context *s)
+static void test_primary_survives_total_outage(struct scenario_context *s)
 {
-        expect_survives(s, 0, DISTURB_PAUSE, world_all_nodes(s->w), span_s(3));
-        expect_survives(s, 0, DISTURB_BLACKOUT, world_all_nodes(s->w), span_ms(1200));
-        expect_survives(s, 0, DISTURB_BLACKOUT, world_all_nodes(s->w), span_s(30));
+        disturb_and_expect_no_restart(s, 0, DISTURB_PAUSE, world_all_nodes(s->w), span_s(3));
+        disturb_and_expect_no_restart(s, 0, DISTURB_BLACKOUT, world_all_nodes(s->w), span_ms(1200));
+        disturb_and_expect_no_restart(s, 0, DISTURB_BLACKOUT, world_all_nodes(s->w), span_s(30));
 }
 
 /* Isolates the node for the duration `length`, and then reconnects it to its ping targets. The connection to
@@ -90,14 +90,14 @@ static void test_election_on_reconnect(struct scenario_context *s)
                 scenario_expect_holder(s, node, node);
                 scenario_expect(s, world_nodes_that_served(s->w, node) == 1ULL << node, "group%u failed over",
                                 node);
-                scenario_expect(s, world_started_at(s->w, node, node).us < began.us, "group%u was restarted",
-                                node);
+                scenario_expect(s, world_group_started_at(s->w, node, node).us < began.us,
+                                "group%u was restarted", node);
         }
 }
 
 /* Lets a node with a frozen group become the leader while the other node is starting that group. The other
  * node has already served clients in an earlier run, so the failover must not be canceled. */
-static void test_elected_after_successor_served(struct scenario_context *s)
+static void test_stale_frozen_owner_is_elected(struct scenario_context *s)
 {
         world_isolate_node(s->w, 1, true);
         world_cut_arbiter_link(s->w, 1, true);
@@ -128,18 +128,18 @@ static void test_switch_returns_before_timeout(struct scenario_context *s)
         uint8_t leader = world_leader(s->w);
         span began = world_now(s->w);
 
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         disturbance_run(s->w, DISTURB_CABLES, world_all_nodes(s->w), span_ms(2500 + world_random(s->w, 200)));
-        world_set_not_ready(s->w, !leader, leader, true);
+        world_set_prerequisite_missing(s->w, !leader, leader, true);
         world_isolate_node(s->w, leader, true);
-        scenario_wait_up_to(s, span_ms(150));
+        scenario_run_for_fraction_of(s, span_ms(150));
         world_isolate_node(s->w, leader, false);
-        scenario_wait_up_to(s, span_ms(150));
-        world_set_not_ready(s->w, !leader, leader, false);
+        scenario_run_for_fraction_of(s, span_ms(150));
+        world_set_prerequisite_missing(s->w, !leader, leader, false);
         scenario_run_for(s, span_s(20));
         scenario_expect_holder(s, leader, leader);
-        scenario_expect(s, world_started_at(s->w, leader, leader).us < began.us, "group%u was restarted",
-                        leader);
+        scenario_expect(s, world_group_started_at(s->w, leader, leader).us < began.us,
+                        "group%u was restarted", leader);
 }
 
 /* The node with the frozen group returns just as the failover target finishes starting the group. Either node
@@ -198,7 +198,7 @@ static void test_no_freeze_with_old_release(struct scenario_context *s)
 
 static void test_failover_delay_keeps_primary(struct scenario_context *s)
 {
-        expect_survives(s, 0, DISTURB_PAUSE, 1, span_s(8));
+        disturb_and_expect_no_restart(s, 0, DISTURB_PAUSE, 1, span_s(8));
         world_power_off(s->w, 0);
         scenario_run_for(s, span_s(9));
         scenario_expect_holder(s, 0, NODE_NONE);
@@ -210,7 +210,7 @@ static void test_failover_delay_keeps_primary(struct scenario_context *s)
 static void test_primary_keeps_its_replicas(struct scenario_context *s)
 {
         disturbance_run(s->w, DISTURB_BLACKOUT, 1, span_s(3));
-        scenario_wait_up_to(s, span_ms(200));
+        scenario_run_for_fraction_of(s, span_ms(200));
         world_power_off(s->w, 0);
         scenario_run_for(s, span_s(12));
         scenario_expect(s, world_group_holder(s->w, 0) != NODE_NONE, "no replica was promoted");
@@ -218,14 +218,14 @@ static void test_primary_keeps_its_replicas(struct scenario_context *s)
 
 /* With `restart-with`, group0 stops only after its dependent, group1, has stopped. Checks that a frozen
  * group1 does not block the failover of both groups. */
-static void test_dependent_does_not_block(struct scenario_context *s)
+static void test_dependent_allows_failover(struct scenario_context *s)
 {
         scenario_move_group(s, 1, 0);
         scenario_run_for(s, span_s(2));
         scenario_issue_command(s, COMMAND_CLEAR, 1, NODE_NONE, SPAN_ZERO);
         scenario_run_for(s, span_s(1));
-        world_set_not_ready(s->w, 0, 0, true);
-        world_set_not_ready(s->w, 0, 1, true);
+        world_set_prerequisite_missing(s->w, 0, 0, true);
+        world_set_prerequisite_missing(s->w, 0, 1, true);
         scenario_run_for(s, span_s(1));
         scenario_expect_holder(s, 0, 1);
         scenario_expect_holder(s, 1, 1);
@@ -236,7 +236,8 @@ static void test_dependent_does_not_block(struct scenario_context *s)
 static void expect_resumed(struct scenario_context *s, uint8_t group, uint8_t node, span since, span most)
 {
         scenario_expect_holder(s, group, node);
-        scenario_expect(s, world_started_at(s->w, node, group).us < since.us, "group%u was restarted", group);
+        scenario_expect(s, world_group_started_at(s->w, node, group).us < since.us, "group%u was restarted",
+                        group);
         scenario_expect(s, world_time_without_service(s->w, group).us <= most.us,
                         "group%u lost %d ms, more than %d", group,
                         (int)span_to_ms(world_time_without_service(s->w, group)), (int)span_to_ms(most));
@@ -255,7 +256,7 @@ static void test_failback_resumes_group(struct scenario_context *s)
         span began = world_now(s->w);
 
         make_stops_slow(s);
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         disturbance_run(s->w, s->seed % DISTURBANCE_TYPE_COUNT, 1, span_s(30));
         scenario_run_for(s, span_s(10));
         expect_resumed(s, 0, 0, began, span_ms(5800));
@@ -268,14 +269,14 @@ static void test_failback_restarts_group(struct scenario_context *s)
         disturbance_run(s->w, s->seed % DISTURBANCE_TYPE_COUNT, 1, span_s(10));
         scenario_run_for(s, span_s(20));
         scenario_expect_holder(s, 0, 0);
-        scenario_expect(s, world_started_at(s->w, 0, 0).us > began.us, "not restarted");
+        scenario_expect(s, world_group_started_at(s->w, 0, 0).us > began.us, "not restarted");
 }
 
 /* After a failover, the old node keeps the group frozen for a later failback. Checks that the node stops the
  * group if an operator prevents the failback, or if the freeze timeout expires. */
-static void test_parked_group_stops(struct scenario_context *s)
+static void test_frozen_group_without_failback(struct scenario_context *s)
 {
-        world_set_not_ready(s->w, 0, 0, true);
+        world_set_prerequisite_missing(s->w, 0, 0, true);
         scenario_run_for(s, span_s(8));
         scenario_expect(s, world_is_frozen(s->w, 0, 0), "not frozen");
         scenario_expect_holder(s, 0, 1);
@@ -293,7 +294,7 @@ static void test_parked_group_stops(struct scenario_context *s)
 static void test_successor_stops_slowly(struct scenario_context *s)
 {
         make_stops_slow(s);
-        expect_survives(s, 0, s->seed % DISTURBANCE_TYPE_COUNT, 1, span_s(2));
+        disturb_and_expect_no_restart(s, 0, s->seed % DISTURBANCE_TYPE_COUNT, 1, span_s(2));
 }
 
 /* Checks that two colocated groups on node 0 are resumed together. With the 7 s fault, the failover target
@@ -310,9 +311,9 @@ static void test_colocated_groups_survive(struct scenario_context *s)
 
 /* Checks that group1, which has `restart-with` on group0, is not restarted by a short fault. The fault first
  * affects only group1, and then both groups. */
-static void test_dependent_survives(struct scenario_context *s)
+static void test_dependent_group_is_resumed(struct scenario_context *s)
 {
-        expect_survives(s, 1, s->seed % DISTURBANCE_TYPE_COUNT, 2, span_s(2));
+        disturb_and_expect_no_restart(s, 1, s->seed % DISTURBANCE_TYPE_COUNT, 2, span_s(2));
         scenario_move_group(s, 1, 0);
         scenario_run_for(s, span_s(7));
         span began = world_now(s->w);
@@ -337,7 +338,7 @@ static void test_dependent_restarts(struct scenario_context *s)
         scenario_run_for(s, span_s(6));
         world_isolate_node(s->w, 1, false);
         scenario_run_for(s, span_s(15));
-        scenario_expect(s, world_started_at(s->w, world_group_holder(s->w, 1), 1).us > began.us,
+        scenario_expect(s, world_group_started_at(s->w, world_group_holder(s->w, 1), 1).us > began.us,
                         "not restarted");
         scenario_expect(s, !strstr(world_drain_log(s->w), "resumed on"), "resumed before the restart");
 }
@@ -348,7 +349,7 @@ static void test_primary_without_successor(struct scenario_context *s)
 {
         world_cut_replication(s->w, 0, 1, true);
         scenario_run_for(s, span_s(2));
-        expect_survives(s, 0, s->seed % 2 ? DISTURB_PAUSE : DISTURB_BLACKOUT, 1, span_s(5));
+        disturb_and_expect_no_restart(s, 0, s->seed % 2 ? DISTURB_PAUSE : DISTURB_BLACKOUT, 1, span_s(5));
 }
 
 /* The primary returns after the replica was promoted, but before the rest of the group has started there. */
@@ -364,9 +365,9 @@ static void test_promotion_is_final(struct scenario_context *s)
 
 static void test_resume_with_fence_arbiter(struct scenario_context *s)
 {
-        expect_survives(s, 0, DISTURB_PAUSE, world_all_nodes(s->w), span_s(3));
-        expect_survives(s, 0, DISTURB_CARRIER, 1, span_s(3));
-        expect_survives(s, 0, DISTURB_CARRIER, world_all_nodes(s->w), span_s(3));
+        disturb_and_expect_no_restart(s, 0, DISTURB_PAUSE, world_all_nodes(s->w), span_s(3));
+        disturb_and_expect_no_restart(s, 0, DISTURB_CARRIER, 1, span_s(3));
+        disturb_and_expect_no_restart(s, 0, DISTURB_CARRIER, world_all_nodes(s->w), span_s(3));
         /* The node that wins the fence race resumes its group. */
         uint8_t leader = world_leader(s->w);
         span began = world_now(s->w);
@@ -442,7 +443,7 @@ const struct scenario scenarios_freeze[] = {
         {"freeze-new-leader-outdated",
          "a new leader does not take its frozen group back after another node has served it",
          {.nodes = 2, .arbiter = &arbiter_ping, WITH_SLOW_START},
-         test_elected_after_successor_served},
+         test_stale_frozen_owner_is_elected},
         {"freeze-listens",
          "a node that was isolated listens for a leader before it holds an election",
          {.nodes = 2, .arbiter = &arbiter_ping, WITH_SLOW_START},
@@ -454,11 +455,11 @@ const struct scenario scenarios_freeze[] = {
         {"freeze-primary",
          "a primary outlasts a disturbance of all nodes",
          {.nodes = 3, .replicated = 1, WITH_FREEZING},
-         test_primary_survives},
+         test_primary_survives_total_outage},
         {"freeze-primary-witness",
          "likewise with a witness",
          {.nodes = 2, .arbiter = &arbiter_witness, .replicated = 1, WITH_FREEZING},
-         test_primary_survives},
+         test_primary_survives_total_outage},
         {"freeze-race",
          "a successor that has begun to serve keeps the group",
          {.nodes = 3, WITH_SLOW_START},
@@ -490,7 +491,7 @@ const struct scenario scenarios_freeze[] = {
         {"freeze-restart-with",
          "a dependent does not delay its provider's move",
          {.nodes = 3, .constraints = CONSTRAINT_AFTER | CONSTRAINT_RESTART, WITH_FREEZING},
-         test_dependent_does_not_block},
+         test_dependent_allows_failover},
         {"freeze-failback",
          "a failback resumes the frozen group",
          {.nodes = 3, WITH_SLOW_START},
@@ -510,7 +511,7 @@ const struct scenario scenarios_freeze[] = {
         {"freeze-no-failback",
          "a group that will not move back does not stay frozen",
          {.nodes = 3, WITH_SLOW_START},
-         test_parked_group_stops},
+         test_frozen_group_without_failback},
         {"freeze-slow-stop",
          "a frozen group does not wait for its successor's services to stop",
          {.nodes = 3, WITH_SLOW_START},
@@ -518,14 +519,14 @@ const struct scenario scenarios_freeze[] = {
         {"freeze-with",
          "groups that run together are resumed together, even without failback",
          {.nodes = 3,
-          .constraints = CONSTRAINT_WITH | CONSTRAINT_AFTER | CONSTRAINT_RESTART,
+          .constraints = CONSTRAINT_SAME_NODE | CONSTRAINT_AFTER | CONSTRAINT_RESTART,
           .initial_variant = 1,
           WITH_SLOW_START},
          test_colocated_groups_survive},
         {"freeze-dependent",
          "a group with 'restart-with' is resumed if its provider has not restarted",
          {.nodes = 3, .constraints = CONSTRAINT_AFTER | CONSTRAINT_RESTART, WITH_SLOW_START},
-         test_dependent_survives},
+         test_dependent_group_is_resumed},
         {"freeze-dependent-restarts",
          "a group with 'restart-with' is not resumed after its provider has restarted",
          {.nodes = 3,

@@ -12,7 +12,7 @@ enum { ALPHA, BETA, GAMMA };
 
 static void expect_restarted_once(struct scenario_context *s)
 {
-        scenario_expect_settles(s, span_s(5));
+        scenario_expect_settled_within(s, span_s(5));
         scenario_run_for(s, span_s(2));
         scenario_expect_holder(s, 1, BETA);
         scenario_expect(s, world_start_count(s->w, 1) == 1, "group1 was started %u times",
@@ -20,9 +20,9 @@ static void expect_restarted_once(struct scenario_context *s)
         scenario_expect(s, world_satisfies_constraints(s->w), "group1 was last started before group0");
 }
 
-static void test_provider_moves(struct scenario_context *s)
+static void test_dependency_moves(struct scenario_context *s)
 {
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         scenario_move_group(s, 0, GAMMA);
         for (int i = 0; i < 5000 && world_node_runs_group(s->w, ALPHA, 0); i++)
                 scenario_run_for(s, span_us(200));
@@ -32,9 +32,9 @@ static void test_provider_moves(struct scenario_context *s)
         expect_restarted_once(s);
 }
 
-static void test_provider_fails_over(struct scenario_context *s)
+static void test_dependency_fails_over(struct scenario_context *s)
 {
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_power_off(s->w, ALPHA);
         scenario_run_for(s, span_s(3));
         expect_restarted_once(s);
@@ -43,7 +43,7 @@ static void test_provider_fails_over(struct scenario_context *s)
 /* Tests a restart of group0 that is over before beta receives another heartbeat from alpha. */
 static void test_restart_between_heartbeats(struct scenario_context *s)
 {
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         scenario_cut_one_way(s, ALPHA, BETA, true);
         world_restart_in_place(s->w, ALPHA, 0, span_ms(20));
         scenario_cut_one_way(s, ALPHA, BETA, false);
@@ -51,10 +51,10 @@ static void test_restart_between_heartbeats(struct scenario_context *s)
         expect_restarted_once(s);
 }
 
-static void test_provider_keeps_running(struct scenario_context *s)
+static void test_dependency_keeps_running(struct scenario_context *s)
 {
         for (uint8_t node = 0; node < 3; node++) {
-                scenario_wait_up_to(s, span_ms(100));
+                scenario_run_for_fraction_of(s, span_ms(100));
                 world_kill_core(s->w, node, span_ms(20));
                 scenario_run_for(s, span_s(2));
         }
@@ -66,7 +66,7 @@ static void test_provider_keeps_running(struct scenario_context *s)
                         "group1 was restarted although group0 kept running");
 }
 
-static void test_provider_split_brain(struct scenario_context *s)
+static void test_dependency_split_brain(struct scenario_context *s)
 {
         scenario_move_group(s, 1, ALPHA);
         scenario_run_for(s, span_s(1));
@@ -75,7 +75,7 @@ static void test_provider_split_brain(struct scenario_context *s)
         scenario_expect(s, world_node_runs_group(s->w, ALPHA, 0) && world_node_runs_group(s->w, BETA, 0),
                         "there is no split brain");
         world_isolate_node(s->w, BETA, false);
-        scenario_expect_settles(s, span_s(5));
+        scenario_expect_settled_within(s, span_s(5));
 }
 
 /* --- group2 runs on two of three nodes --- */
@@ -120,7 +120,7 @@ static void fail_group_on_node(struct scenario_context *s, uint8_t node)
         scenario_run_for(s, span_s(1));
         world_reset_stats(s->w);
         (void)world_drain_log(s->w);
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_fail_group(s->w, node, 0);
         scenario_run_for(s, span_s(3));
 }
@@ -238,17 +238,17 @@ static void test_on_stop_failure_fence(struct scenario_context *s)
 
 const struct scenario scenarios_group_policies[] = {
         {"restart-with-switchover", "the dependent stops first and starts last", RESTART_WITH_CONFIG,
-         test_provider_moves},
+         test_dependency_moves},
         {"restart-with-failover", "the dependent restarts once", RESTART_WITH_CONFIG,
-         test_provider_fails_over},
+         test_dependency_fails_over},
         {"restart-with-short-restart", "lost heartbeats do not hide it", RESTART_WITH_CONFIG,
          test_restart_between_heartbeats},
         {"restart-with-no-restart", "new cores and a postponed switchover restart nothing",
-         RESTART_WITH_CONFIG, test_provider_keeps_running},
+         RESTART_WITH_CONFIG, test_dependency_keeps_running},
         {"restart-with-split-brain",
          "the surplus instance does not wait for the dependent",
          {.nodes = 2, .constraints = CONSTRAINT_AFTER | CONSTRAINT_RESTART},
-         test_provider_split_brain},
+         test_dependency_split_brain},
         {"instances-are-replaced", "after a power cut, standby and a failure", TWO_INSTANCES_CONFIG,
          test_instances_are_replaced},
         {"instances-partition", "the surplus instance stops afterwards", TWO_INSTANCES_CONFIG,

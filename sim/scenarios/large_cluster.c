@@ -17,12 +17,12 @@ static void test_leader_fails(struct scenario_context *s)
         uint8_t next = world_leader(s->w);
         scenario_expect(s, next != NODE_NONE && next != leader,
                         "nobody leads a second after the leader's death");
-        scenario_expect_settles(s, span_s(2));
+        scenario_expect_settled_within(s, span_s(2));
         for (uint8_t g = 0; g < 2; g++)
                 scenario_expect_max_outage(s, g, FAILOVER_TIME_MAX);
         world_power_on(s->w, leader);
         scenario_run_for(s, span_s(3));
-        scenario_expect_settles(s, span_s(5));
+        scenario_expect_settled_within(s, span_s(5));
 }
 
 /* Powers off just under half of the nodes. The remaining nodes must continue. */
@@ -33,7 +33,7 @@ static void test_many_nodes_fail_at_once(struct scenario_context *s)
         scenario_expect(s, world_leader(s->w) == NODE_NONE || world_is_powered(s->w, world_leader(s->w)),
                         "a dead node leads");
         scenario_run_for(s, span_s(2));
-        scenario_expect_settles(s, span_s(3));
+        scenario_expect_settled_within(s, span_s(3));
 }
 
 /* Checks that packets queued for powered-off nodes do not block packets to running nodes (rule 32). */
@@ -44,7 +44,7 @@ static void test_many_nodes_stay_off(struct scenario_context *s)
         for (uint8_t i = 9; i < 17; i++)
                 world_power_off(s->w, i);
         scenario_run_for(s, span_s(2));
-        scenario_expect_settles(s, span_s(3));
+        scenario_expect_settled_within(s, span_s(3));
         for (uint8_t g = 0; g < 4; g++)
                 unheld[g] = world_time_without_holder(s->w, g).us;
         scenario_run_for(s, span_s(20));

@@ -23,7 +23,7 @@ static instant node_lease_end(const struct scenario_context *s, uint8_t node)
 static void test_echo_is_not_an_ack(struct scenario_context *s)
 {
         scenario_expect(s, world_leader(s->w) == 0, "node 0 does not lead");
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         scenario_cut_one_way(s, 1, 0, true);
         scenario_run_for(s, span_ms(600));
         world_isolate_node(s->w, 2, true);
@@ -32,11 +32,11 @@ static void test_echo_is_not_an_ack(struct scenario_context *s)
         scenario_cut_one_way(s, 1, 0, false);
         scenario_run_for(s, span_ms(100));
         world_isolate_node(s->w, 0, true);
-        world_cut_pair(s->w, 1, 2, false);
+        world_cut_links_between(s->w, 1, 2, false);
         scenario_run_for(s, span_s(2));
         scenario_expect(s, world_group_holder(s->w, 0) != 0, "cut off, it still holds group0");
         world_isolate_node(s->w, 0, false);
-        scenario_expect_settles(s, span_s(5));
+        scenario_expect_settled_within(s, span_s(5));
 }
 
 /* Tests rule 2. A leader that yields to a higher term must report in its vote that its leases may still be
@@ -48,21 +48,22 @@ static void test_leader_yields_to_higher_term(struct scenario_context *s)
 
         scenario_expect(s, world_leader(s->w) == 0, "node 0 does not lead");
         for (int i = 0; i < 4; i++)
-                world_cut_pair(s->w, with[i / 2], without[i % 2], true);
+                world_cut_links_between(s->w, with[i / 2], without[i % 2], true);
         scenario_run_for(s, span_ms(800)); /* node 4 still hears the leader, and refuses to vote */
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         uint32_t term = node_term(s, 0);
-        world_cut_pair(s->w, 0, 4, true);
+        world_cut_links_between(s->w, 0, 4, true);
         for (int i = 0; i < 600 && node_term(s, 2) == term && node_term(s, 3) == term; i++)
                 scenario_run_for(s, span_ms(1));
-        world_cut_pair(s->w, 2, 4, true); /* node 4 would vote for node 2 or 3, but its vote is lost */
-        world_cut_pair(s->w, 3, 4, true);
-        world_cut_pair(s->w, 0, 2, false);
-        world_cut_pair(s->w, 0, 3, false);
+        world_cut_links_between(s->w, 2, 4,
+                                true); /* node 4 would vote for node 2 or 3, but its vote is lost */
+        world_cut_links_between(s->w, 3, 4, true);
+        world_cut_links_between(s->w, 0, 2, false);
+        world_cut_links_between(s->w, 0, 3, false);
         scenario_run_for(s, span_s(2));
         world_isolate_node(s->w, 4, false);
         world_isolate_node(s->w, 1, false);
-        scenario_expect_settles(s, span_s(5));
+        scenario_expect_settled_within(s, span_s(5));
 }
 
 /* Tests rule 3. A leader that reaches only one voter must step down, or it would keep that voter from
@@ -72,24 +73,24 @@ static void test_minority_leader_steps_down(struct scenario_context *s)
         scenario_expect(s, world_leader(s->w) == 0, "node 0 does not lead");
         world_power_off(s->w, 4);
         scenario_run_for(s, span_s(2));
-        scenario_wait_up_to(s, span_ms(100));
-        world_cut_pair(s->w, 0, 2, true);
-        world_cut_pair(s->w, 0, 3, true);
+        scenario_run_for_fraction_of(s, span_ms(100));
+        world_cut_links_between(s->w, 0, 2, true);
+        world_cut_links_between(s->w, 0, 3, true);
         scenario_run_for(s, span_s(3));
         uint8_t leader = world_leader(s->w);
         scenario_expect(s, leader != NODE_NONE && leader != 0,
                         "three of five that hear each other have no leader");
-        scenario_expect_settles(s, span_s(1));
+        scenario_expect_settled_within(s, span_s(1));
 }
 
 /* Tests rule 4. A lease grant cites the sequence number of one of the receiver's messages, and the lease
  * counts from when that message was sent. Here the grant is delayed until the receiver's haven-core has
  * restarted and has reused that number. The new process must reject the grant, because the lease would end
  * too late. */
-static void test_grant_to_previous_core(struct scenario_context *s)
+static void test_stale_grant_after_core_restart(struct scenario_context *s)
 {
         scenario_expect(s, world_leader(s->w) == 0, "node 0 does not lead");
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_kill_core(s->w, 1, span_ms(5));
         scenario_run_for(s, span_ms(6));
         instant lease = node_lease_end(s, 1);
@@ -98,14 +99,14 @@ static void test_grant_to_previous_core(struct scenario_context *s)
                 scenario_run_for(s, span_ms(1));
         world_set_link_delay(s->w, 0, 1, span_ms(300));
         scenario_cut_one_way(s, 1, 0, true);
-        world_cut_pair(s->w, 1, 2, true);
+        world_cut_links_between(s->w, 1, 2, true);
         scenario_run_for(s, span_ms(100));
         world_kill_core(s->w, 1, span_ms(5));
         scenario_run_for(s, span_s(2));
         scenario_expect(s, world_group_holder(s->w, 1) != 1, "cut off, it still holds group1");
         world_set_link_delay(s->w, 0, 1, SPAN_ZERO);
         world_isolate_node(s->w, 1, false);
-        scenario_expect_settles(s, span_s(5));
+        scenario_expect_settled_within(s, span_s(5));
 }
 
 /* Moves group1 to node 2, although the group prefers node 1. */
@@ -117,7 +118,8 @@ static void move_group1_to_node_2(struct scenario_context *s)
         world_set_degraded(s->w, 1, 1, false);
         scenario_run_for(s, span_s(1));
         scenario_expect_holder(s, 1, 2);
-        world_cut_pair(s->w, 1, 2, true); /* neither node can see whether the other holds the group */
+        world_cut_links_between(s->w, 1, 2,
+                                true); /* neither node can see whether the other holds the group */
         scenario_run_for(s, span_s(1));
         scenario_expect_holder(s, 1, 2);
 }
@@ -127,7 +129,7 @@ static void move_group1_to_node_2(struct scenario_context *s)
 static void test_lease_arrives_after_release(struct scenario_context *s)
 {
         move_group1_to_node_2(s);
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         scenario_cut_one_way(s, 0, 2, true);
         scenario_run_for(s, span_us(300000 + 6000 * (int64_t)(s->seed % 9)));
         world_set_link_delay(s->w, 0, 2, span_ms(90));
@@ -135,7 +137,7 @@ static void test_lease_arrives_after_release(struct scenario_context *s)
         scenario_run_for(s, span_ms(800));
         world_set_link_delay(s->w, 0, 2, SPAN_ZERO);
         world_isolate_node(s->w, 2, false);
-        scenario_expect_settles(s, span_s(5));
+        scenario_expect_settled_within(s, span_s(5));
 }
 
 /* Tests rule 13: an assignment is valid for only one boot of the owner. After a reboot, the node gets a lease
@@ -144,7 +146,7 @@ static void test_lease_arrives_after_release(struct scenario_context *s)
 static void test_assignment_to_previous_boot(struct scenario_context *s)
 {
         move_group1_to_node_2(s);
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_set_link_delay(s->w, 0, 2, span_ms(60));
         world_set_service_faults(
                 s->w, 2,
@@ -162,7 +164,7 @@ static void test_assignment_to_previous_boot(struct scenario_context *s)
         world_set_service_faults(s->w, 2, (struct service_faults){0});
         world_set_link_delay(s->w, 0, 2, SPAN_ZERO);
         world_isolate_node(s->w, 2, false);
-        scenario_expect_settles(s, span_s(5));
+        scenario_expect_settled_within(s, span_s(5));
 }
 
 /* Tests rule 13. The other nodes take a higher boot count as proof that the node has released its earlier
@@ -170,13 +172,13 @@ static void test_assignment_to_previous_boot(struct scenario_context *s)
 static void test_havend_dies(struct scenario_context *s)
 {
         move_group1_to_node_2(s);
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_restart_haven(s->w, 2, span_ms(10));
         scenario_run_for(s, span_us(10100));
         world_set_degraded(s->w, 2, 1, true); /* makes the group go to another node */
         scenario_run_for(s, span_ms(800));
         world_isolate_node(s->w, 2, false);
-        scenario_expect_settles(s, span_s(5));
+        scenario_expect_settled_within(s, span_s(5));
 }
 
 /* Tests rule 9 with a new havend that is slow to stop the leftover resources. havend announces its new boot
@@ -197,8 +199,8 @@ static void test_message_from_previous_boot(struct scenario_context *s)
         scenario_issue_command(s, COMMAND_STOP, 1, NODE_NONE, SPAN_ZERO);
         scenario_run_for(s, span_s(1));
         scenario_expect_holder(s, 1, NODE_NONE);
-        world_cut_pair(s->w, 1, 2, true);
-        scenario_wait_up_to(s, span_ms(100));
+        world_cut_links_between(s->w, 1, 2, true);
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_set_link_delay(s->w, 1, 0, span_ms(300));
         world_set_degraded(s->w, 1, 0, true); /* triggers a message that reports no held groups */
         world_set_link_delay(s->w, 1, 0, SPAN_ZERO);
@@ -212,7 +214,7 @@ static void test_message_from_previous_boot(struct scenario_context *s)
         world_set_service_faults(s->w, 1, (struct service_faults){0});
         world_isolate_node(s->w, 1, false);
         scenario_run_for(s, span_s(1));
-        scenario_expect_settles(s, span_s(5));
+        scenario_expect_settled_within(s, span_s(5));
 }
 
 /* Tests rule 2. Node 2 briefly stops receiving from the leader, and requests votes. The leader must stay in
@@ -222,7 +224,7 @@ static void test_leader_briefly_unreachable(struct scenario_context *s)
         scenario_expect(s, world_leader(s->w) == 0, "node 0 does not lead");
         uint32_t term = node_term(s, 0);
         for (int i = 0; i < 4; i++) {
-                scenario_wait_up_to(s, span_ms(100));
+                scenario_run_for_fraction_of(s, span_ms(100));
                 scenario_cut_one_way(s, 0, 2, true);
                 scenario_run_for(s, span_ms(330 + 35 * i));
                 scenario_cut_one_way(s, 0, 2, false);
@@ -235,33 +237,33 @@ static void test_leader_briefly_unreachable(struct scenario_context *s)
 /* Tests rule 4. An acknowledgment from node 1 is delayed until the leader's haven-core has restarted and has
  * reached the same sequence number again. No node acknowledges the new process, and the old acknowledgment
  * must not renew its lease. */
-static void test_ack_to_previous_core(struct scenario_context *s)
+static void test_stale_ack_after_core_restart(struct scenario_context *s)
 {
         scenario_expect(s, world_leader(s->w) == 0, "node 0 does not lead");
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_kill_core(s->w, 0, span_ms(5));
         scenario_run_for(s, span_ms(50 + 2 * (int64_t)s->seed));
         world_set_link_delay(s->w, 1, 0, span_ms(300));
-        world_cut_pair(s->w, 1, 2, true);
+        world_cut_links_between(s->w, 1, 2, true);
         scenario_run_for(s, span_ms(60));
         scenario_cut_one_way(s, 0, 1, true);
         world_kill_core(s->w, 0, span_ms(5));
         uint32_t term = node_term(s, 2);
         for (int i = 0; i < 100 && (node_term(s, 0) <= term || world_leader(s->w) != 0); i++)
                 scenario_run_for(s, span_ms(1));
-        world_cut_pair(s->w, 0, 2, true);
+        world_cut_links_between(s->w, 0, 2, true);
         scenario_run_for(s, span_ms(150));
         for (int i = 0; i < 14; i++) { /* triggers messages, to advance the sequence number */
                 world_set_degraded(s->w, 0, 1, i % 2 == 0);
                 scenario_run_for(s, span_ms(10));
         }
         scenario_cut_one_way(s, 1, 0, true);
-        world_cut_pair(s->w, 1, 2, false);
+        world_cut_links_between(s->w, 1, 2, false);
         scenario_run_for(s, span_s(2));
         scenario_expect(s, world_group_holder(s->w, 0) != 0, "cut off, it still holds group0");
         world_set_link_delay(s->w, 1, 0, SPAN_ZERO);
         world_isolate_node(s->w, 0, false);
-        scenario_expect_settles(s, span_s(5));
+        scenario_expect_settled_within(s, span_s(5));
 }
 
 const struct scenario scenarios_leases[] = {
@@ -280,7 +282,7 @@ const struct scenario scenarios_leases[] = {
         {"grant-to-a-former-core",
          "rule 4: it counts from what that core sent",
          {.nodes = 3},
-         test_grant_to_previous_core},
+         test_stale_grant_after_core_restart},
         {"lease-comes-after-the-release",
          "rule 12: a released epoch is over",
          {.nodes = 3},
@@ -299,6 +301,6 @@ const struct scenario scenarios_leases[] = {
         {"answer-to-a-former-core",
          "rule 4: it says nothing to the next",
          {.nodes = 3},
-         test_ack_to_previous_core},
+         test_stale_ack_after_core_restart},
         {0},
 };

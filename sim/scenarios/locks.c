@@ -17,8 +17,8 @@ static void test_lock_is_granted_round_robin(struct scenario_context *s)
 
         for (uint8_t i = 0; i < 3; i++)
                 world_request_lock(s->w, i, true);
-        scenario_wait_up_to(s, span_ms(200));
-        scenario_expect_settles(s, span_s(1));
+        scenario_run_for_fraction_of(s, span_ms(200));
+        scenario_expect_settled_within(s, span_s(1));
         uint8_t first = world_group_holder(s->w, WORLD_LOCK_INDEX);
         for (uint8_t turn = 0; turn < 6; turn++) {
                 uint8_t holder = (uint8_t)((first + turn) % 3);
@@ -51,7 +51,7 @@ static void test_holder_is_isolated(struct scenario_context *s)
         scenario_run_for(s, span_ms(200));
         expect_lock_holder(s, 1);
         world_request_lock(s->w, 2, true);
-        scenario_wait_up_to(s, span_ms(200));
+        scenario_run_for_fraction_of(s, span_ms(200));
         world_isolate_node(s->w, 1, true);
         scenario_run_for(s, span_s(1));
         expect_lock_holder(s, 2);
@@ -69,7 +69,7 @@ static void test_restarts_while_lock_is_held(struct scenario_context *s)
         world_request_lock(s->w, 1, true);
         scenario_run_for(s, span_ms(200));
         struct epoch before = world_group_epoch(s->w, 1, WORLD_LOCK_INDEX);
-        scenario_wait_up_to(s, span_ms(200));
+        scenario_run_for_fraction_of(s, span_ms(200));
         world_kill_core(s->w, 1, span_ms(20));
         scenario_run_for(s, span_ms(500));
         expect_lock_holder(s, 1);
@@ -95,7 +95,7 @@ static void test_havend_then_core_restart(struct scenario_context *s)
         scenario_run_for(s, span_ms(200));
         expect_lock_holder(s, 1);
         world_request_lock(s->w, 2, true);
-        scenario_wait_up_to(s, span_ms(200));
+        scenario_run_for_fraction_of(s, span_ms(200));
         world_restart_haven(s->w, 1, span_ms(5));
         scenario_run_for(s, span_ms(10));
         world_kill_core(s->w, 1, span_ms(5));
@@ -129,7 +129,7 @@ static void test_lock_is_revoked(struct scenario_context *s)
         world_request_lock(s->w, 1, true);
         scenario_run_for(s, span_ms(200));
         struct epoch before = world_group_epoch(s->w, 1, WORLD_LOCK_INDEX);
-        scenario_wait_up_to(s, span_ms(200));
+        scenario_run_for_fraction_of(s, span_ms(200));
         world_issue_command(s->w, 2, order);
         scenario_run_for(s, span_ms(300));
         expect_lock_holder(s, 1);

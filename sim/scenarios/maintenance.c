@@ -40,13 +40,13 @@ static void set_node_maintenance(struct scenario_context *s, uint8_t node, bool 
 static void test_expiry_during_partition(struct scenario_context *s)
 {
         set_group_maintenance(s, 0, true, span_s(5));
-        world_cut_pair(s->w, ALPHA, BETA, true);
+        world_cut_links_between(s->w, ALPHA, BETA, true);
         scenario_run_for(s, span_s(20));
-        world_cut_pair(s->w, ALPHA, BETA, false);
+        world_cut_links_between(s->w, ALPHA, BETA, false);
         for (uint8_t i = 0; i < 2; i++)
                 if (!world_is_powered(s->w, i))
                         world_power_on(s->w, i);
-        scenario_expect_settles(s, span_s(20));
+        scenario_expect_settled_within(s, span_s(20));
         scenario_expect(s, world_split_brain_time(s->w, 0).us == 0, "group0 ran on two nodes");
 }
 
@@ -90,7 +90,7 @@ static void test_group_does_not_fail_over(struct scenario_context *s)
         scenario_expect_logged(s, world_drain_log(s->w), "the maintenance period has expired");
 }
 
-static void test_group_needs_its_lease(struct scenario_context *s)
+static void test_group_stops_without_lease(struct scenario_context *s)
 {
         set_group_maintenance(s, 0, true, SPAN_ZERO);
         world_isolate_node(s->w, ALPHA, true);
@@ -100,7 +100,7 @@ static void test_group_needs_its_lease(struct scenario_context *s)
         scenario_expect_holder(s, 0, NODE_NONE);
         expect_reason_code(s, 0, CODE_RECOVERY_SUSPENDED);
         set_group_maintenance(s, 0, false, SPAN_ZERO);
-        scenario_expect_settles(s, span_s(2));
+        scenario_expect_settled_within(s, span_s(2));
 }
 
 static void test_havend_stops(struct scenario_context *s)
@@ -154,7 +154,7 @@ static void test_group_is_not_displaced(struct scenario_context *s)
         expect_reason_code(s, 0, CODE_NO_CAPACITY);
 }
 
-static void test_node_keeps_groups_gains_none(struct scenario_context *s)
+static void test_node_maintenance_blocks_moves(struct scenario_context *s)
 {
         set_node_maintenance(s, BETA, true, span_s(10));
         world_fail_group(s->w, BETA, 1);
@@ -176,16 +176,16 @@ static void test_node_is_not_fenced(struct scenario_context *s)
         scenario_move_group(s, 0, BETA);
         scenario_run_for(s, span_s(1));
         set_node_maintenance(s, ALPHA, true, SPAN_ZERO);
-        world_cut_pair(s->w, ALPHA, BETA, true);
+        world_cut_links_between(s->w, ALPHA, BETA, true);
         scenario_run_for(s, span_s(15));
         scenario_expect(s, world_is_powered(s->w, ALPHA) && world_is_powered(s->w, BETA),
                         "a node was fenced");
-        world_cut_pair(s->w, ALPHA, BETA, false);
-        scenario_expect_settles(s, span_s(5));
+        world_cut_links_between(s->w, ALPHA, BETA, false);
+        scenario_expect_settled_within(s, span_s(5));
         scenario_expect_holder(s, 0, BETA);
 }
 
-static void test_resource_prevents_failback(struct scenario_context *s)
+static void test_resource_maintenance_no_failback(struct scenario_context *s)
 {
         world_power_off(s->w, ALPHA);
         scenario_run_for(s, span_s(2));
@@ -204,7 +204,7 @@ static void test_resource_prevents_failback(struct scenario_context *s)
         scenario_expect_holder(s, 0, ALPHA);
 }
 
-static void test_refused_with_old_release(struct scenario_context *s)
+static void test_no_maintenance_with_old_release(struct scenario_context *s)
 {
         world_use_old_release(s->w, GAMMA);
         world_kill_core(s->w, GAMMA, span_ms(10));
@@ -241,18 +241,18 @@ static void test_initial_state_stopped(struct scenario_context *s)
         expect_never_started(s, CODE_STOPPED_BY_OPERATOR);
         scenario_expect(s, world_feature_level(s->w) == 1, "the feature level was raised");
         scenario_issue_command(s, COMMAND_START, 2, NODE_NONE, SPAN_ZERO);
-        scenario_expect_settles(s, span_s(2));
+        scenario_expect_settled_within(s, span_s(2));
         reboot_all_nodes(s);
-        scenario_expect_settles(s, SPAN_ZERO);
+        scenario_expect_settled_within(s, SPAN_ZERO);
 }
 
 static void test_initial_state_maintenance(struct scenario_context *s)
 {
         expect_never_started(s, CODE_IN_MAINTENANCE);
         set_group_maintenance(s, 2, false, SPAN_ZERO);
-        scenario_expect_settles(s, span_s(2));
+        scenario_expect_settled_within(s, span_s(2));
         reboot_all_nodes(s);
-        scenario_expect_settles(s, SPAN_ZERO);
+        scenario_expect_settled_within(s, SPAN_ZERO);
 }
 
 /* Adds group2 to the configuration while only one node is running. That node is elected with a weak arbiter's
@@ -295,7 +295,7 @@ static void test_first_start_waits_for_save(struct scenario_context *s)
         scenario_expect(s, !world_node_runs_group(s->w, GAMMA, 2),
                         "gamma started group2 before it had saved its state");
         world_set_disk_fault(s->w, GAMMA, SPAN_ZERO, false);
-        scenario_expect_settles(s, span_s(10));
+        scenario_expect_settled_within(s, span_s(10));
 }
 
 static void test_initial_state_standby(struct scenario_context *s)
@@ -330,7 +330,7 @@ const struct scenario scenarios_maintenance[] = {
          "no fencing and no failover until it expires",
          {.nodes = 3, .exclusive_data = true, .fence = true},
          test_group_does_not_fail_over},
-        {"maintenance-group-lease", "it stops without a lease", {.nodes = 3}, test_group_needs_its_lease},
+        {"maintenance-group-lease", "it stops without a lease", {.nodes = 3}, test_group_stops_without_lease},
         {"maintenance-group-partition",
          "its end during a partition does not cause split brain",
          {.nodes = 2, .exclusive_data = true, .fence = true},
@@ -338,7 +338,7 @@ const struct scenario scenarios_maintenance[] = {
         {"maintenance-group-havend-stops", "only the other groups move", {.nodes = 3}, test_havend_stops},
         {"maintenance-group-with",
          "its companion stays too",
-         {.nodes = 3, .constraints = CONSTRAINT_WITH},
+         {.nodes = 3, .constraints = CONSTRAINT_SAME_NODE},
          test_colocated_group_stays},
         {"maintenance-group-restart-with",
          "the dependent restarts afterwards",
@@ -351,7 +351,7 @@ const struct scenario scenarios_maintenance[] = {
         {"maintenance-node",
          "its groups stay, and it gets no others",
          {.nodes = 3, .groups = 3, .everywhere = true, .failures_persist = true},
-         test_node_keeps_groups_gains_none},
+         test_node_maintenance_blocks_moves},
         {"maintenance-node-fencing",
          "it is not fenced, and does not fence the active node",
          {.nodes = 2, .exclusive_data = true, .fence = true},
@@ -359,11 +359,11 @@ const struct scenario scenarios_maintenance[] = {
         {"maintenance-resource",
          "no failback, but a failover",
          {.nodes = 3},
-         test_resource_prevents_failback},
+         test_resource_maintenance_no_failback},
         {"maintenance-earlier-release",
          "refused while such a node is online or offline",
          {.nodes = 3},
-         test_refused_with_old_release},
+         test_no_maintenance_with_old_release},
         {"initial-state-stopped",
          "until it is started once",
          {.nodes = 3, .groups = 3, .initial = CLUSTER_INITIAL_STOPPED},

@@ -11,7 +11,7 @@ static void test_one_way_cut(struct scenario_context *s)
 {
         bool deaf = s->seed % 2;
 
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         for (uint8_t other = 1; other < 3; other++)
                 for (uint8_t l = 0; l < 2; l++)
                         world_cut_link(s->w, deaf ? other : 0, deaf ? 0 : other, l, true);
@@ -44,12 +44,12 @@ static void test_reboot_after_release(struct scenario_context *s)
         struct epoch before = world_group_epoch(s->w, 0, 0);
 
         scenario_move_group(s, 0, 1);
-        scenario_wait_up_to(s, span_ms(60));
+        scenario_run_for_fraction_of(s, span_ms(60));
         world_power_off(s->w, 0);
         scenario_run_for(s, span_ms(20));
         world_power_on(s->w, 0);
         scenario_run_for(s, span_s(4));
-        scenario_expect_settles(s, span_s(5));
+        scenario_expect_settled_within(s, span_s(5));
         uint8_t holder = world_group_holder(s->w, 0);
         scenario_expect(s,
                         holder != NODE_NONE && epoch_compare(world_group_epoch(s->w, holder, 0), before) > 0,
@@ -62,7 +62,7 @@ static void test_core_killed_twice(struct scenario_context *s)
 {
         world_kill_core(s->w, 0, span_ms(20));
         scenario_run_for(s, span_ms(20));
-        scenario_wait_up_to(s, span_ms(150));
+        scenario_run_for_fraction_of(s, span_ms(150));
         world_kill_core(s->w, 0, span_ms(20));
         scenario_run_for(s, span_s(2));
         for (uint8_t g = 0; g < 2; g++) {
@@ -76,22 +76,22 @@ static void test_two_long_core_outages(struct scenario_context *s)
 {
         world_kill_core(s->w, 0, span_ms(300));
         scenario_run_for(s, span_ms(300));
-        scenario_wait_up_to(s, span_ms(50));
+        scenario_run_for_fraction_of(s, span_ms(50));
         world_kill_core(s->w, 0, span_ms(300));
         scenario_run_for(s, span_s(6));
-        scenario_expect_settles(s, span_s(5));
+        scenario_expect_settled_within(s, span_s(5));
 }
 
 /* Tests rule 5. By acknowledging a heartbeat, a voter promises to respect the leader's lease. That promise
  * must still hold when the voter's haven-core restarts and votes for another node. */
-static void test_voters_killed(struct scenario_context *s)
+static void test_voter_cores_restart(struct scenario_context *s)
 {
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_isolate_node(s->w, 0, true);
         for (uint8_t i = 1; i < 3; i++)
                 world_kill_core(s->w, i, span_ms(10));
         scenario_run_for(s, span_s(2));
-        scenario_expect_settles(s, SPAN_ZERO);
+        scenario_expect_settled_within(s, SPAN_ZERO);
         scenario_expect(s, world_group_holder(s->w, 0) != 0, "cut off, it still holds group0");
 }
 
@@ -102,12 +102,12 @@ static void test_leader_killed_as_quorum_shifts(struct scenario_context *s)
 {
         world_isolate_node(s->w, 1, true);
         scenario_run_for(s, span_s(2));
-        scenario_wait_up_to(s, span_ms(100));
-        world_cut_pair(s->w, 0, 1, false);
-        world_cut_pair(s->w, 0, 2, true);
+        scenario_run_for_fraction_of(s, span_ms(100));
+        world_cut_links_between(s->w, 0, 1, false);
+        world_cut_links_between(s->w, 0, 2, true);
         world_kill_core(s->w, 0, span_ms(5));
         scenario_run_for(s, span_s(2));
-        scenario_expect_settles(s, SPAN_ZERO);
+        scenario_expect_settled_within(s, SPAN_ZERO);
         scenario_expect(s, world_group_holder(s->w, 2) != 2, "cut off, it still holds group2");
 }
 
@@ -117,10 +117,10 @@ static void test_leader_resigns_as_quorum_shifts(struct scenario_context *s)
 {
         world_isolate_node(s->w, 1, true);
         scenario_run_for(s, span_s(2));
-        scenario_wait_up_to(s, span_ms(100));
-        world_cut_pair(s->w, 0, 1, false);
+        scenario_run_for_fraction_of(s, span_ms(100));
+        world_cut_links_between(s->w, 0, 1, false);
         scenario_run_for(s, span_ms(110));
-        world_cut_pair(s->w, 0, 2, true);
+        world_cut_links_between(s->w, 0, 2, true);
         world_shut_down_node(s->w, 0);
         scenario_run_for(s, span_s(2));
         scenario_expect(s, world_group_holder(s->w, 2) != 2, "cut off, it still holds group2");
@@ -131,20 +131,20 @@ static void test_leader_resigns_as_quorum_shifts(struct scenario_context *s)
 static void test_leader_steps_down(struct scenario_context *s)
 {
         world_isolate_node(s->w, 2, true);
-        scenario_wait_up_to(s, span_ms(400));
+        scenario_run_for_fraction_of(s, span_ms(400));
         world_shut_down_node(s->w, 0);
         scenario_run_for(s, span_ms(1200));
         scenario_expect(s, world_group_holder(s->w, 2) != 2, "cut off, it still holds group2");
         /* Only one of the three nodes remains, so no failover is allowed. */
         world_isolate_node(s->w, 2, false);
-        scenario_expect_settles(s, span_s(5));
+        scenario_expect_settled_within(s, span_s(5));
 }
 
 /* Powers off the leader. The new leader must renew the leases of the other owners before they expire. */
 static void test_leader_dies(struct scenario_context *s)
 {
         scenario_expect(s, world_leader(s->w) == 0, "node 0 does not lead");
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_power_off(s->w, 0);
         scenario_run_for(s, span_s(2));
         scenario_expect_max_outage(s, 1, SPAN_ZERO);
@@ -163,7 +163,7 @@ static void test_leader_dies(struct scenario_context *s)
 
 static void test_leader_core_killed(struct scenario_context *s)
 {
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_kill_core(s->w, 0, span_ms(20));
         scenario_run_for(s, span_s(2));
         for (uint8_t g = 0; g < 3; g++) {
@@ -178,14 +178,14 @@ static void test_leader_core_killed(struct scenario_context *s)
 static void test_move_retargeted(struct scenario_context *s)
 {
         scenario_move_group(s, 0, 1);
-        scenario_wait_up_to(s, span_ms(250));
+        scenario_run_for_fraction_of(s, span_ms(250));
         scenario_move_group(s, 0, 2);
-        scenario_wait_up_to(s, span_ms(250));
+        scenario_run_for_fraction_of(s, span_ms(250));
         scenario_move_group(s, 0, 0);
         scenario_run_for(s, span_ms(20));
         scenario_move_group(s, 0, 2);
         scenario_run_for(s, span_s(3));
-        scenario_expect_settles(s, span_s(2));
+        scenario_expect_settled_within(s, span_s(2));
         scenario_expect_holder(s, 0, 2);
 }
 
@@ -197,7 +197,7 @@ static void test_supervisor_release_is_final(struct scenario_context *s)
 
         world_kill_core(s->w, 1, span_ms(440 + 2 * (int64_t)s->seed));
         scenario_run_for(s, span_s(6));
-        scenario_expect_settles(s, span_s(2));
+        scenario_expect_settled_within(s, span_s(2));
         uint8_t holder = world_group_holder(s->w, 1);
         scenario_expect(s,
                         holder != NODE_NONE && epoch_compare(world_group_epoch(s->w, holder, 1), before) > 0,
@@ -211,7 +211,7 @@ static void test_hung_owner(struct scenario_context *s)
         struct epoch owed = world_group_epoch(s->w, 0, 0);
         bool still_owed = false;
 
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_pause_machine(s->w, 0, span_s(4));
         scenario_run_for(s, span_s(1));
         uint8_t second = world_group_holder(s->w, 0), third = second == 1 ? 2 : 1;
@@ -241,7 +241,7 @@ static void test_hung_owner_of_exclusive_data(struct scenario_context *s)
                 "group-blocked group0: cannot start: the previously active node has not confirmed that it "
                 "stopped the group; alpha might still be running the group");
         scenario_run_for(s, span_s(4));
-        scenario_expect_settles(s, span_s(2));
+        scenario_expect_settled_within(s, span_s(2));
 }
 
 /* Tests rule 11. A delayed status report says that a node does not hold the group. The report was sent before
@@ -253,21 +253,21 @@ static void test_stale_report_is_not_a_release(struct scenario_context *s)
         scenario_move_group(s, 0, 1);
         scenario_run_for(s, span_ms(40));
         scenario_move_group(s, 0, 2);
-        scenario_wait_up_to(s, span_ms(400));
+        scenario_run_for_fraction_of(s, span_ms(400));
         world_isolate_node(s->w, 1, true);
         scenario_run_for(s, span_s(2));
         world_set_link_delay(s->w, 1, 0, SPAN_ZERO);
         world_isolate_node(s->w, 1, false);
         scenario_run_for(s, span_s(3));
-        scenario_expect_settles(s, span_s(2));
+        scenario_expect_settled_within(s, span_s(2));
 }
 
 /* Tests rule 6. A node that has lost its state file could vote twice in one term, so it must not vote. */
 static void test_voter_lost_state(struct scenario_context *s)
 {
         world_power_off(s->w, 1);
-        world_lose_state(s->w, 1);
-        scenario_wait_up_to(s, span_ms(100));
+        world_delete_state_file(s->w, 1);
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_isolate_node(s->w, 0, true);
         world_power_on(s->w, 1);
         scenario_run_for(s, span_s(3));
@@ -276,12 +276,12 @@ static void test_voter_lost_state(struct scenario_context *s)
         for (uint8_t g = 0; g < 2; g++)
                 scenario_expect_holder(s, g, NODE_NONE);
         world_isolate_node(s->w, 0, false);
-        scenario_expect_settles(s, span_s(5));
+        scenario_expect_settled_within(s, span_s(5));
         scenario_expect_logged(s, world_drain_log(s->w), "right to vote was restored");
         scenario_run_for(s, span_s(3));
         world_power_off(s->w, 0); /* node 1's vote counts again */
         scenario_run_for(s, span_s(1));
-        scenario_expect_settles(s, span_ms(10));
+        scenario_expect_settled_within(s, span_ms(10));
 }
 
 /* Like test_voter_lost_state(), but the state file is restored from a backup. Its boot count is lower than
@@ -299,12 +299,12 @@ static void test_voter_with_old_state(struct scenario_context *s)
         scenario_run_for(s, span_ms(700));
         world_restore_state(s->w, 1);
         world_isolate_node(s->w, 0, true);
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_power_on(s->w, 1);
         scenario_run_for(s, span_s(3));
         scenario_expect_holder(s, 1, NODE_NONE);
         world_isolate_node(s->w, 0, false);
-        scenario_expect_settles(s, span_s(5));
+        scenario_expect_settled_within(s, span_s(5));
         scenario_expect(s, world_group_holder(s->w, 1) != 1, "a node with an old state file took a group");
 }
 
@@ -315,15 +315,15 @@ static void test_vote_delayed_past_readmission(struct scenario_context *s)
         world_set_link_delay(s->w, 1, 2, span_ms(1500 + 40 * (int64_t)s->seed));
         world_isolate_node(s->w, 0, true);
         scenario_run_for(s, span_ms(250));
-        scenario_wait_up_to(s, span_ms(400));
+        scenario_run_for_fraction_of(s, span_ms(400));
         world_power_off(s->w, 1);
-        world_lose_state(s->w, 1);
+        world_delete_state_file(s->w, 1);
         scenario_run_for(s, span_ms(50));
         world_set_link_delay(s->w, 1, 2, SPAN_ZERO);
         world_power_on(s->w, 1);
         world_isolate_node(s->w, 0, false);
         scenario_run_for(s, span_s(4));
-        scenario_expect_settles(s, span_s(5));
+        scenario_expect_settled_within(s, span_s(5));
 }
 
 /* Tests the worst clock drift: the clocks of the owner and the leader are slow, and those of the other voters
@@ -332,10 +332,10 @@ static void test_worst_clock_drift(struct scenario_context *s)
 {
         scenario_expect(s, world_leader(s->w) == 0, "node 0 does not lead");
         for (int64_t phase = 0; phase < 20; phase++) {
-                scenario_wait_up_to(s, span_ms(100));
+                scenario_run_for_fraction_of(s, span_ms(100));
                 for (uint8_t near = 0; near < 2; near++)
                         for (uint8_t far = 2; far < 5; far++)
-                                world_cut_pair(s->w, near, far, true);
+                                world_cut_links_between(s->w, near, far, true);
                 /* Delaying the leader's messages also delays the owner's requests. */
                 world_set_link_delay(s->w, 0, 1, span_ms(phase * 10));
                 scenario_run_for(s, span_s(2));
@@ -343,7 +343,7 @@ static void test_worst_clock_drift(struct scenario_context *s)
                 world_set_link_delay(s->w, 0, 1, SPAN_ZERO);
                 world_isolate_node(s->w, 0, false);
                 world_isolate_node(s->w, 1, false);
-                scenario_expect_settles(s, span_s(5));
+                scenario_expect_settled_within(s, span_s(5));
                 scenario_run_for(s, span_s(10));
                 scenario_move_group(s, 1, 1);
                 scenario_move_group(s, 0, 0);
@@ -362,7 +362,7 @@ static void test_leader_receives_no_acks(struct scenario_context *s)
         scenario_run_for(s, span_ms(1500));
         uint8_t leader = world_leader(s->w);
         scenario_expect(s, leader == 1 || leader == 2, "no leader beside the one that hears nobody");
-        scenario_expect_settles(s, SPAN_ZERO);
+        scenario_expect_settled_within(s, SPAN_ZERO);
 }
 
 #define WORST_CLOCK_DRIFTS                                                                                   \
@@ -390,7 +390,7 @@ const struct scenario scenarios_majority[] = {
         {"voters-cores-killed-as-the-leader-is-cut-off",
          "a promise outlives the core that gave it",
          {.nodes = 3},
-         test_voters_killed},
+         test_voter_cores_restart},
         {"leader-core-killed-between-voters",
          "leading was promising",
          {.nodes = 3, .groups = 3},

@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-static void reload_all(struct scenario_context *s, uint8_t nodes, uint32_t file)
+static void reload_config_on_all_nodes(struct scenario_context *s, uint8_t nodes, uint32_t file)
 {
         for (uint8_t i = 0; i < nodes; i++)
                 world_configure_node(s->w, i, file, true);
@@ -14,8 +14,8 @@ static void reload_all(struct scenario_context *s, uint8_t nodes, uint32_t file)
 
 static void expect_timing(struct scenario_context *s, uint32_t file)
 {
-        scenario_expect(s, world_has_timing(s->w, file), "the timing of file %u is not in force everywhere",
-                        file);
+        scenario_expect(s, world_is_timing_in_effect(s->w, file),
+                        "the timing of file %u is not in force everywhere", file);
 }
 
 static void expect_groups_undisturbed(struct scenario_context *s)
@@ -34,8 +34,8 @@ static void test_timing_changed_and_reverted(struct scenario_context *s)
                                          VARIANT_FAST_TIMING,  0};
 
         for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
-                scenario_wait_up_to(s, span_ms(100));
-                reload_all(s, 3, files[i]);
+                scenario_run_for_fraction_of(s, span_ms(100));
+                reload_config_on_all_nodes(s, 3, files[i]);
                 scenario_run_for(s, span_s(8));
                 expect_timing(s, files[i]);
         }
@@ -46,26 +46,26 @@ static void test_timing_changed_and_reverted(struct scenario_context *s)
  * the node that takes over uses the new one. */
 static void isolate_owner_in_timing_change(struct scenario_context *s, uint32_t before, uint32_t after)
 {
-        reload_all(s, 3, before);
+        reload_config_on_all_nodes(s, 3, before);
         scenario_run_for(s, span_s(8));
         expect_timing(s, before);
-        reload_all(s, 3, after);
-        scenario_wait_up_to(s, span_ms(3000));
+        reload_config_on_all_nodes(s, 3, after);
+        scenario_run_for_fraction_of(s, span_ms(3000));
         world_isolate_node(s->w, 0, true);
         scenario_run_for(s, span_s(5));
         scenario_expect(s, world_group_holder(s->w, 0) != 0, "it was not taken over");
         world_isolate_node(s->w, 0, false);
         scenario_run_for(s, span_s(20));
-        scenario_expect_settles(s, span_s(10));
+        scenario_expect_settled_within(s, span_s(10));
         expect_timing(s, after);
 }
 
-static void test_isolated_while_timeout_falls(struct scenario_context *s)
+static void test_isolated_while_lowering_timeout(struct scenario_context *s)
 {
         isolate_owner_in_timing_change(s, VARIANT_LONG_TIMEOUT, 0);
 }
 
-static void test_isolated_while_timeout_rises(struct scenario_context *s)
+static void test_isolated_while_raising_timeout(struct scenario_context *s)
 {
         isolate_owner_in_timing_change(s, 0, VARIANT_LONG_TIMEOUT);
 }
@@ -80,7 +80,7 @@ static void test_leader_muted_as_timeout_rises(struct scenario_context *s)
                 if (i != leader)
                         world_configure_node(s->w, i, VARIANT_LONG_TIMEOUT, true);
         scenario_run_for(s, span_ms(300));
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         for (uint8_t i = 0; i < 3; i++)
                 for (uint8_t l = 0; l < 2; l++)
                         if (i != leader)
@@ -90,7 +90,7 @@ static void test_leader_muted_as_timeout_rises(struct scenario_context *s)
         scenario_expect(s, world_leader(s->w) != leader, "it leads on");
         world_isolate_node(s->w, leader, false);
         scenario_run_for(s, span_s(15));
-        scenario_expect_settles(s, span_s(10));
+        scenario_expect_settled_within(s, span_s(10));
         expect_timing(s, VARIANT_LONG_TIMEOUT);
 }
 
@@ -98,21 +98,21 @@ static void test_leader_muted_as_timeout_rises(struct scenario_context *s)
  * old, longer leases to expire before it completes the change. */
 static void test_leader_fails_as_timeout_falls(struct scenario_context *s)
 {
-        reload_all(s, 3, VARIANT_LONG_TIMEOUT);
+        reload_config_on_all_nodes(s, 3, VARIANT_LONG_TIMEOUT);
         scenario_run_for(s, span_s(8));
-        reload_all(s, 3, 0);
-        scenario_wait_up_to(s, span_ms(3000));
+        reload_config_on_all_nodes(s, 3, 0);
+        scenario_run_for_fraction_of(s, span_ms(3000));
         uint8_t leader = world_leader(s->w);
         if (leader == NODE_NONE)
                 leader = 0;
         world_power_off(s->w, leader);
         scenario_run_for(s, span_s(5));
-        scenario_expect_settles(s, span_s(5));
+        scenario_expect_settled_within(s, span_s(5));
         world_configure_node(s->w, leader, 0, false);
         world_power_on(s->w, leader);
         scenario_run_for(s, span_s(20));
         expect_timing(s, 0);
-        scenario_expect_settles(s, span_s(10));
+        scenario_expect_settled_within(s, span_s(10));
 }
 
 static void test_timing_change_awaits_all_nodes(struct scenario_context *s)
@@ -139,12 +139,12 @@ static void test_timing_change_awaits_all_nodes(struct scenario_context *s)
  * shorter one in the node's own configuration. */
 static void test_readmission_uses_cluster_timeout(struct scenario_context *s)
 {
-        reload_all(s, 3, VARIANT_LONG_TIMEOUT);
+        reload_config_on_all_nodes(s, 3, VARIANT_LONG_TIMEOUT);
         scenario_run_for(s, span_s(8));
         world_power_off(s->w, 2);
-        world_lose_state(s->w, 2);
+        world_delete_state_file(s->w, 2);
         world_configure_node(s->w, 2, VARIANT_FAST_TIMING, false);
-        scenario_wait_up_to(s, span_ms(300));
+        scenario_run_for_fraction_of(s, span_ms(300));
         (void)world_drain_log(s->w);
         world_power_on(s->w, 2);
         scenario_run_for(s, span_ms(1900));
@@ -162,7 +162,7 @@ static void run_rolling_upgrade(struct scenario_context *s, uint8_t nodes)
         for (uint8_t i = 0; i < nodes; i++) {
                 if (i == last)
                         continue;
-                scenario_wait_up_to(s, span_ms(300));
+                scenario_run_for_fraction_of(s, span_ms(300));
                 world_restart_with_release(s->w, i, 1);
                 scenario_run_for(s, span_s(1));
         }
@@ -196,7 +196,7 @@ static void test_add_third_node(struct scenario_context *s)
 {
         world_add_node(s->w, 2, 7);
         world_set_node_list(s->w, 0, 7);
-        scenario_wait_up_to(s, span_ms(300));
+        scenario_run_for_fraction_of(s, span_ms(300));
         world_set_node_list(s->w, 1, 7);
         scenario_run_for(s, span_s(4));
         expect_voters(s, 7);
@@ -204,7 +204,7 @@ static void test_add_third_node(struct scenario_context *s)
         scenario_expect_logged(s, world_drain_log(s->w), "is now a voting member");
         world_power_off(s->w, world_group_holder(s->w, 0)); /* the failover needs the new node's vote */
         scenario_run_for(s, span_s(3));
-        scenario_expect_settles(s, span_s(3));
+        scenario_expect_settled_within(s, span_s(3));
 }
 
 /* Cuts off one node while a third node is added. The old majority (one node and the arbiter) and the new
@@ -214,7 +214,7 @@ static void test_partition_while_adding_node(struct scenario_context *s)
         world_add_node(s->w, 2, 7);
         world_set_node_list(s->w, 0, 7);
         world_set_node_list(s->w, 1, 7);
-        scenario_wait_up_to(s, span_ms(1500));
+        scenario_run_for_fraction_of(s, span_ms(1500));
         uint8_t leader = world_leader(s->w);
         uint8_t alone = leader == 0 ? 1 : 0;
         for (uint8_t l = 0; l < 2; l++)
@@ -226,7 +226,7 @@ static void test_partition_while_adding_node(struct scenario_context *s)
         scenario_run_for(s, span_s(6));
         world_isolate_node(s->w, alone, false);
         scenario_run_for(s, span_s(6));
-        scenario_expect_settles(s, span_s(10));
+        scenario_expect_settled_within(s, span_s(10));
         expect_voters(s, 7);
 }
 
@@ -237,7 +237,7 @@ static void test_add_node_with_slow_disk(struct scenario_context *s)
         uint8_t leader = world_leader(s->w), other = scenario_other_node(s, leader);
 
         world_isolate_node(s->w, other, true);
-        scenario_wait_up_to(s, span_ms(1200));
+        scenario_run_for_fraction_of(s, span_ms(1200));
         world_isolate_node(s->w, other, false);
         world_add_node(s->w, 2, 7);
         world_set_node_list(s->w, other, 7);
@@ -258,16 +258,16 @@ static void test_partition_while_adding_two(struct scenario_context *s)
                 world_add_node(s->w, i, 15);
         world_set_node_list(s->w, 0, 15);
         world_set_node_list(s->w, 1, 15);
-        scenario_wait_up_to(s, span_ms(2500));
+        scenario_run_for_fraction_of(s, span_ms(2500));
         uint8_t leader = world_leader(s->w);
         world_isolate_node(s->w, leader == 0 ? 1 : 0, true);
         scenario_run_for(s, span_s(3));
-        world_cut_pair(s->w, 2, 3, true); /* also separates the two new nodes */
+        world_cut_links_between(s->w, 2, 3, true); /* also separates the two new nodes */
         scenario_run_for(s, span_s(6));
-        world_cut_pair(s->w, 2, 3, false);
+        world_cut_links_between(s->w, 2, 3, false);
         world_isolate_node(s->w, leader == 0 ? 1 : 0, false);
         scenario_run_for(s, span_s(6));
-        scenario_expect_settles(s, span_s(10));
+        scenario_expect_settled_within(s, span_s(10));
         expect_voters(s, 15);
         for (uint8_t g = 0; g < 2; g++)
                 scenario_expect(s, world_split_brain_time(s->w, g).us == 0, "two held group%u", g);
@@ -284,7 +284,7 @@ static void test_replace_node_with_disk_arbiter(struct scenario_context *s)
         scenario_run_for(s, span_s(5));
         expect_voters(s, 5);
         world_reset_stats(s->w);
-        scenario_wait_up_to(s, span_ms(500));
+        scenario_run_for_fraction_of(s, span_ms(500));
         world_isolate_node(s->w, 0, true);
         scenario_run_for(s, span_s(4));
         for (uint8_t g = 0; g < 2; g++) {
@@ -293,7 +293,7 @@ static void test_replace_node_with_disk_arbiter(struct scenario_context *s)
         }
         world_isolate_node(s->w, 0, false);
         scenario_run_for(s, span_s(6));
-        scenario_expect_settles(s, span_s(10));
+        scenario_expect_settled_within(s, span_s(10));
 }
 
 static void test_remove_leader(struct scenario_context *s)
@@ -331,7 +331,7 @@ static void test_no_removal_while_node_offline(struct scenario_context *s)
         world_power_on(s->w, 3);
         scenario_run_for(s, span_s(6));
         expect_voters(s, 15);
-        scenario_expect_settles(s, span_s(5));
+        scenario_expect_settled_within(s, span_s(5));
 }
 
 static void test_conflicting_configurations(struct scenario_context *s)
@@ -347,7 +347,7 @@ static void test_conflicting_configurations(struct scenario_context *s)
                 world_set_node_list(s->w, i, 15);
         scenario_run_for(s, span_s(8));
         expect_voters(s, 15);
-        scenario_expect_settles(s, span_s(5));
+        scenario_expect_settled_within(s, span_s(5));
 }
 
 /* Replaces a destroyed machine with a new one that has the same name. */
@@ -355,12 +355,12 @@ static void test_replace_node_with_same_name(struct scenario_context *s)
 {
         world_power_off(s->w, 2);
         scenario_run_for(s, span_s(3));
-        world_lose_state(s->w, 2);
+        world_delete_state_file(s->w, 2);
         world_power_on(s->w, 2);
         scenario_run_for(s, span_s(5));
         scenario_expect_logged(s, world_drain_log(s->w), "right to vote was restored in election term");
         expect_voters(s, 7);
-        scenario_expect_settles(s, span_s(5));
+        scenario_expect_settled_within(s, span_s(5));
 }
 
 const struct scenario scenarios_membership[] = {
@@ -401,11 +401,11 @@ const struct scenario scenarios_membership[] = {
         {"owner-cut-off-while-dead-falls",
          "rule 26: long leases end before anybody waits less",
          {.nodes = 3},
-         test_isolated_while_timeout_falls},
+         test_isolated_while_lowering_timeout},
         {"owner-cut-off-while-dead-rises",
          "rule 26: all wait longer before leases are longer",
          {.nodes = 3},
-         test_isolated_while_timeout_rises},
+         test_isolated_while_raising_timeout},
         {"leader-unheard-as-dead-rises",
          "rule 26: it takes no longer lease than the others wait for",
          {.nodes = 3},

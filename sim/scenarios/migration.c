@@ -4,7 +4,7 @@
 
 enum { ALPHA, BETA, GAMMA };
 
-static void expect_guest(struct scenario_context *s, uint8_t node, uint32_t starts)
+static void expect_guest_on_node(struct scenario_context *s, uint8_t node, uint32_t starts)
 {
         struct state_reason r;
 
@@ -23,13 +23,13 @@ static void expect_guest(struct scenario_context *s, uint8_t node, uint32_t star
 static void test_switchovers_migrate_live(struct scenario_context *s)
 {
         scenario_move_group(s, 0, BETA);
-        expect_guest(s, BETA, 0);
+        expect_guest_on_node(s, BETA, 0);
         scenario_issue_command(s, COMMAND_CLEAR, 0, NODE_NONE, SPAN_ZERO);
-        expect_guest(s, ALPHA, 0);
+        expect_guest_on_node(s, ALPHA, 0);
         scenario_issue_command(s, COMMAND_STANDBY, 0, ALPHA, SPAN_ZERO);
-        expect_guest(s, BETA, 0);
+        expect_guest_on_node(s, BETA, 0);
         world_shut_down_node(s->w, BETA);
-        expect_guest(s, GAMMA, 0);
+        expect_guest_on_node(s, GAMMA, 0);
         scenario_expect_max_outage(s, 0, SPAN_ZERO);
         scenario_expect(s, !world_is_powered(s->w, BETA), "beta has not left");
 }
@@ -37,21 +37,21 @@ static void test_switchovers_migrate_live(struct scenario_context *s)
 static void test_consecutive_migrations(struct scenario_context *s)
 {
         scenario_move_group(s, 0, BETA);
-        scenario_wait_up_to(s, span_s(2));
+        scenario_run_for_fraction_of(s, span_s(2));
         scenario_move_group(s, 0, GAMMA);
-        expect_guest(s, GAMMA, 0);
+        expect_guest_on_node(s, GAMMA, 0);
 }
 
 static void test_failover_restarts_guest(struct scenario_context *s)
 {
         world_power_off(s->w, ALPHA);
-        expect_guest(s, BETA, 1);
+        expect_guest_on_node(s, BETA, 1);
 }
 
 static void test_failed_migration_keeps_guest(struct scenario_context *s)
 {
         scenario_move_group(s, 0, BETA);
-        expect_guest(s, BETA, 0);
+        expect_guest_on_node(s, BETA, 0);
         if (s->seed % 2)
                 world_set_service_faults(s->w, BETA,
                                          (struct service_faults){.migration_fails = ACTION_MIGRATE_TO});
@@ -59,27 +59,27 @@ static void test_failed_migration_keeps_guest(struct scenario_context *s)
                 world_set_service_faults(s->w, ALPHA,
                                          (struct service_faults){.migration_fails = ACTION_MIGRATE_PREPARE});
         scenario_issue_command(s, COMMAND_CLEAR, 0, NODE_NONE, SPAN_ZERO);
-        expect_guest(s, BETA, 0);
+        expect_guest_on_node(s, BETA, 0);
         scenario_expect_max_outage(s, 0, SPAN_ZERO);
         scenario_issue_command(s, COMMAND_STANDBY, 0, BETA, SPAN_ZERO);
-        expect_guest(s, ALPHA, 1);
+        expect_guest_on_node(s, ALPHA, 1);
 }
 
 static void test_target_failure_restarts_guest(struct scenario_context *s)
 {
         world_set_service_faults(s->w, BETA, (struct service_faults){.migration_fails = ACTION_MIGRATE_FROM});
         scenario_move_group(s, 0, BETA);
-        expect_guest(s, BETA, 1);
+        expect_guest_on_node(s, BETA, 1);
 }
 
 static void test_old_release_restarts_guest(struct scenario_context *s)
 {
         scenario_move_group(s, 0, BETA);
-        expect_guest(s, BETA, 1);
+        expect_guest_on_node(s, BETA, 1);
         world_use_current_release(s->w, GAMMA);
         scenario_run_for(s, span_s(3));
         scenario_move_group(s, 0, ALPHA);
-        expect_guest(s, ALPHA, 1);
+        expect_guest_on_node(s, ALPHA, 1);
 }
 
 /* Makes haven hang on the source while the migration agent keeps running. The agent delivers the guest to the
@@ -102,7 +102,7 @@ static void test_guest_arrives_late(struct scenario_context *s)
         world_isolate_node(s->w, BETA, false);
         scenario_run_for(s, span_s(7));
         scenario_move_group(s, 0, GAMMA);
-        expect_guest(s, GAMMA, 1);
+        expect_guest_on_node(s, GAMMA, 1);
 }
 
 static void inject_fault(struct scenario_context *s, unsigned fault, uint8_t node)
@@ -113,7 +113,7 @@ static void inject_fault(struct scenario_context *s, unsigned fault, uint8_t nod
         case 2: world_kill_core(s->w, node, span_ms(20)); break;
         case 3: world_restart_haven(s->w, node, span_ms(20)); break;
         case 4: world_pause_core(s->w, node, span_s(1)); break;
-        default: world_cut_pair(s->w, node, (uint8_t)((node + 1) % 3), true); break;
+        default: world_cut_links_between(s->w, node, (uint8_t)((node + 1) % 3), true); break;
         }
 }
 
@@ -124,23 +124,23 @@ static void test_faults_at_every_step(struct scenario_context *s)
         for (unsigned round = 0; round < 18; round++) {
                 uint8_t source = world_group_holder(s->w, 0), node = (uint8_t)((source + round % 3) % 3);
                 scenario_move_group(s, 0, (uint8_t)((source + 1) % 3));
-                scenario_wait_up_to(s, world_random(s->w, 2) ? span_ms(150) : span_ms(1500));
+                scenario_run_for_fraction_of(s, world_random(s->w, 2) ? span_ms(150) : span_ms(1500));
                 inject_fault(s, round / 3, node);
                 scenario_run_for(s, span_s(6));
                 if (round / 3 != 5)
-                        scenario_expect_settles(s, span_s(5));
+                        scenario_expect_settled_within(s, span_s(5));
                 world_isolate_node(s->w, node, false);
                 scenario_run_for(s, span_s(2));
                 for (uint8_t i = 0; i < 3; i++) {
                         world_power_on(s->w, i);
                         scenario_run_for(s, span_s(1));
                 }
-                scenario_expect_settles(s, span_s(10));
+                scenario_expect_settled_within(s, span_s(10));
                 if (s->failure[0])
                         return;
                 scenario_move_group(s, 0, world_group_holder(s->w, 0));
                 scenario_run_for(s, span_s(3));
-                scenario_expect_settles(s, span_s(10));
+                scenario_expect_settled_within(s, span_s(10));
         }
 }
 

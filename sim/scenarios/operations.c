@@ -5,7 +5,7 @@
  * part). The outage therefore lasts only for one stop and one message. */
 static void test_switchover(struct scenario_context *s)
 {
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         scenario_move_group(s, 0, 1);
         scenario_run_for(s, span_s(3));
         scenario_expect_holder(s, 0, 1);
@@ -19,7 +19,7 @@ static void test_clean_shutdown(struct scenario_context *s)
 {
         uint8_t who = (uint8_t)(s->seed % 2);
 
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_shut_down_node(s->w, who);
         scenario_run_for(s, span_s(3));
         scenario_expect(s, !world_is_powered(s->w, who), "it has not left");
@@ -64,7 +64,7 @@ static void test_preferred_node_boots_last(struct scenario_context *s)
                 scenario_run_for(s, span_ms(10));
         scenario_issue_command(s, COMMAND_START, 1, NODE_NONE, SPAN_ZERO);
         scenario_run_for(s, span_ms(50));
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         scenario_expect_holder(s, 1, NODE_NONE);
         world_power_on(s->w, 1);
         scenario_run_for(s, span_s(3));
@@ -84,7 +84,7 @@ static void test_flapping_node(struct scenario_context *s)
         scenario_expect(s, world_move_count(s->w, 0) <= 8, "group0 moved %u times in 40 flaps",
                         world_move_count(s->w, 0));
         scenario_expect(s, world_move_count(s->w, 1) == 0, "group1, not concerned, moved");
-        scenario_expect_settles(s, SPAN_ZERO);
+        scenario_expect_settled_within(s, SPAN_ZERO);
 }
 
 static void test_flapping_link(struct scenario_context *s)
@@ -119,14 +119,14 @@ static void test_group_fails_on_every_node(struct scenario_context *s)
         scenario_run_for(s, span_s(20));
         scenario_expect(s, world_move_count(s->w, 0) == moves, "a failed group moves about");
         scenario_issue_command(s, COMMAND_CLEAR, 0, NODE_NONE, SPAN_ZERO);
-        scenario_expect_settles(s, span_s(1));
+        scenario_expect_settled_within(s, span_s(1));
         scenario_expect_holder(s, 0, 0);
         scenario_expect_logged(s, world_drain_log(s->w), "until you run 'haven clear group0'");
 }
 
 static void test_group_leaves_degraded_node(struct scenario_context *s)
 {
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_set_degraded(s->w, 0, 0, true);
         scenario_run_for(s, span_ms(60));
         scenario_expect(s, world_group_holder(s->w, 0) != 0 && world_group_holder(s->w, 0) != NODE_NONE,
@@ -218,10 +218,10 @@ static void test_command_on_follower(struct scenario_context *s)
 static void test_switchover_target_fails(struct scenario_context *s)
 {
         scenario_move_group(s, 0, 1);
-        scenario_wait_up_to(s, span_ms(300));
+        scenario_run_for_fraction_of(s, span_ms(300));
         world_power_off(s->w, 1);
         scenario_run_for(s, span_s(3));
-        scenario_expect_settles(s, SPAN_ZERO);
+        scenario_expect_settled_within(s, SPAN_ZERO);
         /* The limit is the failure timeout, plus the time to start all resources of the group. */
         scenario_expect_max_outage(s, 0, span_ms(510 + 400));
 }

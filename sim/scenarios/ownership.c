@@ -17,7 +17,7 @@ static void expect_only_hung_node_holds(struct scenario_context *s, uint8_t grou
  * stay blocked, because the node might still be running the group. */
 static void test_fencing_fails(struct scenario_context *s)
 {
-        scenario_wait_up_to(s, span_ms(200));
+        scenario_run_for_fraction_of(s, span_ms(200));
         world_pause_machine(s->w, 0, LONG_HANG);
         scenario_run_for(s, span_s(6));
         if (world_is_powered(s->w, 0))
@@ -27,7 +27,7 @@ static void test_fencing_fails(struct scenario_context *s)
         scenario_expect_logged(s, world_drain_log(s->w), "fencing failed");
         world_power_off(s->w, 0);
         scenario_issue_command(s, COMMAND_CONFIRM_OFF, 0, 0, SPAN_ZERO);
-        scenario_expect_settles(s, span_s(2));
+        scenario_expect_settled_within(s, span_s(2));
 }
 
 /* Tests rule 15. The leader assigns itself a group that its peer failed to start, and the peer never learns
@@ -45,12 +45,12 @@ static void test_peer_misses_reassignment(struct scenario_context *s)
         for (uint8_t l = 0; l < 2; l++)
                 world_cut_link(s->w, 0, 1, l, true);
         scenario_run_for(s, span_ms(45 + (int64_t)s->seed));
-        world_cut_pair(s->w, 0, 1, true);
+        world_cut_links_between(s->w, 0, 1, true);
         world_set_service_faults(s->w, 1, (struct service_faults){0});
         scenario_run_for(s, span_s(12)); /* the records of the failed starts expire meanwhile */
         scenario_expect(s, world_split_brain_time(s->w, 1).us == 0, "both run the data of group1");
-        world_cut_pair(s->w, 0, 1, false);
-        scenario_expect_settles(s, span_s(15));
+        world_cut_links_between(s->w, 0, 1, false);
+        scenario_expect_settled_within(s, span_s(15));
 }
 
 /* Tests rule 16. The owner hangs just as it should release the group, and the target then becomes ineligible
@@ -62,14 +62,14 @@ static void test_second_move_from_hung_owner(struct scenario_context *s)
         scenario_run_for(s, span_ms(1));
         world_pause_machine(s->w, 1, LONG_HANG);
         scenario_run_for(s, span_ms(100));
-        scenario_wait_up_to(s, span_ms(200));
+        scenario_run_for_fraction_of(s, span_ms(200));
         /* forces the group away from the target */
         scenario_issue_command(s, COMMAND_STANDBY, 0, 2, span_s(60));
         scenario_run_for(s, span_s(5));
         expect_only_hung_node_holds(s, 1, 1);
         world_power_off(s->w, 1);
         scenario_issue_command(s, COMMAND_CONFIRM_OFF, 0, 1, SPAN_ZERO);
-        scenario_expect_settles(s, span_s(2));
+        scenario_expect_settled_within(s, span_s(2));
 }
 
 /* Tests rule 26. Two nodes are partitioned just as the leader adds a third voter, and the weak arbiter's vote
@@ -81,7 +81,7 @@ static void test_partition_while_adding_node(struct scenario_context *s)
         uint8_t leader = world_leader(s->w), other = !leader;
         const struct cluster *cluster;
 
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_set_link_delay(s->w, leader, other, span_ms(5));
         world_add_node(s->w, 2, 7);
         world_set_node_list(s->w, other, 7);
@@ -103,7 +103,7 @@ static void test_partition_while_adding_node(struct scenario_context *s)
                 scenario_expect(s, world_split_brain_time(s->w, g).us == 0, "the data of group%u runs twice",
                                 g);
         world_isolate_node(s->w, other, false);
-        scenario_expect_settles(s, span_s(10));
+        scenario_expect_settled_within(s, span_s(10));
 }
 
 /* Tests rule 18. The core is killed while it releases a group, and the target of the switchover fails too.
@@ -115,7 +115,7 @@ static void test_core_killed_during_stop(struct scenario_context *s)
         world_set_service_faults(s->w, 1, (struct service_faults){.stop_delay = span_ms(300)});
         scenario_move_group(s, 1, 2);
         scenario_run_for(s, span_ms(100));
-        scenario_wait_up_to(s, span_ms(150));
+        scenario_run_for_fraction_of(s, span_ms(150));
         world_power_off(s->w, 2);
         world_kill_core(s->w, 1, span_ms(5));
         scenario_run_for(s, span_s(3));
@@ -132,7 +132,7 @@ static void test_standby_node_hangs(struct scenario_context *s)
         scenario_move_group(s, 1, 0);
         scenario_run_for(s, span_s(1));
         scenario_expect_holder(s, 1, 0);
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_pause_core(s->w, 1, span_ms(520 + 40 * (int64_t)s->seed));
         scenario_run_for(s, span_s(3));
         for (uint8_t g = 0; g < 2; g++) {
@@ -150,7 +150,7 @@ static void test_failback_delay_doubles(struct scenario_context *s)
         const uint32_t times = 12;
 
         for (uint32_t i = 0; i < times; i++) {
-                scenario_wait_up_to(s, span_ms(100));
+                scenario_run_for_fraction_of(s, span_ms(100));
                 world_isolate_node(s->w, 0, true);
                 scenario_run_for(s, span_ms(800));
                 world_isolate_node(s->w, 0, false);

@@ -10,7 +10,7 @@ static void test_start_during_slow_stop(struct scenario_context *s)
         world_set_service_faults(s->w, 1, (struct service_faults){.stop_delay = span_s(1)});
         for (uint8_t g = 0; g < 2; g++)
                 scenario_issue_command(s, COMMAND_STOP, g, NODE_NONE, SPAN_ZERO);
-        scenario_wait_up_to(s, span_ms(900));
+        scenario_run_for_fraction_of(s, span_ms(900));
         for (uint8_t g = 0; g < 2; g++)
                 scenario_issue_command(s, COMMAND_START, g, NODE_NONE, SPAN_ZERO);
         world_set_service_faults(s->w, 0, (struct service_faults){0});
@@ -26,7 +26,7 @@ static void test_start_during_slow_stop(struct scenario_context *s)
 }
 
 /* Runs for `length`, and returns for how much of that time group0 and group1 were not on the same node. */
-static span measure_time_apart(struct scenario_context *s, span length)
+static span measure_time_on_different_nodes(struct scenario_context *s, span length)
 {
         int apart = 0;
 
@@ -42,16 +42,16 @@ static span measure_time_apart(struct scenario_context *s, span length)
 
 /* Moves two colocated groups while one of them is still finishing an earlier move. Neither group may move
  * ahead of the other. */
-static void test_unit_waits_for_slowest_group(struct scenario_context *s)
+static void test_colocated_move_awaits_slowest(struct scenario_context *s)
 {
         world_set_service_faults(s->w, 0, (struct service_faults){.stop_delay = span_s(3)});
         scenario_issue_command(s, COMMAND_STOP, 0, NODE_NONE, SPAN_ZERO);
-        scenario_wait_up_to(s, span_ms(900));
+        scenario_run_for_fraction_of(s, span_ms(900));
         scenario_issue_command(s, COMMAND_START, 0, NODE_NONE, SPAN_ZERO);
         world_set_service_faults(s->w, 0, (struct service_faults){0});
         scenario_run_for(s, span_ms(200));
         scenario_move_group(s, 1, 1);
-        span apart = measure_time_apart(s, span_s(6));
+        span apart = measure_time_on_different_nodes(s, span_s(6));
         scenario_expect(s, apart.us <= HANDOVER_TIME_MAX.us, "what goes together was apart for %.0f ms",
                         (double)apart.us / 1000);
         scenario_expect_holder(s, 0, 1);
@@ -60,7 +60,7 @@ static void test_unit_waits_for_slowest_group(struct scenario_context *s)
 
 /* Moves two colocated groups to a node that has the capacity for two groups, but is still stopping a third.
  * Neither group may move until there is capacity for both. */
-static void test_unit_waits_for_full_capacity(struct scenario_context *s)
+static void test_colocated_move_awaits_capacity(struct scenario_context *s)
 {
         scenario_expect_holder(s, 2, 2);
         world_set_service_faults(s->w, 2, (struct service_faults){.stop_delay = span_s(3)});
@@ -69,7 +69,7 @@ static void test_unit_waits_for_full_capacity(struct scenario_context *s)
         world_set_service_faults(s->w, 2, (struct service_faults){0});
         for (uint8_t i = 0; i < 2; i++)
                 scenario_issue_command(s, COMMAND_STANDBY, 0, i, SPAN_ZERO);
-        span apart = measure_time_apart(s, span_s(6));
+        span apart = measure_time_on_different_nodes(s, span_s(6));
         scenario_expect(s, apart.us <= HANDOVER_TIME_MAX.us, "what goes together was apart for %.0f ms",
                         (double)apart.us / 1000);
         scenario_expect_holder(s, 0, 2);
@@ -78,7 +78,7 @@ static void test_unit_waits_for_full_capacity(struct scenario_context *s)
 
 /* --- group2 runs everywhere, or its configuration changes --- */
 
-static void expect_running_on(struct scenario_context *s, bool first, bool second, bool third)
+static void expect_group2_running_on(struct scenario_context *s, bool first, bool second, bool third)
 {
         const bool runs[] = {first, second, third};
 
@@ -89,52 +89,52 @@ static void expect_running_on(struct scenario_context *s, bool first, bool secon
 
 static void test_everywhere_runs_without_quorum(struct scenario_context *s)
 {
-        expect_running_on(s, true, true, true);
+        expect_group2_running_on(s, true, true, true);
         for (uint8_t i = 0; i < 3; i++)
                 world_isolate_node(s->w, i, true);
         scenario_run_for(s, span_s(3));
-        expect_running_on(s, true, true, true);
+        expect_group2_running_on(s, true, true, true);
         world_kill_core(s->w, 1, span_ms(20));
         world_power_off(s->w, 2);
         scenario_run_for(s, span_s(1));
         world_power_on(s->w, 2);
         scenario_run_for(s, span_s(1));
-        expect_running_on(s, true, true, true); /* each node acts alone, on its last known state */
+        expect_group2_running_on(s, true, true, true); /* each node acts alone, on its last known state */
         for (uint8_t i = 0; i < 3; i++)
                 world_isolate_node(s->w, i, false);
-        scenario_expect_settles(s, span_s(5));
+        scenario_expect_settled_within(s, span_s(5));
         scenario_issue_command(s, COMMAND_STANDBY, 0, 1, SPAN_ZERO);
         scenario_run_for(s, span_s(1));
-        expect_running_on(s, true, false, true);
+        expect_group2_running_on(s, true, false, true);
         scenario_issue_command(s, COMMAND_STOP, 2, NODE_NONE, SPAN_ZERO);
         scenario_run_for(s, span_s(1));
-        expect_running_on(s, false, false, false);
+        expect_group2_running_on(s, false, false, false);
 }
 
 static void test_everywhere_node_list_shrinks(struct scenario_context *s)
 {
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_configure_node(s->w, 2, 2, true);
         scenario_run_for(s, span_s(1));
-        expect_running_on(s, true, true, false);
+        expect_group2_running_on(s, true, true, false);
         world_configure_node(s->w, 2, 0, true);
-        scenario_expect_settles(s, span_s(2));
-        expect_running_on(s, true, true, true);
+        scenario_expect_settled_within(s, span_s(2));
+        expect_group2_running_on(s, true, true, true);
 }
 
 /* Removes a group that runs on all nodes (`everywhere`) from the configuration, and then kills the core. The
  * new core must keep managing the group, because nothing else would ever stop it. */
 static void test_everywhere_removed_from_config(struct scenario_context *s)
 {
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_configure_node(s->w, 1, 4, true);
         scenario_expect(s, world_has_pending_config(s->w, 1), "a file without what runs was taken");
         world_kill_core(s->w, 1, span_ms(20));
         scenario_run_for(s, span_s(1));
-        expect_running_on(s, true, true, true);
+        expect_group2_running_on(s, true, true, true);
         scenario_issue_command(s, COMMAND_STOP, 2, NODE_NONE, SPAN_ZERO);
         scenario_run_for(s, span_s(1));
-        expect_running_on(s, false, false, false);
+        expect_group2_running_on(s, false, false, false);
         world_configure_node(s->w, 1, 4, true);
         scenario_expect(s, !world_has_pending_config(s->w, 1), "what does not run is kept in the file");
 }
@@ -145,30 +145,30 @@ static void test_everywhere_removed_from_config(struct scenario_context *s)
 static void test_everywhere_to_single_owner(struct scenario_context *s)
 {
         world_isolate_node(s->w, 2, true);
-        scenario_wait_up_to(s, span_s(1));
+        scenario_run_for_fraction_of(s, span_s(1));
         scenario_issue_command(s, COMMAND_STOP, 2, NODE_NONE, SPAN_ZERO);
         scenario_run_for(s, span_s(1));
         for (uint8_t i = 0; i < 2; i++)
-                world_configure_node(s->w, i, VARIANT_TOGGLE_EVERYWHERE, true);
+                world_configure_node(s->w, i, VARIANT_INVERT_RUN_ON_ALL_NODES, true);
         scenario_issue_command(s, COMMAND_START, 2, NODE_NONE, SPAN_ZERO);
         scenario_run_for(s, span_s(3));
-        expect_running_on(s, false, false, true);
+        expect_group2_running_on(s, false, false, true);
         world_power_off(s->w, 2); /* after a boot, the node would start the group from its saved state */
         scenario_run_for(s, span_s(3));
-        expect_running_on(s, false, false, false);
+        expect_group2_running_on(s, false, false, false);
         world_power_on(s->w, 2);
         scenario_run_for(s, span_s(1));
-        expect_running_on(s, false, false, true);
+        expect_group2_running_on(s, false, false, true);
         world_isolate_node(s->w, 2, false);
         /* The preferred node refuses to become the owner, because its configuration still says
          * `everywhere`. */
         scenario_run_for(s, span_s(4));
-        expect_running_on(s, true, false, false);
-        world_configure_node(s->w, 2, VARIANT_TOGGLE_EVERYWHERE, true);
-        scenario_expect_settles(s, span_s(1));
+        expect_group2_running_on(s, true, false, false);
+        world_configure_node(s->w, 2, VARIANT_INVERT_RUN_ON_ALL_NODES, true);
+        scenario_expect_settled_within(s, span_s(1));
         /* The refusal was recorded as a failure on node 2. Wait until that record expires. */
         scenario_run_for(s, span_s(9));
-        expect_running_on(s, false, false, true);
+        expect_group2_running_on(s, false, false, true);
 }
 
 /* Like test_everywhere_to_single_owner(), but the isolated node is also removed from the cluster without
@@ -176,22 +176,22 @@ static void test_everywhere_to_single_owner(struct scenario_context *s)
 static void test_to_single_owner_with_node_removal(struct scenario_context *s)
 {
         world_isolate_node(s->w, 2, true);
-        scenario_wait_up_to(s, span_s(1));
+        scenario_run_for_fraction_of(s, span_s(1));
         scenario_issue_command(s, COMMAND_STOP, 2, NODE_NONE, SPAN_ZERO);
         scenario_run_for(s, span_s(1));
         for (uint8_t i = 0; i < 2; i++) {
                 world_set_node_list(s->w, i, 3);
-                world_configure_node(s->w, i, VARIANT_TOGGLE_EVERYWHERE, true);
+                world_configure_node(s->w, i, VARIANT_INVERT_RUN_ON_ALL_NODES, true);
         }
         scenario_run_for(s, span_s(1));
         scenario_issue_command(s, COMMAND_START, 2, NODE_NONE, SPAN_ZERO);
         scenario_run_for(s, span_s(3));
         scenario_expect(s, world_has_voters(s->w, 3), "who is in no file votes");
-        expect_running_on(s, false, false, true);
+        expect_group2_running_on(s, false, false, true);
         world_power_off(s->w, 2);
         scenario_issue_command(s, COMMAND_CONFIRM_OFF, 2, 2, SPAN_ZERO);
         scenario_run_for(s, span_s(2));
-        expect_running_on(s, true, false, false);
+        expect_group2_running_on(s, true, false, false);
 }
 
 /* Changes a group with a single owner into one that runs on all nodes (`everywhere`). The owner is cut off
@@ -199,17 +199,17 @@ static void test_to_single_owner_with_node_removal(struct scenario_context *s)
 static void test_single_owner_to_everywhere(struct scenario_context *s)
 {
         world_isolate_node(s->w, 2, true);
-        scenario_wait_up_to(s, span_ms(300)); /* reload before the group has failed over */
+        scenario_run_for_fraction_of(s, span_ms(300)); /* reload before the group has failed over */
         for (uint8_t i = 0; i < 2; i++)
-                world_configure_node(s->w, i, VARIANT_TOGGLE_EVERYWHERE, true);
+                world_configure_node(s->w, i, VARIANT_INVERT_RUN_ON_ALL_NODES, true);
         scenario_run_for(s, span_s(3));
-        expect_running_on(s, false, false, false);
+        expect_group2_running_on(s, false, false, false);
         world_isolate_node(s->w, 2, false);
         scenario_run_for(s, span_s(1));
-        expect_running_on(s, true, true, false);
-        world_configure_node(s->w, 2, VARIANT_TOGGLE_EVERYWHERE, true);
-        scenario_expect_settles(s, span_s(2));
-        expect_running_on(s, true, true, true);
+        expect_group2_running_on(s, true, true, false);
+        world_configure_node(s->w, 2, VARIANT_INVERT_RUN_ON_ALL_NODES, true);
+        scenario_expect_settled_within(s, span_s(2));
+        expect_group2_running_on(s, true, true, true);
 }
 
 /* Changes the group to `everywhere` on a node that is being prepared as the target of a switchover. */
@@ -217,19 +217,19 @@ static void test_to_everywhere_during_switchover(struct scenario_context *s)
 {
         world_set_service_faults(s->w, 2, (struct service_faults){.stop_delay = span_s(1)});
         scenario_move_group(s, 2, 0);
-        scenario_wait_up_to(s, span_ms(500));
+        scenario_run_for_fraction_of(s, span_ms(500));
         scenario_run_for(s, span_ms(50));
-        world_configure_node(s->w, 0, VARIANT_TOGGLE_EVERYWHERE, false);
+        world_configure_node(s->w, 0, VARIANT_INVERT_RUN_ON_ALL_NODES, false);
         world_kill_core(s->w, 0, span_ms(20));
         scenario_run_for(s, span_ms(300));
         for (uint8_t i = 1; i < 3; i++) {
-                world_configure_node(s->w, i, VARIANT_TOGGLE_EVERYWHERE, false);
+                world_configure_node(s->w, i, VARIANT_INVERT_RUN_ON_ALL_NODES, false);
                 world_kill_core(s->w, i, span_ms(20));
         }
         world_set_service_faults(s->w, 2, (struct service_faults){0});
         scenario_run_for(s, span_s(4));
-        scenario_expect_settles(s, span_s(2));
-        expect_running_on(s, true, true, true);
+        scenario_expect_settled_within(s, span_s(2));
+        expect_group2_running_on(s, true, true, true);
 }
 
 /* Starts the groups again while they are still stopping. The leader loses its quorum before it can record the
@@ -242,7 +242,7 @@ static void test_no_deadlock_on_own_release(struct scenario_context *s)
                 s->w, 0, (struct service_faults){.stop_delay = span_s(2), .start_delay = span_ms(300)});
         scenario_issue_command(s, COMMAND_STOP, 0, NODE_NONE, SPAN_ZERO);
         scenario_issue_command(s, COMMAND_STOP, 1, NODE_NONE, SPAN_ZERO);
-        scenario_wait_up_to(s, span_ms(200));
+        scenario_run_for_fraction_of(s, span_ms(200));
         scenario_issue_command(s, COMMAND_START, 1, NODE_NONE, SPAN_ZERO);
         scenario_issue_command(s, COMMAND_START, 0, NODE_NONE, SPAN_ZERO);
         scenario_run_for(s, span_ms(200));
@@ -253,7 +253,7 @@ static void test_no_deadlock_on_own_release(struct scenario_context *s)
         world_power_on(s->w, 2);
         world_set_service_faults(s->w, 0, (struct service_faults){.start_delay = span_ms(300)});
         scenario_run_for(s, span_s(3));
-        scenario_expect_settles(s, span_s(5));
+        scenario_expect_settled_within(s, span_s(5));
 }
 
 /* Runs for half a second, and adds the number of times that group0 changed its holder to *moves. *at tracks
@@ -309,7 +309,7 @@ const struct scenario scenarios_placement[] = {
          test_failback_awaits_cloud_start},
         {"waits-for-nobody-but-itself",
          "who waits for itself to let go holds nothing, nor gets ready",
-         {.nodes = 3, .constraints = CONSTRAINT_WITH | CONSTRAINT_AFTER},
+         {.nodes = 3, .constraints = CONSTRAINT_SAME_NODE | CONSTRAINT_AFTER},
          test_no_deadlock_on_own_release},
         {"started-again-while-it-stops",
          "who holds a new epoch has let go of the old: the move is over",
@@ -317,12 +317,12 @@ const struct scenario scenarios_placement[] = {
          test_start_during_slow_stop},
         {"unit-waits-for-its-slowest",
          "what goes together goes when all of it can",
-         {.nodes = 3, .constraints = CONSTRAINT_WITH | CONSTRAINT_CAPACITY},
-         test_unit_waits_for_slowest_group},
+         {.nodes = 3, .constraints = CONSTRAINT_SAME_NODE | CONSTRAINT_CAPACITY},
+         test_colocated_move_awaits_slowest},
         {"unit-takes-room-as-a-whole",
          "what goes together takes its room at once",
-         {.nodes = 3, .groups = 3, .constraints = CONSTRAINT_WITH | CONSTRAINT_CAPACITY},
-         test_unit_waits_for_full_capacity},
+         {.nodes = 3, .groups = 3, .constraints = CONSTRAINT_SAME_NODE | CONSTRAINT_CAPACITY},
+         test_colocated_move_awaits_capacity},
         {"everywhere-goes-on-alone",
          "what runs everywhere needs no majority, and stops where it is told to",
          {.nodes = 3, .groups = 3, .everywhere = true},

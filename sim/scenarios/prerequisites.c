@@ -9,7 +9,7 @@ static void set_all_not_ready(struct scenario_context *s, uint8_t nodes, bool un
 {
         for (uint8_t i = 0; i < nodes; i++)
                 for (uint8_t g = 0; g < 2; g++)
-                        world_set_not_ready(s->w, i, g, unable);
+                        world_set_prerequisite_missing(s->w, i, g, unable);
 }
 
 /* Simulates a power failure after which all nodes boot before the network switch does. */
@@ -49,7 +49,7 @@ static void restore_carriers(struct scenario_context *s, uint8_t nodes)
 
         for (uint8_t i = 0; i < nodes; i++) {
                 for (uint8_t g = 0; g < 2; g++)
-                        world_set_not_ready(s->w, (uint8_t)((first + i) % nodes), g, false);
+                        world_set_prerequisite_missing(s->w, (uint8_t)((first + i) % nodes), g, false);
                 scenario_run_for(s, span_ms(world_random(s->w, 300 / nodes)));
         }
 }
@@ -58,7 +58,7 @@ static void check_switch_boots_last(struct scenario_context *s, uint8_t nodes)
 {
         boot_without_carrier(s, nodes);
         scenario_run_for(s, span_s(3));
-        scenario_wait_up_to(s, span_s(60));
+        scenario_run_for_fraction_of(s, span_s(60));
         for (uint8_t g = 0; g < 2; g++)
                 scenario_expect_holder(s, g, NODE_NONE);
         char text[256];
@@ -70,7 +70,7 @@ static void check_switch_boots_last(struct scenario_context *s, uint8_t nodes)
                                 strstr(text, "on this node: no carrier"),
                         "what is waited for is not said, but: %s", text);
         restore_carriers(s, nodes);
-        scenario_expect_settles(s, span_s(1));
+        scenario_expect_settled_within(s, span_s(1));
         scenario_run_for(s, span_s(5));
         for (uint8_t g = 0; g < 2; g++) {
                 scenario_expect_holder(s, g, g % nodes);
@@ -98,10 +98,10 @@ static void test_single_node_with_dhcp(struct scenario_context *s)
 static void test_carrier_returns_during_startup(struct scenario_context *s)
 {
         boot_without_carrier(s, 2);
-        scenario_wait_up_to(s, span_s(3));
+        scenario_run_for_fraction_of(s, span_s(3));
         restore_carriers(s, 2);
         scenario_run_for(s, span_s(4));
-        scenario_expect_settles(s, SPAN_ZERO);
+        scenario_expect_settled_within(s, SPAN_ZERO);
         expect_no_failure(s, 2);
 }
 
@@ -110,12 +110,12 @@ static void test_one_interface_is_late(struct scenario_context *s)
         boot_without_carrier(s, 3);
         for (uint8_t i = 1; i < 3; i++)
                 for (uint8_t g = 0; g < 2; g++)
-                        world_set_not_ready(s->w, i, g, false);
-        scenario_expect_settles(s, span_s(3));
+                        world_set_prerequisite_missing(s->w, i, g, false);
+        scenario_expect_settled_within(s, span_s(3));
         scenario_expect(s, world_group_holder(s->w, 0) != 0, "group0 is where it cannot be served");
-        scenario_wait_up_to(s, span_s(20));
+        scenario_run_for_fraction_of(s, span_s(20));
         for (uint8_t g = 0; g < 2; g++)
-                world_set_not_ready(s->w, 0, g, false);
+                world_set_prerequisite_missing(s->w, 0, g, false);
         scenario_run_for(s, span_s(6));
         scenario_expect_holder(s, 0, 0); /* by failback */
         scenario_expect(s, world_move_count(s->w, 0) == 2, "group0 moved %u times",
@@ -129,28 +129,28 @@ static void test_owner_and_switch_lose_power(struct scenario_context *s)
 {
         for (uint8_t i = 1; i < 3; i++)
                 for (uint8_t g = 0; g < 2; g++)
-                        world_set_not_ready(s->w, i, g, true);
+                        world_set_prerequisite_missing(s->w, i, g, true);
         world_power_off(s->w, 0);
         scenario_run_for(s, span_s(2));
-        scenario_wait_up_to(s, span_s(20));
+        scenario_run_for_fraction_of(s, span_s(20));
         scenario_expect_holder(s, 0, NODE_NONE);
         restore_carriers(s, 3);
-        scenario_expect_settles(s, span_s(1));
+        scenario_expect_settled_within(s, span_s(1));
         expect_no_failure(s, 3);
 }
 
 /* Restarts the network switch. The groups must stay where they are, because no node is better and all nodes
  * recover together. */
-static void test_switch_restarts(struct scenario_context *s)
+static void test_network_switch_restarts(struct scenario_context *s)
 {
         for (uint8_t g = 0; g < 2; g++)
                 for (uint8_t i = 0; i < 3; i++)
                         if (i != world_group_holder(s->w, g))
-                                world_set_not_ready(s->w, i, g, true);
+                                world_set_prerequisite_missing(s->w, i, g, true);
         scenario_run_for(s, span_ms(5));
         set_all_not_ready(s, 3, true);
         world_reset_stats(s->w);
-        scenario_wait_up_to(s, span_s(20));
+        scenario_run_for_fraction_of(s, span_s(20));
         restore_carriers(s, 3);
         scenario_run_for(s, span_s(5));
         for (uint8_t g = 0; g < 2; g++) {
@@ -163,19 +163,19 @@ static void test_switch_restarts(struct scenario_context *s)
 
 /* Tests one node with a failed health check and another without a carrier. The group must run on the degraded
  * node. */
-static void test_degraded_beats_not_ready(struct scenario_context *s)
+static void test_prefers_degraded_to_no_carrier(struct scenario_context *s)
 {
         uint8_t other = (uint8_t)(s->seed % 2);
 
         world_set_degraded(s->w, other, 0, true);
-        world_set_not_ready(s->w, !other, 0, true);
+        world_set_prerequisite_missing(s->w, !other, 0, true);
         scenario_run_for(s, span_s(1));
         scenario_expect_holder(s, 0, other);
 }
 
 /* Tests a switchover whose target has a backlog of mirrored files. The owner serves throughout, and the group
  * moves once the target has the files. */
-static void test_target_has_backlog(struct scenario_context *s)
+static void test_target_has_mirror_backlog(struct scenario_context *s)
 {
         uint8_t owner = world_group_holder(s->w, 0), target = scenario_other_node(s, owner);
 
@@ -183,12 +183,12 @@ static void test_target_has_backlog(struct scenario_context *s)
         world_reset_stats(s->w);
         scenario_move_group(s, 0, target);
         scenario_run_for(s, span_s(2));
-        world_set_not_ready(s->w, target, 0, true);
+        world_set_prerequisite_missing(s->w, target, 0, true);
         scenario_run_for(s, span_s(2));
         scenario_expect_holder(s, 0, owner);
         scenario_expect_max_outage(s, 0, SPAN_ZERO);
         world_set_mirror_backlog(s->w, target, 0, false);
-        world_set_not_ready(s->w, target, 0, false);
+        world_set_prerequisite_missing(s->w, target, 0, false);
         scenario_run_for(s, span_s(2));
         scenario_expect_holder(s, 0, target);
 }
@@ -212,14 +212,14 @@ const struct scenario scenarios_prerequisites[] = {
          "taken when the switch is back, without the owner",
          {.nodes = 3},
          test_owner_and_switch_lose_power},
-        {"switch-restarts-under-what-runs", "nothing moves", {.nodes = 3}, test_switch_restarts},
+        {"switch-restarts-under-what-runs", "nothing moves", {.nodes = 3}, test_network_switch_restarts},
         {"unwell-is-better-than-unable",
          "no waiting for a carrier then",
          {.nodes = 2},
-         test_degraded_beats_not_ready},
+         test_prefers_degraded_to_no_carrier},
         {"switchover-target-has-a-backlog",
          "the owner keeps the group until the target has caught up",
          {.nodes = 2},
-         test_target_has_backlog},
+         test_target_has_mirror_backlog},
         {0},
 };

@@ -21,7 +21,7 @@ static void expect_no_writes(struct scenario_context *s, span length)
         scenario_expect(s, world_acked_write_count(s->w, 0) == before, "writes were acknowledged");
 }
 
-static void expect_blocked(struct scenario_context *s, const char *reason)
+static void expect_failover_blocked(struct scenario_context *s, const char *reason)
 {
         uint8_t leader = world_leader(s->w);
         char text[CLUSTER_TEXT_SIZE] = "";
@@ -33,11 +33,11 @@ static void expect_blocked(struct scenario_context *s, const char *reason)
         scenario_expect(s, strstr(text, reason), "the status is \"%s\"", text);
 }
 
-static void reload_all(struct scenario_context *s, uint32_t file)
+static void reload_config_on_all_nodes(struct scenario_context *s, uint32_t file)
 {
         for (uint8_t node = 0; node < 3; node++) {
                 world_configure_node(s->w, node, file, true);
-                scenario_wait_up_to(s, span_ms(200));
+                scenario_run_for_fraction_of(s, span_ms(200));
         }
         scenario_run_for(s, span_s(3));
 }
@@ -65,7 +65,7 @@ static void check_manual_promotion(struct scenario_context *s, const char *reaso
         scenario_run_for(s, span_s(2));
         world_power_off(s->w, ALPHA);
         scenario_run_for(s, span_s(3));
-        expect_blocked(s, reason);
+        expect_failover_blocked(s, reason);
         world_allow_data_loss(s->w);
         scenario_issue_command(s, COMMAND_ACCEPT_LOSS, 0, GAMMA, SPAN_ZERO);
         scenario_run_for(s, span_s(3));
@@ -99,7 +99,7 @@ static void test_operator_overrides_never_promote(struct scenario_context *s)
 
 static void test_failover_skips_never_promoted(struct scenario_context *s)
 {
-        scenario_wait_up_to(s, span_ms(300));
+        scenario_run_for_fraction_of(s, span_ms(300));
         world_power_off(s->w, ALPHA);
         scenario_run_for(s, span_s(2));
         scenario_expect_holder(s, 0, GAMMA);
@@ -108,11 +108,11 @@ static void test_failover_skips_never_promoted(struct scenario_context *s)
 
 static void test_reload_changes_replica_mode(struct scenario_context *s)
 {
-        reload_all(s, VARIANT_PLAIN_REPLICAS);
+        reload_config_on_all_nodes(s, VARIANT_DEFAULT_REPLICA_MODES);
         scenario_expect_sync_set(s, 7);
         scenario_move_group(s, 0, GAMMA);
         scenario_run_for(s, span_s(3));
-        reload_all(s, 0);
+        reload_config_on_all_nodes(s, 0);
         scenario_expect_holder(s, 0, GAMMA);
         scenario_expect_writes(s, span_ms(100));
         scenario_move_group(s, 0, BETA);
@@ -146,9 +146,9 @@ static void test_strict_mode_is_reloaded(struct scenario_context *s)
         world_cut_replication(s->w, ALPHA, GAMMA, true);
         scenario_run_for(s, span_s(1));
         expect_no_writes(s, span_s(1));
-        reload_all(s, VARIANT_PLAIN_REPLICAS);
+        reload_config_on_all_nodes(s, VARIANT_DEFAULT_REPLICA_MODES);
         scenario_expect_writes(s, span_ms(100));
-        reload_all(s, 0);
+        reload_config_on_all_nodes(s, 0);
         expect_no_writes(s, span_s(1));
         world_cut_replication(s->w, ALPHA, GAMMA, false);
         scenario_expect_writes(s, span_s(10));

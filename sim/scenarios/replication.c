@@ -24,7 +24,7 @@ static span measure_write_stall(struct scenario_context *s, span most)
 static void test_primary_fails(struct scenario_context *s)
 {
         scenario_expect_sync_set(s, 7);
-        scenario_wait_up_to(s, span_ms(300));
+        scenario_run_for_fraction_of(s, span_ms(300));
         world_power_off(s->w, 0);
         scenario_run_for(s, span_s(1));
         scenario_expect_holder(s, 0, 1);
@@ -47,12 +47,12 @@ static void test_primary_fails_during_join(struct scenario_context *s)
         scenario_run_for(s, span_s(2));
         scenario_expect_sync_set(s, 1);
         world_cut_replication(s->w, 0, 2, false);
-        scenario_wait_up_to(s, span_ms(400));
+        scenario_run_for_fraction_of(s, span_ms(400));
         world_power_off(s->w, 0);
         world_power_on(s->w, 1);
         scenario_run_for(s, span_s(3));
         world_power_on(s->w, 0);
-        scenario_expect_settles(s, span_s(10));
+        scenario_expect_settled_within(s, span_s(10));
         scenario_expect_writes(s, span_ms(1000));
 }
 
@@ -69,7 +69,7 @@ static void test_replica_rejoins_repeatedly(struct scenario_context *s)
                 scenario_run_for(s, span_ms(1500));
                 world_cut_replication(s->w, owner, other, false);
                 scenario_run_for(s, span_ms(60));
-                scenario_wait_up_to(s, span_ms(200));
+                scenario_run_for_fraction_of(s, span_ms(200));
                 world_cut_replication(s->w, owner, other, true);
                 scenario_run_for(s, span_ms(155 + 10 * (i % 4)));
                 world_cut_replication(s->w, owner, other, false);
@@ -79,14 +79,14 @@ static void test_replica_rejoins_repeatedly(struct scenario_context *s)
                 world_power_on(s->w, owner);
                 scenario_run_for(s, span_s(6));
         }
-        scenario_expect_settles(s, span_s(5));
+        scenario_expect_settled_within(s, span_s(5));
 }
 
 /* Tests replication rule K2. Writes wait for an unresponsive replica for one failure timeout, and then
  * continue without it. */
 static void test_replica_stops_responding(struct scenario_context *s)
 {
-        scenario_wait_up_to(s, span_ms(200));
+        scenario_run_for_fraction_of(s, span_ms(200));
         world_cut_replication(s->w, 0, 2, true);
         scenario_run_for(s, span_ms(60)); /* lets the replica's pending write confirmations arrive */
         span stall = measure_write_stall(s, span_s(5));
@@ -107,7 +107,7 @@ static void test_replica_stops_responding(struct scenario_context *s)
  * leader accepts it. The isolated primary keeps waiting for its replicas while another node takes over. */
 static void test_primary_is_isolated(struct scenario_context *s)
 {
-        scenario_wait_up_to(s, span_ms(200));
+        scenario_run_for_fraction_of(s, span_ms(200));
         if (s->seed % 2)
                 /* haven-core and the database engine keep running */
                 world_pause_supervisor(s->w, 0, span_s(3));
@@ -235,7 +235,7 @@ static void test_sync_set_removal_not_saved(struct scenario_context *s)
         scenario_run_for(s, span_s(2));
         scenario_expect_sync_set(s, 1);
         scenario_expect_writes(s, span_ms(100));
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_power_off(s->w, 0);
         world_set_disk_fault(s->w, 1, SPAN_ZERO, false);
         world_kill_core(s->w, 1, span_ms(5));
@@ -246,12 +246,12 @@ static void test_sync_set_removal_not_saved(struct scenario_context *s)
 
 /* Tests replication rule K3. A primary that has continued without its peer has the newest writes. Its data
  * must still count as up to date after a restart of haven-core. */
-static void test_core_dies_while_alone(struct scenario_context *s)
+static void test_core_dies_while_peer_is_off(struct scenario_context *s)
 {
         world_power_off(s->w, 1);
         scenario_run_for(s, span_s(3));
         scenario_expect_holder(s, 0, 0);
-        scenario_wait_up_to(s, span_ms(500));
+        scenario_run_for_fraction_of(s, span_ms(500));
         world_kill_core(s->w, 0, span_ms(5));
         scenario_run_for(s, span_s(5)); /* the peer is fenced again */
         scenario_expect_holder(s, 0, 0);
@@ -261,20 +261,20 @@ static void test_core_dies_while_alone(struct scenario_context *s)
 /* Tests replication rule K2. The owner is cut off just as it asks to remove its replica from the synchronous
  * set. The fence arbiter may replace only the vote of a node that is off. The request must therefore not be
  * committed, and the primary must not acknowledge writes alone. */
-static void test_isolated_during_sync_request(struct scenario_context *s)
+static void test_isolated_in_sync_set_change(struct scenario_context *s)
 {
         world_cut_replication(s->w, 0, 1, true);
         scenario_run_for(s, span_ms(420));
-        scenario_wait_up_to(s, span_ms(160));
-        world_cut_pair(s->w, 0, 1, true);
+        scenario_run_for_fraction_of(s, span_ms(160));
+        world_cut_links_between(s->w, 0, 1, true);
         scenario_run_for(s, span_ms(400));
         world_power_off(s->w, 0); /* before node 0 has fenced its peer */
         scenario_run_for(s, span_s(8));
-        world_cut_pair(s->w, 0, 1, false);
+        world_cut_links_between(s->w, 0, 1, false);
         world_cut_replication(s->w, 0, 1, false);
         world_power_on(s->w, 0);
         world_power_on(s->w, 1);
-        scenario_expect_settles(s, span_s(20));
+        scenario_expect_settled_within(s, span_s(20));
         scenario_expect_writes(s, span_ms(1000));
 }
 
@@ -294,7 +294,7 @@ static void test_new_primary_fails_at_once(struct scenario_context *s)
         world_power_off(s->w, 0);
         for (int ms = 0; ms < 2000 && world_group_holder(s->w, 0) != 1; ms++)
                 scenario_run_for(s, span_ms(1));
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_power_off(s->w, 1);
         world_power_on(s->w, 0);
         scenario_run_for(s, span_s(4));
@@ -308,7 +308,7 @@ static void test_database_crashes(struct scenario_context *s)
 {
         struct epoch was = world_group_epoch(s->w, 0, 0);
 
-        scenario_wait_up_to(s, span_ms(200));
+        scenario_run_for_fraction_of(s, span_ms(200));
         world_crash_database(s->w, 0);
         scenario_expect(s, measure_write_stall(s, span_s(2)).us <= span_ms(150).us,
                         "no write for long after a crash");
@@ -347,12 +347,12 @@ static void test_crash_without_sync_replica(struct scenario_context *s)
 
 /* Tests replication rule K6. The owner's core is killed repeatedly while it requests changes of the
  * synchronous set. Then the owner fails. */
-static void test_core_dies_during_sync_request(struct scenario_context *s)
+static void test_core_dies_in_sync_set_change(struct scenario_context *s)
 {
         for (int i = 0; i < 6; i++) {
                 world_cut_replication(s->w, 0, 2, i % 2 == 0);
                 scenario_run_for(s, span_ms(i % 2 ? 20 : 480));
-                scenario_wait_up_to(s, span_ms(80));
+                scenario_run_for_fraction_of(s, span_ms(80));
                 world_kill_core(s->w, 0, span_ms(5));
                 scenario_run_for(s, span_ms(150));
         }
@@ -366,7 +366,7 @@ static void test_core_dies_during_sync_request(struct scenario_context *s)
 static void test_unacked_writes_are_discarded(struct scenario_context *s)
 {
         world_isolate_node(s->w, 0, true);
-        scenario_wait_up_to(s, span_s(1));
+        scenario_run_for_fraction_of(s, span_s(1));
         scenario_run_for(s, span_s(1));
         world_isolate_node(s->w, 0, false);
         scenario_run_for(s, span_s(8));
@@ -382,18 +382,18 @@ static void test_replica_forgets_failover(struct scenario_context *s)
         world_set_disk_fault(s->w, 2, span_ms(300), false);
         world_isolate_node(s->w, 0, true);
         scenario_run_for(s, span_ms(600));
-        scenario_wait_up_to(s, span_ms(300));
+        scenario_run_for_fraction_of(s, span_ms(300));
         world_power_off(s->w, 2);
         world_isolate_node(s->w, 0, false);
-        world_cut_pair(s->w, 0, 1, true);
+        world_cut_links_between(s->w, 0, 1, true);
         world_power_on(s->w, 2);
-        scenario_wait_up_to(s, span_ms(500));
+        scenario_run_for_fraction_of(s, span_ms(500));
         world_power_off(s->w, 1);
         world_set_disk_fault(s->w, 2, SPAN_ZERO, false);
         scenario_run_for(s, span_s(3));
         world_power_on(s->w, 1);
         world_isolate_node(s->w, 0, false);
-        scenario_expect_settles(s, span_s(10));
+        scenario_expect_settled_within(s, span_s(10));
         scenario_expect_writes(s, span_s(2));
 }
 
@@ -407,15 +407,15 @@ static void test_restored_state_names_old_primary(struct scenario_context *s)
         scenario_run_for(s, span_s(2));
         scenario_expect_holder(s, 0, 1);
         scenario_expect_writes(s, span_ms(100));
-        scenario_wait_up_to(s, span_ms(300));
+        scenario_run_for_fraction_of(s, span_ms(300));
         world_power_off(s->w, 2);
         scenario_expect(s, world_restore_state(s->w, 2), "no copy of its state");
-        world_cut_pair(s->w, 1, 2, true);
+        world_cut_links_between(s->w, 1, 2, true);
         world_power_on(s->w, 2);
         scenario_run_for(s, span_s(1));
-        world_cut_pair(s->w, 1, 2, false);
+        world_cut_links_between(s->w, 1, 2, false);
         scenario_run_for(s, span_s(30));
-        scenario_expect_settles(s, span_s(5));
+        scenario_expect_settled_within(s, span_s(5));
         scenario_expect_sync_set(s, 7);
         scenario_expect_writes(s, span_ms(100));
 }
@@ -435,7 +435,7 @@ static void test_one_primary_on_each_node(struct scenario_context *s)
 {
         uint8_t dies = s->seed % 2, lives = !dies;
 
-        scenario_wait_up_to(s, span_ms(300));
+        scenario_run_for_fraction_of(s, span_ms(300));
         world_power_off(s->w, dies);
         scenario_run_for(s, span_s(2));
         for (uint8_t g = 0; g < 2; g++)
@@ -450,7 +450,7 @@ static void test_one_primary_on_each_node(struct scenario_context *s)
         world_power_off(s->w, 1);
         scenario_run_for(s, span_s(1));
         world_power_on(s->w, lives);
-        scenario_wait_up_to(s, span_s(3));
+        scenario_run_for_fraction_of(s, span_s(3));
         world_power_on(s->w, dies);
         scenario_run_for(s, span_s(20));
         expect_both_databases_writable(s, 3);
@@ -458,7 +458,7 @@ static void test_one_primary_on_each_node(struct scenario_context *s)
 
 static void test_switchover_and_back(struct scenario_context *s)
 {
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         scenario_move_group(s, 0, 1);
         scenario_run_for(s, span_ms(20));
         span stall = measure_write_stall(s, span_s(2));
@@ -468,7 +468,7 @@ static void test_switchover_and_back(struct scenario_context *s)
         scenario_expect_holder(s, 0, 1);
         scenario_expect_sync_set(s, 7);
         scenario_move_group(s, 0, 0);
-        scenario_wait_up_to(s, span_ms(60));
+        scenario_run_for_fraction_of(s, span_ms(60));
         world_power_off(s->w, 0); /* the target dies in the middle of the move */
         scenario_run_for(s, span_s(2));
         scenario_expect_writes(s, span_ms(200));
@@ -483,10 +483,10 @@ static void test_target_declines_switchover(struct scenario_context *s)
         scenario_move_group(s, 0, 1);
         scenario_run_for(s, span_s(2));
         scenario_expect_holder(s, 1, 0);
-        world_set_not_ready(s->w, 1, 0, true);
+        world_set_prerequisite_missing(s->w, 1, 0, true);
         scenario_run_for(s, span_s(2));
         world_set_mirror_backlog(s->w, 1, 0, false);
-        world_set_not_ready(s->w, 1, 0, false);
+        world_set_prerequisite_missing(s->w, 1, 0, false);
         scenario_run_for(s, span_s(2));
         for (uint8_t g = 0; g < 2; g++) {
                 scenario_expect_holder(s, g, 0);
@@ -501,7 +501,7 @@ static void test_release_precedes_demotion(struct scenario_context *s)
 {
         const struct cluster *cluster = world_node_cluster(s->w, 0);
 
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         scenario_move_group(s, 0, 1);
         for (int ms = 0; ms < 1000; ms++) {
                 scenario_run_for(s, span_ms(1));
@@ -580,14 +580,14 @@ const struct scenario scenarios_replication[] = {
         {"copies-older-one-comes-back-alone", "K3: it does not know what the other wrote without it",
          PAIR_WITH_FENCING, test_stale_replica_returns_alone},
         {"copies-cut-off-as-it-asks", "K2: a fence arbiter stands in for who is off, and for nobody else",
-         PAIR_WITH_FENCING, test_isolated_during_sync_request},
+         PAIR_WITH_FENCING, test_isolated_in_sync_set_change},
         {"copies-older-one-comes-back-after-a-leave", "K3: a person decides whose data counts",
          PAIR_WITH_FENCING, test_stale_replica_after_shutdown},
         {"copies-missed-while-it-could-not-write",
          "K3: its next core knows that it may have missed something", PAIR_WITH_FENCING,
          test_sync_set_removal_not_saved},
         {"copies-core-dies-while-alone", "K3: its copy stays current", PAIR_WITH_FENCING,
-         test_core_dies_while_alone},
+         test_core_dies_while_peer_is_off},
         REPLICATION_SCENARIO("copies-no-loss-without-need",
                              "K3: none is accepted while a current copy serves",
                              test_needless_accept_loss_ignored),
@@ -598,7 +598,7 @@ const struct scenario scenarios_replication[] = {
         REPLICATION_SCENARIO("copies-engine-crashes-alone", "K5: it goes on in its place, after a pause",
                              test_crash_without_sync_replica),
         REPLICATION_SCENARIO("copies-core-dies-while-it-asks", "K6: requests go on from the ledger",
-                             test_core_dies_during_sync_request),
+                             test_core_dies_in_sync_set_change),
         REPLICATION_SCENARIO("copies-takes-back-what-only-it-has", "K8: a former owner follows again",
                              test_unacked_writes_are_discarded),
         REPLICATION_SCENARIO("copies-follower-forgets-the-takeover",
@@ -618,7 +618,7 @@ const struct scenario scenarios_replication[] = {
          {.nodes = 3,
           .replicated = 1,
           .groups = 2,
-          .constraints = CONSTRAINT_WITH,
+          .constraints = CONSTRAINT_SAME_NODE,
           .arbiter = &arbiter_witness},
          test_target_declines_switchover},
         REPLICATION_SCENARIO("copies-former-owner-lets-go-first",

@@ -10,7 +10,8 @@
 #include <string.h>
 
 #define WITH_TUNING                                                                                          \
-        .tuning_round = {50000}, .tuning_min_dead = {170000}, .tuning_uses_restarts = true, .buffers = true
+        .tuning_round = {50000}, .tuning_min_dead = {170000}, .tuning_uses_restarts = true,                  \
+        .queues_while_paused = true
 #define WITH_SLOW_START .start_min = {5200000}
 #define WITH_FREEZING   .freeze_timeout = {45000000}
 
@@ -27,11 +28,11 @@ static void expect_failure_timeout(struct scenario_context *s, int ms)
 static uint32_t disturb_and_count_starts(struct scenario_context *s, enum disturbance_type kind,
                                          uint64_t nodes, int ms)
 {
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_reset_stats(s->w);
         disturbance_run(s->w, kind, nodes, span_ms(ms));
         scenario_run_for(s, span_s(60));
-        scenario_expect_settles(s, span_s(60));
+        scenario_expect_settled_within(s, span_s(60));
         return world_start_count(s->w, 0) + world_start_count(s->w, 1);
 }
 
@@ -46,7 +47,7 @@ static void expect_failover_within(struct scenario_context *s, span most)
         world_reset_stats(s->w);
         world_power_off(s->w, world_group_holder(s->w, 0));
         scenario_run_for(s, span_s(20));
-        scenario_expect_settles(s, span_s(1));
+        scenario_expect_settled_within(s, span_s(1));
         scenario_expect_max_outage(s, 0, most);
 }
 
@@ -64,7 +65,7 @@ static void test_slow_groups_survive_disturbance(struct scenario_context *s)
 static void test_slow_groups_still_fail_over(struct scenario_context *s)
 {
         scenario_run_for(s, span_s(5));
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         expect_failover_within(s, span_ms(2400));
         expect_failure_timeout(s, 2000);
 }
@@ -119,7 +120,7 @@ static void test_reboots_do_not_raise_timeout(struct scenario_context *s)
 {
         for (int i = 0; i < 5; i++) {
                 world_power_off(s->w, 2);
-                scenario_wait_up_to(s, span_s(1));
+                scenario_run_for_fraction_of(s, span_s(1));
                 scenario_cut_one_way(s, 0, 2, true);
                 world_power_on(s->w, 2);
                 scenario_run_for(s, span_us(1000000 + world_random(s->w, 1000000)));
@@ -213,7 +214,7 @@ const struct scenario scenarios_restart_cost[] = {
          test_failover_stays_fast},
         {"repeated-pauses-are-reported",
          "from the third pause on, also with a fixed timing",
-         {.nodes = 3, .buffers = true},
+         {.nodes = 3, .queues_while_paused = true},
          test_repeated_pauses_are_reported},
         {"slow-restart-of-stopped-groups",
          "a group that does not run does not affect the timeout",

@@ -30,7 +30,7 @@ void scenario_expect_holder(struct scenario_context *s, uint8_t group, uint8_t n
                         holder == NODE_NONE ? -1 : holder, node == NODE_NONE ? -1 : node);
 }
 
-void scenario_expect_settles(struct scenario_context *s, span within)
+void scenario_expect_settled_within(struct scenario_context *s, span within)
 {
         scenario_expect(s, world_run_until_settled(s->w, within), "not every group is held within %.1f s",
                         (double)within.us / 1e6);
@@ -54,7 +54,7 @@ void scenario_run_for(struct scenario_context *s, span length)
         world_run(s->w, length);
 }
 
-void scenario_wait_up_to(struct scenario_context *s, span length)
+void scenario_run_for_fraction_of(struct scenario_context *s, span length)
 {
         world_run(s->w, span_us(length.us * (int64_t)(s->seed - 1) / SCENARIO_SEED_COUNT +
                                 world_random(s->w, 1000)));
@@ -132,11 +132,11 @@ static void set_up_scenario(struct scenario_context *s, const struct scenario *w
         if (what->config.initial != CLUSTER_INITIAL_STARTED || what->config.initial_standby)
                 world_run(s->w, span_s(5));
         else if (knows_all)
-                scenario_expect_settles(s, span_s(20));
+                scenario_expect_settled_within(s, span_s(20));
         world_run(s->w, span_s(3)); /* long enough for every failback to complete */
         for (uint8_t g = !knows_all || what->config.initial_standby & 1; g < 2; g++)
                 scenario_expect_holder(
-                        s, g, what->config.constraints & CONSTRAINT_WITH ? 0 : g % what->config.nodes);
+                        s, g, what->config.constraints & CONSTRAINT_SAME_NODE ? 0 : g % what->config.nodes);
         world_reset_stats(s->w);
         (void)world_drain_log(s->w);
 }

@@ -10,19 +10,19 @@ static void test_power_loss_before_vote_saved(struct scenario_context *s)
         scenario_expect(s, world_leader(s->w) == 0, "node 0 does not lead");
         world_set_disk_fault(s->w, 1, span_ms(400), false);
         world_isolate_node(s->w, 2, true);
-        scenario_wait_up_to(s, span_ms(200));
+        scenario_run_for_fraction_of(s, span_ms(200));
         world_kill_core(s->w, 0, span_ms(1)); /* the new core starts an election at once */
         /* long enough for a heartbeat, which would carry a premature vote */
         scenario_run_for(s, span_ms(180));
         world_power_off(s->w, 1);
-        world_cut_pair(s->w, 0, 1, true);
-        world_cut_pair(s->w, 1, 2, false);
+        world_cut_links_between(s->w, 0, 1, true);
+        world_cut_links_between(s->w, 1, 2, false);
         world_set_disk_fault(s->w, 1, SPAN_ZERO, false);
         scenario_run_for(s, span_ms(5));
         world_power_on(s->w, 1);
         scenario_run_for(s, span_s(3));
         world_isolate_node(s->w, 0, false);
-        scenario_expect_settles(s, span_s(5));
+        scenario_expect_settled_within(s, span_s(5));
 }
 
 /* Tests rule 1. A node that has just started does not know when it last acknowledged a leader. In its vote,
@@ -30,31 +30,31 @@ static void test_power_loss_before_vote_saved(struct scenario_context *s)
 static void test_voter_reboots_and_votes(struct scenario_context *s)
 {
         scenario_expect(s, world_leader(s->w) == 0, "node 0 does not lead");
-        scenario_wait_up_to(s, span_ms(100));
-        world_cut_pair(s->w, 0, 2, true);
+        scenario_run_for_fraction_of(s, span_ms(100));
+        world_cut_links_between(s->w, 0, 2, true);
         scenario_run_for(s, span_ms(260)); /* node 2 requests votes in vain, as node 1 hears the leader */
         world_power_off(s->w, 1);
         scenario_run_for(s, span_ms(2));
-        world_cut_pair(s->w, 0, 1, true);
+        world_cut_links_between(s->w, 0, 1, true);
         world_power_on(s->w, 1);
         scenario_run_for(s, span_s(2));
         scenario_expect(s, world_group_holder(s->w, 0) != 0, "cut off, it still holds group0");
         world_isolate_node(s->w, 0, false);
-        scenario_expect_settles(s, span_s(5));
+        scenario_expect_settled_within(s, span_s(5));
 }
 
 /* Tests rule 5. haven-core restarts with a configuration that lacks a group that the node is running. The
  * group must be released, not forgotten. The random schedule with seed 300 found this case. */
 static void test_group_removed_from_config(struct scenario_context *s)
 {
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_configure_node(s->w, 1, 4, false);
         world_kill_core(s->w, 1, span_ms(20));
         scenario_run_for(s, span_s(1));
         /* the group is configured again; the node must remember that it held it */
         world_configure_node(s->w, 1, 0, true);
         scenario_run_for(s, span_s(3));
-        scenario_expect_settles(s, span_s(5));
+        scenario_expect_settled_within(s, span_s(5));
         scenario_expect(s, world_split_brain_time(s->w, 1).us == 0, "two held group1");
 }
 
@@ -62,7 +62,7 @@ static void test_group_removed_from_config(struct scenario_context *s)
  * must report the release once the supervisor has stopped the group. */
 static void test_group_stays_unconfigured(struct scenario_context *s)
 {
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_configure_node(s->w, 1, 4, false);
         world_kill_core(s->w, 1, span_ms(20));
         scenario_run_for(s, span_s(4));
@@ -75,7 +75,7 @@ static void test_group_stays_unconfigured(struct scenario_context *s)
  * not know, so no other node may start the group. */
 static void restart_with_group_unconfigured(struct scenario_context *s)
 {
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_configure_node(s->w, 1, 4, false);
         world_restart_haven(s->w, 1, span_ms(20));
         scenario_run_for(s, span_s(4));
@@ -88,7 +88,7 @@ static void test_group_readded_by_reload(struct scenario_context *s)
         world_configure_node(s->w, 1, 0, true);
         scenario_run_for(s, span_s(2));
         scenario_expect(s, world_group_holder(s->w, 1) != 1, "group1 was not let go");
-        scenario_expect_settles(s, span_s(5));
+        scenario_expect_settled_within(s, span_s(5));
 }
 
 static void test_group_readded_by_core_restart(struct scenario_context *s)
@@ -98,7 +98,7 @@ static void test_group_readded_by_core_restart(struct scenario_context *s)
         world_kill_core(s->w, 1, span_ms(20));
         scenario_run_for(s, span_s(2));
         scenario_expect(s, world_group_holder(s->w, 1) != 1, "group1 was not let go");
-        scenario_expect_settles(s, span_s(5));
+        scenario_expect_settled_within(s, span_s(5));
 }
 
 /* Partitions two nodes that both know that the group was released, so that each could assign the group to
@@ -110,11 +110,11 @@ static void test_partition_after_data_release(struct scenario_context *s)
         scenario_expect_holder(s, 0, NODE_NONE);
         scenario_issue_command(s, COMMAND_START, 0, NODE_NONE, SPAN_ZERO);
         scenario_run_for(s, span_us((int64_t)s->seed * 300));
-        world_cut_pair(s->w, 0, 1, true);
+        world_cut_links_between(s->w, 0, 1, true);
         scenario_run_for(s, span_s(4));
         scenario_expect(s, world_split_brain_time(s->w, 0).us == 0, "both run the data of group0");
-        world_cut_pair(s->w, 0, 1, false);
-        scenario_expect_settles(s, span_s(5));
+        world_cut_links_between(s->w, 0, 1, false);
+        scenario_expect_settled_within(s, span_s(5));
 }
 
 /* Checks that the remaining time of a standby period carries over to the next leader. */

@@ -35,13 +35,13 @@ extern const struct scenario scenarios_safety_rules[], scenarios_majority[], sce
 void scenario_expect(struct scenario_context *s, bool ok, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
 void scenario_expect_holder(struct scenario_context *s, uint8_t group, uint8_t node);
-void scenario_expect_settles(struct scenario_context *s, span within);
+void scenario_expect_settled_within(struct scenario_context *s, span within);
 void scenario_expect_max_outage(struct scenario_context *s, uint8_t group, span most);
 /* Expects that `description`, a result of world_drain_log(), contains `text`. */
 void scenario_expect_logged(struct scenario_context *s, const char *description, const char *text);
 
 /* Runs for a fraction of `length` that depends on the seed, so that the seeds cover the whole interval. */
-void scenario_wait_up_to(struct scenario_context *s, span length);
+void scenario_run_for_fraction_of(struct scenario_context *s, span length);
 void scenario_run_for(struct scenario_context *s, span length);
 void scenario_move_group(struct scenario_context *s, uint8_t group, uint8_t node);
 void scenario_issue_command(struct scenario_context *s, enum cluster_command_type kind, uint8_t group,

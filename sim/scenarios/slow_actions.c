@@ -17,11 +17,11 @@ static void set_slow_actions(struct scenario_context *s, bool starts, bool stops
                 world_set_service_faults(s->w, i, t);
 }
 
-static void expect_healthy(struct scenario_context *s, uint8_t node)
+static void expect_settled_without_failure(struct scenario_context *s, uint8_t node)
 {
         set_slow_actions(s, false, false);
         scenario_run_for(s, span_s(10));
-        scenario_expect_settles(s, SPAN_ZERO);
+        scenario_expect_settled_within(s, SPAN_ZERO);
         if (node != NODE_NONE)
                 scenario_expect_holder(s, 0, node);
         scenario_expect(s, strstr(world_drain_log(s->w), "group-failed") == NULL,
@@ -33,18 +33,18 @@ static void test_move_back_during_start(struct scenario_context *s)
 {
         set_slow_actions(s, true, false);
         scenario_move_group(s, 0, 1);
-        scenario_wait_up_to(s, SLOW_ACTION_TIME);
+        scenario_run_for_fraction_of(s, SLOW_ACTION_TIME);
         scenario_move_group(s, 0, 0);
-        scenario_wait_up_to(s, SLOW_ACTION_TIME);
+        scenario_run_for_fraction_of(s, SLOW_ACTION_TIME);
         scenario_run_for(s, span_s(4));
-        expect_healthy(s, 0);
+        expect_settled_without_failure(s, 0);
 }
 
 static void test_stop_during_start(struct scenario_context *s)
 {
         set_slow_actions(s, true, s->seed % 2);
         scenario_move_group(s, 0, 1);
-        scenario_wait_up_to(s, SLOW_ACTION_TIME);
+        scenario_run_for_fraction_of(s, SLOW_ACTION_TIME);
         scenario_issue_command(s, COMMAND_STOP, 0, NODE_NONE, SPAN_ZERO);
         scenario_run_for(s, span_ms(50));
         (void)world_drain_log(s->w);
@@ -55,7 +55,7 @@ static void test_stop_during_start(struct scenario_context *s)
         for (uint8_t i = 0; i < 3; i++)
                 scenario_expect(s, !world_node_runs_group(s->w, i, 0), "node %u runs what was stopped", i);
         scenario_issue_command(s, COMMAND_START, 0, NODE_NONE, SPAN_ZERO);
-        expect_healthy(s, NODE_NONE);
+        expect_settled_without_failure(s, NODE_NONE);
 }
 
 /* Cuts off the node that is starting or stopping the group, so that its lease ends during the action. */
@@ -63,11 +63,11 @@ static void test_lease_expires_during_action(struct scenario_context *s)
 {
         set_slow_actions(s, s->seed % 2, s->seed % 3);
         scenario_move_group(s, 0, 1);
-        scenario_wait_up_to(s, SLOW_ACTION_TIME);
+        scenario_run_for_fraction_of(s, SLOW_ACTION_TIME);
         world_isolate_node(s->w, (uint8_t)(s->seed % 4 < 2), true);
         scenario_run_for(s, span_s(2));
         world_isolate_node(s->w, (uint8_t)(s->seed % 4 < 2), false);
-        expect_healthy(s, NODE_NONE);
+        expect_settled_without_failure(s, NODE_NONE);
 }
 
 /* Kills the core during a slow start. The next core must continue the action. */
@@ -75,12 +75,12 @@ static void test_core_killed_during_start(struct scenario_context *s)
 {
         set_slow_actions(s, true, s->seed % 2);
         scenario_move_group(s, 0, 1);
-        scenario_wait_up_to(s, SLOW_ACTION_TIME);
+        scenario_run_for_fraction_of(s, SLOW_ACTION_TIME);
         world_kill_core(s->w, 1, span_ms(s->seed % 3 ? 20 : 900));
         scenario_run_for(s, span_s(8));
         set_slow_actions(s, false, false);
         scenario_run_for(s, span_s(10));
-        scenario_expect_settles(s, SPAN_ZERO);
+        scenario_expect_settled_within(s, SPAN_ZERO);
 }
 
 const struct scenario scenarios_slow_actions[] = {

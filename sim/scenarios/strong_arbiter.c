@@ -33,13 +33,13 @@ static uint8_t expect_one_side_holds_all(struct scenario_context *s)
 
 static void test_partition_both_reach_arbiter(struct scenario_context *s)
 {
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_isolate_node(s->w, 0, true);
         scenario_run_for(s, span_s(3));
         uint8_t side = expect_one_side_holds_all(s);
         world_isolate_node(s->w, 0, false);
         scenario_run_for(s, span_s(4));
-        scenario_expect_settles(s, span_s(5));
+        scenario_expect_settled_within(s, span_s(5));
         expect_no_split_brain(s);
         scenario_expect(s, side == NODE_NONE || world_move_count(s->w, side) == 0,
                         "what the winning side had moved");
@@ -51,7 +51,7 @@ static void test_partition_one_reaches_arbiter(struct scenario_context *s)
 {
         uint8_t blind = (uint8_t)(s->seed % 2);
 
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_cut_arbiter_link(s->w, blind, true);
         if (s->seed % 3)
                 scenario_run_for(s, span_s(5));
@@ -64,7 +64,7 @@ static void test_power_cut(struct scenario_context *s)
 {
         uint8_t dead = (uint8_t)(s->seed % 2);
 
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_power_off(s->w, dead);
         scenario_run_for(s, span_s(2));
         scenario_expect(s, expect_one_side_holds_all(s) == !dead, "a dead node's group is not taken");
@@ -78,7 +78,7 @@ static void test_arbiter_loss_then_node_loss(struct scenario_context *s)
 {
         uint8_t dead = (uint8_t)(s->seed % 2);
 
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         for (uint8_t i = 0; i < 2; i++)
                 world_cut_arbiter_link(s->w, i, true);
         scenario_run_for(s, span_s(10));
@@ -104,11 +104,11 @@ static void test_arbiter_loss_then_node_loss(struct scenario_context *s)
  * arbiter or the node itself has seen. */
 static void test_arbiter_lost_after_renewals(struct scenario_context *s)
 {
-        world_cut_pair(s->w, 0, 1, true);
+        world_cut_links_between(s->w, 0, 1, true);
         scenario_run_for(s, span_s(2));
         uint8_t leader = world_leader(s->w);
         scenario_expect(s, leader != NODE_NONE, "nobody leads by the arbiter");
-        scenario_wait_up_to(s, span_ms(150));
+        scenario_run_for_fraction_of(s, span_ms(150));
         if (leader == NODE_NONE)
                 return;
         world_cut_arbiter_link(s->w, leader, true);
@@ -117,8 +117,8 @@ static void test_arbiter_lost_after_renewals(struct scenario_context *s)
         scenario_expect_holder(s, 1, !leader);
         expect_no_split_brain(s);
         world_cut_arbiter_link(s->w, leader, false);
-        world_cut_pair(s->w, 0, 1, false);
-        scenario_expect_settles(s, span_s(5));
+        world_cut_links_between(s->w, 0, 1, false);
+        scenario_expect_settled_within(s, span_s(5));
 }
 
 /* Runs test_arbiter_lost_after_renewals() with a slow disk. The leader then renews its lease after the other
@@ -135,12 +135,12 @@ static void test_slow_disk_lost_after_renewals(struct scenario_context *s)
  * fails. When node 1 returns alone, it must learn of that command from the arbiter. */
 static void test_lone_node_gets_newest_state(struct scenario_context *s)
 {
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_power_off(s->w, 1);
         scenario_run_for(s, span_s(2));
         scenario_issue_command(s, COMMAND_STOP, 0, NODE_NONE, SPAN_ZERO);
         scenario_run_for(s, span_s(1));
-        struct version newest = world_arbiter_version(s->w);
+        struct version newest = world_arbiter_stored_version(s->w);
         scenario_expect(s,
                         version_equal(newest, cluster_document(world_node_cluster(s->w, 0))->version) &&
                                 newest.n > 1,
@@ -176,7 +176,7 @@ static void test_old_release_is_not_elected(struct scenario_context *s)
 
         world_restart_with_release(s->w, leader, 1);
         scenario_run_for(s, span_s(1));
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         scenario_expect(s, world_leader(s->w) == leader, "node 0 does not lead");
         world_set_link_delay(s->w, leader, other, span_ms(5));
         world_restart_with_release(s->w, other, 1);
@@ -185,7 +185,7 @@ static void test_old_release_is_not_elected(struct scenario_context *s)
         world_cut_arbiter_link(s->w, other, true);
         scenario_run_for(s, span_s(1));
         scenario_expect(s,
-                        version_equal(world_arbiter_version(s->w),
+                        version_equal(world_arbiter_stored_version(s->w),
                                       cluster_committed_version(world_node_cluster(s->w, leader))),
                         "the arbiter does not keep the newest document");
         world_restart_with_release(s->w, other, 0);
@@ -211,11 +211,11 @@ static void expect_no_holder(struct scenario_context *s)
 
 /* Reconnects the nodes, and checks that the arbiter regains its right to vote, so that a failover works
  * again. */
-static void expect_readmitted(struct scenario_context *s)
+static void expect_arbiter_votes_again(struct scenario_context *s)
 {
         world_isolate_node(s->w, 0, false);
         scenario_run_for(s, span_s(5));
-        scenario_expect_settles(s, span_s(5));
+        scenario_expect_settled_within(s, span_s(5));
         scenario_expect_logged(s, world_drain_log(s->w), "the arbiter (quorum tiebreaker) can vote again");
         world_reset_stats(s->w);
         world_power_off(s->w, 0);
@@ -231,14 +231,14 @@ static void test_arbiter_loses_state(struct scenario_context *s)
 {
         world_isolate_node(s->w, 0, true);
         scenario_run_for(s, span_s(2));
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_change_arbiter_state(s->w, ARBITER_STATE_DELETE);
         if (s->seed % 2)
                 world_power_off(s->w, 0);
         scenario_run_for(s, span_s(4));
         expect_no_holder(s);
         world_power_on(s->w, 0);
-        expect_readmitted(s);
+        expect_arbiter_votes_again(s);
 }
 
 /* Tests rule 6 with an arbiter whose state is restored from an old backup. The arbiter must not use that
@@ -249,7 +249,7 @@ static void test_arbiter_restored_from_backup(struct scenario_context *s)
         world_change_arbiter_state(s->w, ARBITER_STATE_BACK_UP);
         world_isolate_node(s->w, 0, true);
         scenario_run_for(s, span_s(2));
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_change_arbiter_state(s->w, ARBITER_STATE_RESTORE);
         if (s->seed % 2)
                 /* The restarted haven-core must still detect the outdated arbiter, from the arbiter's earlier
@@ -260,7 +260,7 @@ static void test_arbiter_restored_from_backup(struct scenario_context *s)
         scenario_expect_logged(s, world_drain_log(s->w),
                                "the saved state of the arbiter (quorum tiebreaker) is out of date");
         world_change_arbiter_state(s->w, ARBITER_STATE_RELOAD);
-        expect_readmitted(s);
+        expect_arbiter_votes_again(s);
 }
 
 #define PAIR_WITH_ARBITER(kind)                                                                              \
@@ -280,15 +280,15 @@ static void test_arbiter_restored_from_backup(struct scenario_context *s)
         SCENARIO(kind, "lost-after-renewals", "what was renewed last restarts D", test_arbiter_lost_after_renewals),   \
         SCENARIO(kind, "alone-has-newest-document", "it hands that over", test_lone_node_gets_newest_state),              \
         SCENARIO(kind, "older-release-stays-out", "who cannot read it cannot lead", test_old_release_is_not_elected)
-#define STATEFUL_SCENARIOS(kind)                                                                        \
+#define STATEFUL_ARBITER_SCENARIOS(kind)                                                                        \
         COMMON_SCENARIOS(kind),                                                                                   \
         SCENARIO(kind, "loses-state", "no vote until readmitted", test_arbiter_loses_state),                           \
         SCENARIO(kind, "with-older-state", "what it has told before gives it away", test_arbiter_restored_from_backup)
 /* clang-format on */
 
 const struct scenario scenarios_strong_arbiter[] = {
-        STATEFUL_SCENARIOS(witness),
-        STATEFUL_SCENARIOS(etcd),
+        STATEFUL_ARBITER_SCENARIOS(witness),
+        STATEFUL_ARBITER_SCENARIOS(etcd),
         COMMON_SCENARIOS(disk),
         {"slow-disk-lost-after-renewals", "renewals land between looks", PAIR_WITH_ARBITER(disk),
          test_slow_disk_lost_after_renewals},

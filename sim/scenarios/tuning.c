@@ -36,10 +36,10 @@ static void test_timeout_falls_without_delays(struct scenario_context *s)
         expect_failure_timeout(s, 60, 60);
         expect_nothing_moved(s);
         uint8_t owner = world_group_holder(s->w, 0);
-        scenario_wait_up_to(s, span_ms(15));
+        scenario_run_for_fraction_of(s, span_ms(15));
         world_power_off(s->w, owner);
         scenario_run_for(s, span_s(1));
-        scenario_expect_settles(s, span_s(1));
+        scenario_expect_settled_within(s, span_s(1));
         scenario_expect_max_outage(s, 0, span_ms(110));
 }
 
@@ -77,43 +77,43 @@ static void test_no_tuning_while_node_is_off(struct scenario_context *s)
 
 /* Waits until the automatic tuning has reached ten heartbeats per second and a failure timeout of 170 ms. A
  * timeout of less than two heartbeat intervals works because a lost heartbeat is retransmitted. */
-static void wait_for_low_rate_timing(struct scenario_context *s)
+static void wait_until_tuned_to_low_rate(struct scenario_context *s)
 {
         scenario_run_for(s, span_s(5));
         expect_failure_timeout(s, 170, 170);
         scenario_expect(s, cluster_timing(world_node_cluster(s->w, 0)).heartbeat.us == 100000,
                         "the heartbeat is another");
         expect_nothing_moved(s);
-        scenario_wait_up_to(s, span_ms(110));
+        scenario_run_for_fraction_of(s, span_ms(110));
 }
 
 static void test_tuned_owner_fails(struct scenario_context *s)
 {
-        wait_for_low_rate_timing(s);
+        wait_until_tuned_to_low_rate(s);
         world_power_off(s->w, world_group_holder(s->w, 0));
         scenario_run_for(s, span_s(1));
-        scenario_expect_settles(s, span_s(1));
+        scenario_expect_settled_within(s, span_s(1));
         scenario_expect_max_outage(s, 0, span_ms(195));
 }
 
 /* Checks that a new leader is elected before the leases of the surviving nodes expire. */
 static void test_tuned_leader_fails(struct scenario_context *s)
 {
-        wait_for_low_rate_timing(s);
+        wait_until_tuned_to_low_rate(s);
         uint8_t leader = world_leader(s->w);
         bool its[2];
         for (uint8_t g = 0; g < 2; g++)
                 its[g] = world_group_holder(s->w, g) == leader;
         world_power_off(s->w, leader);
         scenario_run_for(s, span_s(1));
-        scenario_expect_settles(s, span_s(1));
+        scenario_expect_settled_within(s, span_s(1));
         for (uint8_t g = 0; g < 2; g++)
                 scenario_expect_max_outage(s, g, its[g] ? span_ms(195) : SPAN_ZERO);
 }
 
 static void test_tuned_link_fails(struct scenario_context *s)
 {
-        wait_for_low_rate_timing(s);
+        wait_until_tuned_to_low_rate(s);
         for (uint8_t i = 0; i < 12; i++) {
                 uint8_t link = i % 2;
                 world_cut_link(s->w, 0, 1, link, true);
@@ -121,7 +121,7 @@ static void test_tuned_link_fails(struct scenario_context *s)
                 scenario_run_for(s, span_ms(500));
                 world_cut_link(s->w, 0, 1, link, false);
                 world_cut_link(s->w, 1, 0, link, false);
-                scenario_wait_up_to(s, span_s(1));
+                scenario_run_for_fraction_of(s, span_s(1));
         }
         expect_nothing_moved(s);
 }
@@ -131,15 +131,15 @@ static void test_tuned_link_fails(struct scenario_context *s)
  * whether or not the node has a vote. */
 static void test_tuned_with_old_release(struct scenario_context *s)
 {
-        wait_for_low_rate_timing(s);
+        wait_until_tuned_to_low_rate(s);
         world_power_off(s->w, 1);
         if (s->seed % 2)
-                world_lose_state(s->w, 1);
+                world_delete_state_file(s->w, 1);
         world_use_old_release(s->w, 1);
         scenario_run_for(s, span_s(2));
         world_power_on(s->w, 1);
         scenario_run_for(s, span_s(5));
-        scenario_expect_settles(s, span_s(5));
+        scenario_expect_settled_within(s, span_s(5));
         expect_failure_timeout(s, 170, 170);
         scenario_expect(s, cluster_timing(world_node_cluster(s->w, 0)).heartbeat.us < 50000,
                         "the heartbeat stays");
@@ -161,7 +161,7 @@ static void test_tuned_packet_loss(struct scenario_context *s)
  * heartbeat. */
 static void test_tuned_large_cluster(struct scenario_context *s)
 {
-        wait_for_low_rate_timing(s);
+        wait_until_tuned_to_low_rate(s);
         scenario_run_for(s, span_s(10));
         expect_nothing_moved(s);
 }
@@ -170,12 +170,12 @@ static void test_tuned_large_cluster(struct scenario_context *s)
  * before the peer requests that vote. */
 static void test_tuned_partition(struct scenario_context *s)
 {
-        wait_for_low_rate_timing(s);
+        wait_until_tuned_to_low_rate(s);
         uint8_t leader = world_leader(s->w), g = world_group_holder(s->w, 0) != leader;
         if (s->seed % 2)
                 world_power_off(s->w, scenario_other_node(s, leader));
         else
-                world_cut_pair(s->w, 0, 1, true);
+                world_cut_links_between(s->w, 0, 1, true);
         scenario_run_for(s, span_s(2));
         scenario_expect(s, world_leader(s->w) == leader, "another leads");
         scenario_expect_max_outage(s, g, SPAN_ZERO);
@@ -185,10 +185,10 @@ static void test_tuned_partition(struct scenario_context *s)
 /* Simulates `haven restart`, after which less than one heartbeat interval of the lease remains. */
 static void test_tuned_cores_restart(struct scenario_context *s)
 {
-        wait_for_low_rate_timing(s);
+        wait_until_tuned_to_low_rate(s);
         for (uint8_t i = 0; i < 10; i++) {
                 world_kill_core(s->w, i % 2, span_ms(15));
-                scenario_wait_up_to(s, span_s(1));
+                scenario_run_for_fraction_of(s, span_s(1));
                 scenario_run_for(s, span_ms(300));
         }
         expect_nothing_moved(s);
@@ -197,7 +197,7 @@ static void test_tuned_cores_restart(struct scenario_context *s)
 /* Runs until the node's lease has just been renewed, which is a safe moment to make the leader fail. If the
  * leader failed between a heartbeat and the resulting lease grant, the node's lease would end before a new
  * leader is elected. */
-static void wait_for_lease(struct scenario_context *s, uint8_t node)
+static void wait_for_lease_renewal(struct scenario_context *s, uint8_t node)
 {
         instant before = cluster_get_shared_state(world_node_cluster(s->w, node))->lease_end;
 
@@ -210,7 +210,7 @@ static void wait_for_lease(struct scenario_context *s, uint8_t node)
  * leader fails. */
 static void test_tuned_heartbeat_retransmit(struct scenario_context *s)
 {
-        wait_for_low_rate_timing(s);
+        wait_until_tuned_to_low_rate(s);
         uint8_t leader = world_leader(s->w), idle = 0;
         while (idle == world_group_holder(s->w, 0) || idle == world_group_holder(s->w, 1))
                 idle++;
@@ -218,12 +218,12 @@ static void test_tuned_heartbeat_retransmit(struct scenario_context *s)
                 scenario_cut_one_way(s, leader, idle, true);
                 scenario_run_for(s, span_ms(12));
                 scenario_cut_one_way(s, leader, idle, false);
-                scenario_wait_up_to(s, span_ms(200));
+                scenario_run_for_fraction_of(s, span_ms(200));
         }
         expect_nothing_moved(s);
         uint8_t lives = world_group_holder(s->w, 0) == leader; /* the group that is not on the leader */
-        wait_for_lease(s, world_group_holder(s->w, lives));
-        scenario_wait_up_to(s, span_ms(90));
+        wait_for_lease_renewal(s, world_group_holder(s->w, lives));
+        scenario_run_for_fraction_of(s, span_ms(90));
         world_power_off(s->w, leader);
         scenario_run_for(s, span_s(1));
         scenario_expect_max_outage(s, lives, SPAN_ZERO);
@@ -232,13 +232,13 @@ static void test_tuned_heartbeat_retransmit(struct scenario_context *s)
 /* Drops a vote for a candidate. The voter must repeat the vote immediately. */
 static void test_tuned_vote_is_lost(struct scenario_context *s)
 {
-        wait_for_low_rate_timing(s);
+        wait_until_tuned_to_low_rate(s);
         uint8_t leader = world_leader(s->w), g = world_group_holder(s->w, 0) == leader,
                 owner = world_group_holder(s->w, g);
         uint8_t voter = (uint8_t)(3 - leader - owner);
         uint32_t term = cluster_term(world_node_cluster(s->w, owner));
-        wait_for_lease(s, owner);
-        scenario_wait_up_to(s, span_ms(90));
+        wait_for_lease_renewal(s, owner);
+        scenario_run_for_fraction_of(s, span_ms(90));
         world_power_off(s->w, leader);
         while (cluster_term(world_node_cluster(s->w, owner)) == term)
                 scenario_run_for(s, span_us(200));
@@ -254,7 +254,7 @@ static void test_tuned_vote_is_lost(struct scenario_context *s)
  * this must not cause an endless exchange. */
 static void test_tuned_long_round_trip(struct scenario_context *s)
 {
-        wait_for_low_rate_timing(s);
+        wait_until_tuned_to_low_rate(s);
         world_set_link_delay(s->w, 0, 1, span_ms(200));
         world_set_link_delay(s->w, 1, 0, span_ms(200));
         scenario_run_for(s, span_s(5));
@@ -266,7 +266,7 @@ static void test_tuned_long_round_trip(struct scenario_context *s)
 
 static void test_default_timing_partition(struct scenario_context *s)
 {
-        wait_for_low_rate_timing(s);
+        wait_until_tuned_to_low_rate(s);
         for (uint8_t i = 0; i < 2; i++) {
                 scenario_cut_one_way(s, i, 2, true);
                 scenario_cut_one_way(s, 2, i, true);
@@ -297,25 +297,26 @@ static void test_default_timing_after_upgrade(struct scenario_context *s)
 
 static void test_default_timing_old_release(struct scenario_context *s)
 {
-        wait_for_low_rate_timing(s);
+        wait_until_tuned_to_low_rate(s);
         uint8_t node = s->seed % 2;
         world_power_off(s->w, node);
         if (s->seed / 2 % 2)
-                world_lose_state(s->w, node);
+                world_delete_state_file(s->w, node);
         world_use_old_release(s->w, node);
         scenario_run_for(s, span_s(2));
         world_power_on(s->w, node);
         scenario_run_for(s, span_s(10));
-        scenario_expect_settles(s, span_s(5));
+        scenario_expect_settled_within(s, span_s(5));
         expect_failure_timeout(s, 500, 500);
         world_reset_stats(s->w);
         world_use_current_release(s->w, node);
         scenario_run_for(s, span_s(5));
-        wait_for_low_rate_timing(s);
+        wait_until_tuned_to_low_rate(s);
 }
 
 #define WITH_DEFAULT_TUNING                                                                                  \
-        .tuning_round = {50000}, .tuning_min_dead = {170000}, .tuning_by_default = true, .buffers = true
+        .tuning_round = {50000}, .tuning_min_dead = {170000}, .tuning_by_default = true,                     \
+        .queues_while_paused = true
 
 const struct scenario scenarios_tuning[] = {
         {"no-times-and-a-new-cluster",
@@ -332,15 +333,15 @@ const struct scenario scenarios_tuning[] = {
          test_default_timing_old_release},
         {"cheap-heartbeats-over-a-long-way",
          "nodes do not answer each other for ever",
-         {.nodes = 2, .tuning_round = {50000}, .tuning_min_dead = {170000}, .buffers = true},
+         {.nodes = 2, .tuning_round = {50000}, .tuning_min_dead = {170000}, .queues_while_paused = true},
          test_tuned_long_round_trip},
         {"cheap-heartbeats-and-a-vote-is-lost",
          "it is said again before leases end",
-         {.nodes = 3, .tuning_round = {50000}, .tuning_min_dead = {170000}, .buffers = true},
+         {.nodes = 3, .tuning_round = {50000}, .tuning_min_dead = {170000}, .queues_while_paused = true},
          test_tuned_vote_is_lost},
         {"cheap-heartbeats-of-five",
          "who answers first has a lease, too",
-         {.nodes = 5, .tuning_round = {50000}, .tuning_min_dead = {170000}, .buffers = true},
+         {.nodes = 5, .tuning_round = {50000}, .tuning_min_dead = {170000}, .queues_while_paused = true},
          test_tuned_large_cluster},
         {"cheap-heartbeats-beside-a-witness-and-nodes-apart",
          "who leads goes on",
@@ -348,31 +349,31 @@ const struct scenario scenarios_tuning[] = {
           .arbiter = &arbiter_witness,
           .tuning_round = {50000},
           .tuning_min_dead = {170000},
-          .buffers = true},
+          .queues_while_paused = true},
          test_tuned_partition},
         {"cheap-heartbeats-and-cores-restart",
          "the next core has a lease in time",
-         {.nodes = 2, .tuning_round = {50000}, .tuning_min_dead = {170000}, .buffers = true},
+         {.nodes = 2, .tuning_round = {50000}, .tuning_min_dead = {170000}, .queues_while_paused = true},
          test_tuned_cores_restart},
         {"cheap-heartbeats-some-repeated-and-the-leader-dies",
          "nobody refuses whom the others elect",
-         {.nodes = 3, .tuning_round = {50000}, .tuning_min_dead = {170000}, .buffers = true},
+         {.nodes = 3, .tuning_round = {50000}, .tuning_min_dead = {170000}, .queues_while_paused = true},
          test_tuned_heartbeat_retransmit},
         {"cheap-heartbeats-and-the-owner-dies",
          "missed after hardly more than one",
-         {.nodes = 2, .tuning_round = {50000}, .tuning_min_dead = {170000}, .buffers = true},
+         {.nodes = 2, .tuning_round = {50000}, .tuning_min_dead = {170000}, .queues_while_paused = true},
          test_tuned_owner_fails},
         {"cheap-heartbeats-of-three-and-the-owner-dies",
          "the same",
-         {.nodes = 3, .tuning_round = {50000}, .tuning_min_dead = {170000}, .buffers = true},
+         {.nodes = 3, .tuning_round = {50000}, .tuning_min_dead = {170000}, .queues_while_paused = true},
          test_tuned_owner_fails},
         {"cheap-heartbeats-and-the-leader-dies",
          "what others run goes on",
-         {.nodes = 3, .tuning_round = {50000}, .tuning_min_dead = {170000}, .buffers = true},
+         {.nodes = 3, .tuning_round = {50000}, .tuning_min_dead = {170000}, .queues_while_paused = true},
          test_tuned_leader_fails},
         {"cheap-heartbeats-of-a-pair-and-the-leader-dies",
          "the same, with an arbiter",
-         {.nodes = 2, .tuning_round = {50000}, .tuning_min_dead = {170000}, .buffers = true},
+         {.nodes = 2, .tuning_round = {50000}, .tuning_min_dead = {170000}, .queues_while_paused = true},
          test_tuned_leader_fails},
         {"cheap-heartbeats-beside-a-witness-and-the-leader-dies",
          "the same",
@@ -380,15 +381,15 @@ const struct scenario scenarios_tuning[] = {
           .arbiter = &arbiter_witness,
           .tuning_round = {50000},
           .tuning_min_dead = {170000},
-          .buffers = true},
+          .queues_while_paused = true},
          test_tuned_leader_fails},
         {"cheap-heartbeats-and-a-link-breaks",
          "the other one suffices",
-         {.nodes = 2, .tuning_round = {50000}, .tuning_min_dead = {170000}, .buffers = true},
+         {.nodes = 2, .tuning_round = {50000}, .tuning_min_dead = {170000}, .queues_while_paused = true},
          test_tuned_link_fails},
         {"cheap-heartbeats-and-an-earlier-release-comes-back",
          "it has a vote again, and the heartbeats that it needs",
-         {.nodes = 2, .tuning_round = {50000}, .tuning_min_dead = {170000}, .buffers = true},
+         {.nodes = 2, .tuning_round = {50000}, .tuning_min_dead = {170000}, .queues_while_paused = true},
          test_tuned_with_old_release},
         {"cheap-heartbeats-over-one-bad-link",
          "what is lost is asked for again",
@@ -397,23 +398,23 @@ const struct scenario scenarios_tuning[] = {
           .loss = 0.05,
           .tuning_round = {50000},
           .tuning_min_dead = {170000},
-          .buffers = true},
+          .queues_while_paused = true},
          test_tuned_packet_loss},
         {"calm-makes-it-fast",
          "as short as it may be, and taken over that soon",
-         {.nodes = 3, .tuning_round = {50000}, .tuning_min_dead = {60000}, .buffers = true},
+         {.nodes = 3, .tuning_round = {50000}, .tuning_min_dead = {60000}, .queues_while_paused = true},
          test_timeout_falls_without_delays},
         {"calm-makes-a-pair-fast",
          "the same with an arbiter",
-         {.nodes = 2, .tuning_round = {50000}, .tuning_min_dead = {60000}, .buffers = true},
+         {.nodes = 2, .tuning_round = {50000}, .tuning_min_dead = {60000}, .queues_while_paused = true},
          test_timeout_falls_without_delays},
         {"what-comes-late-makes-it-slower-in-time",
          "before it would be a death",
-         {.nodes = 2, .tuning_round = {50000}, .tuning_min_dead = {60000}, .buffers = true},
+         {.nodes = 2, .tuning_round = {50000}, .tuning_min_dead = {60000}, .queues_while_paused = true},
          test_timeout_grows_with_delays},
         {"its-speed-stays-while-one-is-off",
          "it does not know of it",
-         {.nodes = 3, .tuning_round = {50000}, .tuning_min_dead = {60000}, .buffers = true},
+         {.nodes = 3, .tuning_round = {50000}, .tuning_min_dead = {60000}, .queues_while_paused = true},
          test_no_tuning_while_node_is_off},
         {0},
 };

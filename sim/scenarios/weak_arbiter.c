@@ -7,7 +7,7 @@ static void test_power_cut(struct scenario_context *s)
 {
         uint8_t dead = (uint8_t)(s->seed % 2), other = !dead;
 
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_power_off(s->w, dead);
         scenario_run_for(s, span_s(2));
         for (uint8_t g = 0; g < 2; g++)
@@ -29,13 +29,13 @@ static void test_split_brain_heals(struct scenario_context *s)
 {
         struct epoch before[2] = {world_group_epoch(s->w, 0, 0), world_group_epoch(s->w, 1, 1)};
 
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_isolate_node(s->w, 0, true);
         scenario_run_for(s, span_s(3));
         scenario_expect(s, world_tolerated_split_count(s->w) > 0, "no split came");
         world_isolate_node(s->w, 0, false);
         scenario_run_for(s, span_s(5));
-        scenario_expect_settles(s, SPAN_ZERO);
+        scenario_expect_settled_within(s, SPAN_ZERO);
         for (uint8_t g = 0; g < 2; g++) {
                 scenario_expect_holder(s, g, g);
                 scenario_expect_max_outage(s, g, SPAN_ZERO);
@@ -68,10 +68,10 @@ static void test_partition_heals_with_new_leader(struct scenario_context *s)
         for (uint8_t i = 0; i < 2; i++)
                 world_kill_core(s->w, i, span_ms(20));
         world_isolate_node(s->w, 0, false);
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_kill_core(s->w, (uint8_t)(s->seed % 2), span_ms(20));
         scenario_run_for(s, span_s(5));
-        scenario_expect_settles(s, SPAN_ZERO);
+        scenario_expect_settled_within(s, SPAN_ZERO);
         for (uint8_t g = 0; g < 2; g++)
                 scenario_expect_max_outage(s, g, span_ms(500));
 }
@@ -84,14 +84,14 @@ static void test_partition_heals_as_core_starts(struct scenario_context *s)
         struct epoch before[2] = {world_group_epoch(s->w, 0, 0), world_group_epoch(s->w, 1, 1)};
         struct version newest[2];
 
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_isolate_node(s->w, 0, true);
         scenario_run_for(s, span_s(3));
         for (uint8_t i = 0; i < 2; i++)
                 newest[i] = cluster_document(world_node_cluster(s->w, i))->version;
         world_kill_core(s->w, version_compare(newest[0], newest[1]) < 0, span_ms(30));
         scenario_run_for(s, span_ms(5));
-        scenario_wait_up_to(s, span_ms(20));
+        scenario_run_for_fraction_of(s, span_ms(20));
         world_isolate_node(s->w, 0, false);
         scenario_run_for(s, span_s(5));
         for (uint8_t g = 0; g < 2; g++) {
@@ -113,10 +113,10 @@ static void test_partition_heals_during_shutdown(struct scenario_context *s)
         scenario_run_for(s, span_ms(195));
         world_isolate_node(s->w, 0, false);
         scenario_run_for(s, span_ms(10));
-        scenario_wait_up_to(s, span_ms(300));
+        scenario_run_for_fraction_of(s, span_ms(300));
         world_shut_down_node(s->w, 1);
         scenario_run_for(s, span_s(5));
-        scenario_expect_settles(s, SPAN_ZERO);
+        scenario_expect_settled_within(s, SPAN_ZERO);
         scenario_expect_holder(s, 0, 0);
         scenario_expect_holder(s, 1, 0);
 }
@@ -128,32 +128,32 @@ static void test_halves_rejoin_without_new_owner(struct scenario_context *s)
 {
         for (uint8_t a = 0; a < 4; a += 3)
                 for (uint8_t b = 1; b < 3; b++)
-                        world_cut_pair(s->w, a, b, true);
+                        world_cut_links_between(s->w, a, b, true);
         scenario_run_for(s, span_ms(300));
-        scenario_wait_up_to(s, span_s(1));
+        scenario_run_for_fraction_of(s, span_s(1));
         world_fail_group(s->w, 1, 1);
         scenario_run_for(s, span_s(2));
         world_power_off(s->w, 1);
         for (uint8_t i = 0; i < 4; i++)
                 world_isolate_node(s->w, i, false);
-        scenario_expect_settles(s, span_s(5));
+        scenario_expect_settled_within(s, span_s(5));
         scenario_run_for(s, span_s(5));
-        scenario_expect_settles(s, SPAN_ZERO);
+        scenario_expect_settled_within(s, SPAN_ZERO);
         scenario_expect_holder(s, 0, 0);
 }
 
 static void test_halves_stop_without_tiebreaker(struct scenario_context *s)
 {
-        scenario_wait_up_to(s, span_s(1));
+        scenario_run_for_fraction_of(s, span_s(1));
         for (uint8_t a = 0; a < 4; a += 3)
                 for (uint8_t b = 1; b < 3; b++)
-                        world_cut_pair(s->w, a, b, true);
+                        world_cut_links_between(s->w, a, b, true);
         scenario_run_for(s, span_s(5));
         for (uint8_t g = 0; g < 2; g++)
                 scenario_expect_holder(s, g, NODE_NONE);
         for (uint8_t i = 0; i < 4; i++)
                 world_isolate_node(s->w, i, false);
-        scenario_expect_settles(s, span_s(5));
+        scenario_expect_settled_within(s, span_s(5));
         world_power_off(s->w, 0);
         scenario_run_for(s, span_s(3));
         scenario_expect_holder(s, 0, 1);
@@ -166,7 +166,7 @@ static void test_address_probe_blocks_failover(struct scenario_context *s)
         struct epoch before[2] = {world_group_epoch(s->w, 0, 0), world_group_epoch(s->w, 1, 1)};
 
         world_set_conflict_detection(s->w, true);
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_isolate_node(s->w, 0, true);
         scenario_run_for(s, span_s(5));
         world_isolate_node(s->w, 0, false);
@@ -200,17 +200,17 @@ static void test_one_way_link(struct scenario_context *s)
 {
         uint8_t deaf = (uint8_t)(s->seed % 2);
 
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         for (uint8_t l = 0; l < 2; l++)
                 world_cut_link(s->w, !deaf, deaf, l, true);
         scenario_run_for(s, span_s(3));
         for (uint8_t g = 0; g < 2; g++)
                 scenario_expect(s, world_split_brain_time(s->w, g).us == 0,
                                 "two held group%u over a one-way link", g);
-        scenario_expect_settles(s, SPAN_ZERO);
+        scenario_expect_settled_within(s, SPAN_ZERO);
         world_isolate_node(s->w, 0, false);
         scenario_run_for(s, span_s(5));
-        scenario_expect_settles(s, SPAN_ZERO);
+        scenario_expect_settled_within(s, SPAN_ZERO);
         for (uint8_t g = 0; g < 2; g++)
                 scenario_expect(s, world_split_brain_time(s->w, g).us == 0, "two held group%u when it healed",
                                 g);
@@ -223,10 +223,10 @@ static void test_consecutive_pauses(struct scenario_context *s)
 {
         world_pause_core(s->w, 0, span_ms(660));
         scenario_run_for(s, span_ms(665));
-        scenario_wait_up_to(s, span_ms(40));
+        scenario_run_for_fraction_of(s, span_ms(40));
         world_pause_core(s->w, 1, span_ms(470));
         scenario_run_for(s, span_s(5));
-        scenario_expect_settles(s, span_s(5));
+        scenario_expect_settled_within(s, span_s(5));
         for (uint8_t g = 0; g < 2; g++)
                 scenario_expect(s, world_split_brain_time(s->w, g).us < span_ms(300).us,
                                 "two held group%u for long", g);
@@ -247,7 +247,7 @@ static void test_one_of_two_links_fails(struct scenario_context *s)
 
 static void test_core_killed(struct scenario_context *s)
 {
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_kill_core(s->w, 0, span_ms(20));
         scenario_run_for(s, span_ms(500));
         world_kill_core(s->w, 1, span_ms(20));
@@ -263,11 +263,11 @@ static void test_both_nodes_reboot(struct scenario_context *s)
 {
         world_power_off(s->w, 0);
         world_power_off(s->w, 1);
-        scenario_wait_up_to(s, span_s(1));
+        scenario_run_for_fraction_of(s, span_s(1));
         world_power_on(s->w, (uint8_t)(s->seed % 2));
-        scenario_wait_up_to(s, span_ms(1500));
+        scenario_run_for_fraction_of(s, span_ms(1500));
         world_power_on(s->w, !(s->seed % 2));
-        scenario_expect_settles(s, span_s(3));
+        scenario_expect_settled_within(s, span_s(3));
         scenario_run_for(s, span_s(6));
         for (uint8_t g = 0; g < 2; g++)
                 scenario_expect(s, world_split_brain_time(s->w, g).us == 0, "two held group%u", g);
@@ -293,7 +293,7 @@ static void test_node_loses_state(struct scenario_context *s)
 {
         world_power_off(s->w, 1);
         scenario_run_for(s, span_s(2));
-        world_lose_state(s->w, 1);
+        world_delete_state_file(s->w, 1);
         world_power_on(s->w, 1);
         scenario_run_for(s, span_s(3));
         const char *description = world_drain_log(s->w);

@@ -22,11 +22,11 @@ static void expect_one_side_holds_all(struct scenario_context *s)
                 scenario_expect(s, world_split_brain_time(s->w, g).us == 0, "two held group%u", g);
 }
 
-static void test_restart_during_partition(struct scenario_context *s)
+static void test_witness_restart_in_partition(struct scenario_context *s)
 {
         world_isolate_node(s->w, 0, true);
         scenario_run_for(s, span_s(3));
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_witness_power_off(s->w);
         scenario_run_for(s, span_ms(30));
         world_witness_power_on(s->w);
@@ -43,9 +43,9 @@ static void test_stale_request_cannot_readmit(struct scenario_context *s)
         uint8_t old = world_leader(s->w), next = !old;
         const struct cluster *cluster = world_node_cluster(s->w, next);
 
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_witness_delay_requests(s->w, old, span_ms(130));
-        world_cut_pair(s->w, 0, 1, true);
+        world_cut_links_between(s->w, 0, 1, true);
         for (int ms = 0; ms < 300; ms++)
                 if (cluster_leader(cluster) != next ||
                     cluster_committed_version(cluster).term != cluster_term(cluster))
@@ -59,9 +59,9 @@ static void test_stale_request_cannot_readmit(struct scenario_context *s)
         for (uint8_t g = 0; g < 2; g++)
                 /* No node may run a group until the nodes are connected again. */
                 scenario_expect_holder(s, g, NODE_NONE);
-        world_cut_pair(s->w, 0, 1, false);
+        world_cut_links_between(s->w, 0, 1, false);
         scenario_run_for(s, span_s(5));
-        scenario_expect_settles(s, span_s(5));
+        scenario_expect_settled_within(s, span_s(5));
         scenario_expect_logged(s, world_drain_log(s->w), "the arbiter (quorum tiebreaker) can vote again");
 }
 
@@ -73,7 +73,7 @@ static void test_one_vote_per_term(struct scenario_context *s)
         for (uint8_t i = 0; i < 2; i++)
                 world_power_off(s->w, i);
         scenario_run_for(s, span_s(1));
-        world_cut_pair(s->w, 0, 1, true);
+        world_cut_links_between(s->w, 0, 1, true);
         world_witness_delay_requests(s->w, 0, span_us(7000 + 500 * (int64_t)s->seed));
         for (uint8_t i = 0; i < 2; i++)
                 world_power_on(s->w, i);
@@ -90,17 +90,17 @@ static void test_no_renewal_for_older_term(struct scenario_context *s)
 {
         uint8_t old = world_leader(s->w), next = !old;
 
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_witness_delay_requests(s->w, old, span_ms(130));
-        world_cut_pair(s->w, 0, 1, true);
+        world_cut_links_between(s->w, 0, 1, true);
         scenario_run_for(s, span_s(3));
         for (uint8_t g = 0; g < 2; g++) {
                 scenario_expect(s, world_split_brain_time(s->w, g).us == 0, "two held group%u", g);
                 scenario_expect_holder(s, g, next);
         }
         world_witness_delay_requests(s->w, old, SPAN_ZERO);
-        world_cut_pair(s->w, 0, 1, false);
-        scenario_expect_settles(s, span_s(5));
+        world_cut_links_between(s->w, 0, 1, false);
+        scenario_expect_settled_within(s, span_s(5));
 }
 
 /* Tests a witness with a slow disk. The node repeats its requests while it waits. A late reply is still
@@ -108,7 +108,7 @@ static void test_no_renewal_for_older_term(struct scenario_context *s)
 static void test_slow_witness_disk(struct scenario_context *s)
 {
         world_witness_set_disk_delay(s->w, span_ms(60 + (int64_t)s->seed * 4));
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         world_power_off(s->w, 0);
         scenario_run_for(s, span_s(6));
         for (uint8_t g = 0; g < 2; g++)
@@ -123,10 +123,10 @@ static void test_slow_witness_disk(struct scenario_context *s)
 /* Splits four nodes into halves. One half forms a quorum with the witness, and the other half has none. */
 static void test_four_nodes_split_in_half(struct scenario_context *s)
 {
-        scenario_wait_up_to(s, span_ms(100));
+        scenario_run_for_fraction_of(s, span_ms(100));
         for (uint8_t near = 0; near < 2; near++)
                 for (uint8_t far = 2; far < 4; far++)
-                        world_cut_pair(s->w, near, far, true);
+                        world_cut_links_between(s->w, near, far, true);
         scenario_run_for(s, span_s(3));
         for (uint8_t g = 0; g < 2; g++)
                 scenario_expect_max_outage(s, g,
@@ -138,7 +138,7 @@ const struct scenario scenarios_witness[] = {
         {"witness-restarted-in-a-split",
          "its restart is not noticed",
          {.nodes = 2, .arbiter = &arbiter_witness},
-         test_restart_during_partition},
+         test_witness_restart_in_partition},
         {"witness-asked-before-it-forgot",
          "a question that was long on its way readmits nobody",
          {.nodes = 2, .arbiter = &arbiter_witness},

@@ -52,7 +52,7 @@ static void inject_partition(struct schedule *s)
                 side |= (uint64_t)world_random(s->w, 1U << (s->c.nodes - i < 8 ? s->c.nodes - i : 8)) << i;
         for (uint8_t i = 0; i < s->c.nodes; i++)
                 for (uint8_t j = (uint8_t)(i + 1); j < s->c.nodes; j++)
-                        world_cut_pair(s->w, i, j, (side >> i & 1) != (side >> j & 1));
+                        world_cut_links_between(s->w, i, j, (side >> i & 1) != (side >> j & 1));
 }
 
 /* Cuts a random subset of the links, independently in each direction. */
@@ -71,7 +71,7 @@ static void inject_network_fault(struct schedule *s, uint8_t node, uint8_t other
 
         switch (world_random(w, 9)) {
         case 0: world_isolate_node(w, node, world_random(w, 2)); break;
-        case 1: world_cut_pair(w, node, other, world_random(w, 2)); break;
+        case 1: world_cut_links_between(w, node, other, world_random(w, 2)); break;
         case 2:
                 world_cut_link(w, node, other, (uint8_t)world_random(w, s->c.links), world_random(w, 2));
                 break;
@@ -126,7 +126,7 @@ static void inject_disk_fault(struct schedule *s, uint8_t node)
         case 2:
                 if (!may_lose_state(s, node) || (s->c.replicated && s->lost_data))
                         break;
-                world_lose_state(w, node);
+                world_delete_state_file(w, node);
                 s->lost_state = s->lost_data = true;
                 break;
         case 3:
@@ -173,7 +173,7 @@ static void inject_service_fault(struct schedule *s, uint8_t node)
                 if (world_random(w, 2))
                         world_set_degraded(w, node, group, world_random(w, 2));
                 else
-                        world_set_not_ready(w, node, group, world_random(w, 2));
+                        world_set_prerequisite_missing(w, node, group, world_random(w, 2));
                 break;
         case 3:
                 world_set_service_faults(

@@ -10,23 +10,23 @@ struct jitter_cursor {
         int64_t due; /* simulation time of the next delay, in microseconds */
 };
 
-static void advance_cursor(const struct jitter_trace *j, struct jitter_cursor *l)
+static void advance_jitter_cursor(const struct jitter_trace *j, struct jitter_cursor *l)
 {
         l->sample = (l->sample + 1) % j->count;
         l->due += j->sample[l->sample].after_ms * 1000LL;
 }
 
-void schedule_jitter_config(const struct schedule_options *o, struct world_config *c)
+void schedule_configure_for_jitter(const struct schedule_options *o, struct world_config *c)
 {
         c->loss = c->late = c->duplicate = c->start_fails = 0;
         c->delay_max = span_us(400);
         c->heartbeat = span_ms(100);
         c->dead = span_ms(500);
         c->save_max = span_ms(5);
-        c->buffers = true;
+        c->queues_while_paused = true;
         c->old_release = 0; /* an older release would not start a group with replicated data */
-        c->tuning_round = o->fixed ? SPAN_ZERO : TUNING_ROUND_LENGTH;
-        c->tuning_min_dead = span_max(schedule_min_tuned_timeout(c), TUNING_LOW_RATE_TIMEOUT_MIN);
+        c->tuning_round = o->fixed ? SPAN_ZERO : TUNING_SAMPLE_INTERVAL;
+        c->tuning_min_dead = span_max(schedule_min_tuned_timeout(c), TUNING_TIMEOUT_MIN_AT_10_HZ);
 }
 
 /* Pauses the cores according to recorded scheduling delays, for `length`. Each node replays the same
@@ -40,7 +40,7 @@ void schedule_replay_jitter(struct schedule *s, span length)
         for (uint8_t i = 0; i < s->c.nodes; i++) {
                 late[i] = (struct jitter_cursor){.sample = world_random(s->w, j->count),
                                                  .due = world_now(s->w).us};
-                advance_cursor(j, &late[i]);
+                advance_jitter_cursor(j, &late[i]);
         }
         world_reset_stats(s->w);
         for (;;) {
@@ -53,7 +53,7 @@ void schedule_replay_jitter(struct schedule *s, span length)
                 if (late[first].due > world_now(s->w).us)
                         world_run(s->w, span_us(late[first].due - world_now(s->w).us));
                 world_pause_core(s->w, first, span_us(j->sample[late[first].sample].late_us));
-                advance_cursor(j, &late[first]);
+                advance_jitter_cursor(j, &late[first]);
         }
         world_run(s->w, span_s(2));
 }

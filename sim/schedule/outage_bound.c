@@ -26,21 +26,21 @@ struct disturbance_trial {
         uint8_t holder[WORLD_GROUPS_MAX];
 };
 
-static span random_length(struct world *w)
+static span random_disturbance_length(struct world *w)
 {
         uint32_t choice = world_random(w, 10);
 
         return span_ms(1 + world_random(w, choice < 5 ? 1500 : choice < 9 ? 6000 : 60000));
 }
 
-static bool is_dependent(const struct schedule *s, uint8_t g)
+static bool depends_on_group0(const struct schedule *s, uint8_t g)
 {
         return s->c.constraints & CONSTRAINT_AFTER && g == 1;
 }
 
 static bool is_replicated(const struct schedule *s, uint8_t g)
 {
-        return s->c.replicated && (g == 0 || (g == 1 && s->c.constraints & CONSTRAINT_WITH));
+        return s->c.replicated && (g == 0 || (g == 1 && s->c.constraints & CONSTRAINT_SAME_NODE));
 }
 
 /* Returns the longest time that the group needs to start, including the group that it waits for. */
@@ -50,25 +50,25 @@ static span max_start_duration(const struct schedule *s, uint8_t g)
 
         if (s->c.replicated)
                 one = span_add(one, span_ms(s->c.slow_databases ? 500 : 150));
-        return span_multiply(one, is_dependent(s, g) ? 2 : 1);
+        return span_multiply(one, depends_on_group0(s, g) ? 2 : 1);
 }
 
 static bool has_auto_failback(const struct schedule *s, uint8_t g)
 {
-        return ((s->c.constraints & CONSTRAINT_WITH && g == 1 ? 0 : g) + s->c.initial_variant) % 2 == 0;
+        return ((s->c.constraints & CONSTRAINT_SAME_NODE && g == 1 ? 0 : g) + s->c.initial_variant) % 2 == 0;
 }
 
 /* Returns whether another node has begun to start the group. */
-static bool has_failed_over(const struct schedule *s, const struct disturbance_trial *t, uint8_t g)
+static bool has_failover_begun(const struct schedule *s, const struct disturbance_trial *t, uint8_t g)
 {
         for (uint8_t i = 0; i < s->c.nodes; i++)
-                if (i != t->holder[g] && world_started_at(s->w, i, g).us >= t->began.us)
+                if (i != t->holder[g] && world_group_started_at(s->w, i, g).us >= t->began.us)
                         return true;
         return false;
 }
 
 /* Returns whether another node has finished starting the group. */
-static bool was_taken_over(const struct schedule *s, const struct disturbance_trial *t, uint8_t g)
+static bool has_failover_completed(const struct schedule *s, const struct disturbance_trial *t, uint8_t g)
 {
         return world_nodes_that_served(s->w, g) & ~(1ULL << t->holder[g]);
 }
@@ -81,7 +81,7 @@ static bool loses_carrier(const struct disturbance_trial *t, uint8_t g)
 /* Returns whether the frozen group may be stopped because of `freeze-timeout`. The length of a pause normally
  * does not count, because a paused node freezes its group only when it wakes up. It does count on a running
  * node that loses its quorum without the paused node. */
-static bool may_time_out(const struct schedule *s, const struct disturbance_trial *t, uint8_t g)
+static bool may_reach_freeze_timeout(const struct schedule *s, const struct disturbance_trial *t, uint8_t g)
 {
         span waits =
                 span_add(span_max(t->failback, span_multiply(t->detection, 2)), max_start_duration(s, g));
@@ -95,27 +95,29 @@ static bool may_time_out(const struct schedule *s, const struct disturbance_tria
  * start to the allowed outage. */
 static int allowed_extra_starts(const struct schedule *s, const struct disturbance_trial *t, uint8_t g)
 {
-        bool with = s->c.constraints & CONSTRAINT_WITH && g < 2, back = has_auto_failback(s, g);
+        bool with = s->c.constraints & CONSTRAINT_SAME_NODE && g < 2, back = has_auto_failback(s, g);
         bool cancels = !is_replicated(s, g) && !(with && s->c.uses_epoch);
         int waits = 0;
 
         /* A group with `restart-with` on group0 restarts twice: when group0 fails over, and when group0 fails
          * back. */
-        if (is_dependent(s, g) && s->c.constraints & CONSTRAINT_RESTART && !with &&
-            (t->nodes >> t->holder[0] & 1 || has_failed_over(s, t, 0)))
+        if (depends_on_group0(s, g) && s->c.constraints & CONSTRAINT_RESTART && !with &&
+            (t->nodes >> t->holder[0] & 1 || has_failover_begun(s, t, 0)))
                 return 2;
         /* A group that starts `after` group0 cannot resume until group0 has started. */
-        if (is_dependent(s, g) && !with && (allowed_extra_starts(s, t, 0) > 0 || was_taken_over(s, t, 0)))
+        if (depends_on_group0(s, g) && !with &&
+            (allowed_extra_starts(s, t, 0) > 0 || has_failover_completed(s, t, 0)))
                 waits = 1;
         /* The failover of this group cannot be canceled, so allow one start for the failover and one for any
          * failback. A loss of the carrier stops such a group at once. */
-        if (!cancels && (has_failed_over(s, t, 0) || has_failed_over(s, t, g) || loses_carrier(t, g)))
+        if (!cancels && (has_failover_begun(s, t, 0) || has_failover_begun(s, t, g) || loses_carrier(t, g)))
                 return 1 + back;
-        if (may_time_out(s, t, g))
-                return waits + 1 + (back && (has_failed_over(s, t, g) || (with && has_failed_over(s, t, 0))));
+        if (may_reach_freeze_timeout(s, t, g))
+                return waits + 1 +
+                       (back && (has_failover_begun(s, t, g) || (with && has_failover_begun(s, t, 0))));
         /* A process that uses the epoch as a fencing token cannot resume under a new epoch, so the failback
          * restarts it. */
-        return waits + (s->c.uses_epoch && back && was_taken_over(s, t, g));
+        return waits + (s->c.uses_epoch && back && has_failover_completed(s, t, g));
 }
 
 static span max_allowed_outage(const struct schedule *s, const struct disturbance_trial *t, uint8_t g)
@@ -140,13 +142,13 @@ static span max_allowed_outage(const struct schedule *s, const struct disturbanc
 static void check_group_outage(struct schedule *s, const struct disturbance_trial *t, uint8_t g)
 {
         span lost = world_time_without_service(s->w, g), most = max_allowed_outage(s, t, g);
-        bool restarted = world_started_at(s->w, t->holder[g], g).us >= t->began.us;
+        bool restarted = world_group_started_at(s->w, t->holder[g], g).us >= t->began.us;
         char text[160];
 
         /* Count stalled database writes as an outage, except in two cases in which the stall has no upper
          * bound. In strict mode, writes wait until a replica is synchronous again. A restarted primary waits
          * until its replicas have received an arbitrary number of unacknowledged writes. */
-        if (g < s->c.replicated && !s->c.strict && !may_time_out(s, t, g))
+        if (g < s->c.replicated && !s->c.strict && !may_reach_freeze_timeout(s, t, g))
                 lost = span_max(lost, world_write_stall_time(s->w, g));
         snprintf(text, sizeof(text),
                  "disturbance %d of nodes %#llx for %d ms cost group%u %d ms of %d allowed%s", t->type,
@@ -175,12 +177,12 @@ static void wait_for_failback(struct schedule *s)
         world_run_until_settled(s->w, span_s(20));
 }
 
-static void run_trial(struct schedule *s)
+static void disturb_and_check_outages(struct schedule *s)
 {
         struct world *w = s->w;
         uint8_t groups = (uint8_t)(s->c.groups - s->c.everywhere);
         struct disturbance_trial t = {.type = world_random(w, DISTURBANCE_TYPE_COUNT),
-                                      .length = random_length(w)};
+                                      .length = random_disturbance_length(w)};
 
         assert(groups <= WORLD_GROUPS_MAX);
         for (uint8_t g = 0; g < groups; g++)
@@ -216,7 +218,7 @@ void schedule_check_outage_bound(struct schedule *s)
         wait_for_failback(s);
         world_run(s->w, span_ms(world_random(s->w, 200)));
         if (world_run_until_settled(s->w, span_s(20)))
-                run_trial(s);
+                disturb_and_check_outages(s);
         else
                 world_record_violation(s->w, VIOLATION_NO_OWNER,
                                        "a new cluster without faults has not settled");

@@ -14,7 +14,7 @@
 #define MESSAGE_RATE_MAX 400
 
 /* Only every eighth seed runs the final fault-free phase, because it takes four times as long as the rest. */
-#define FAULT_FREE_SEED_STEP 8
+#define FAULT_FREE_PHASE_EVERY_N_SEEDS 8
 
 /* --- Generating the cluster --- */
 
@@ -56,10 +56,10 @@ span schedule_min_tuned_timeout(const struct world_config *c)
         bool slow = c->replicated || c->fence || c->watchdog.us || c->arbiter == &arbiter_disk ||
                     c->arbiter == &arbiter_etcd || c->arbiter == &arbiter_fence;
 
-        return slow ? span_ms(500) : c->seed % 2 ? TUNING_LOW_RATE_TIMEOUT_MIN : span_ms(60);
+        return slow ? span_ms(500) : c->seed % 2 ? TUNING_TIMEOUT_MIN_AT_10_HZ : span_ms(60);
 }
 
-static struct world_config make_config(const struct schedule_options *o, uint64_t seed, FILE *trace)
+static struct world_config generate_world_config(const struct schedule_options *o, uint64_t seed, FILE *trace)
 {
         /* Hash the seed, so that the choices derived from `kind` do not correlate with those derived from
          * `seed % n`. */
@@ -137,7 +137,7 @@ static struct world_config make_config(const struct schedule_options *o, uint64_
         /* Drop the capacity and `apart` constraints, which could keep the database off the only node with
          * up-to-date data. */
         if (c.replicated)
-                c.constraints &= CONSTRAINT_WITH | CONSTRAINT_AFTER;
+                c.constraints &= CONSTRAINT_SAME_NODE | CONSTRAINT_AFTER;
         if (o->dependents && c.everywhere)
                 c.instances = (uint8_t)(1 + kind / 59 % 2);
         else if (o->dependents && c.groups == 3)
@@ -193,7 +193,7 @@ static void repair_all_faults(struct schedule *s)
                 }
                 for (uint8_t g = 0; g < s->c.groups; g++) {
                         world_set_degraded(s->w, i, g, false);
-                        world_set_not_ready(s->w, i, g, false);
+                        world_set_prerequisite_missing(s->w, i, g, false);
                 }
                 world_configure_node(s->w, i, 0, true);
                 world_use_current_release(s->w, i);
@@ -234,7 +234,7 @@ static void retry_rejected_reloads(struct schedule *s)
 }
 
 /* Reverts all operator commands that the leader knows of. */
-static void revert_commands(struct schedule *s)
+static void revert_operator_commands(struct schedule *s)
 {
         uint8_t leader = world_leader(s->w);
 
@@ -268,7 +268,7 @@ static void power_on_all_nodes(struct schedule *s)
         for (uint8_t i = 0; i < s->c.nodes; i++) {
                 if (s->restore[i]) { /* simulates `haven init --force` */
                         world_power_off(s->w, i);
-                        world_lose_state(s->w, i);
+                        world_delete_state_file(s->w, i);
                         s->restore[i] = false;
                 }
                 world_power_on(s->w, i);
@@ -338,7 +338,7 @@ static bool try_to_recover(struct schedule *s, int tries)
         for (int i = 0; i < tries; i++) {
                 repair_all_faults(s); /* repeated, as a paused node misses some repairs */
                 retry_rejected_reloads(s);
-                revert_commands(s);
+                revert_operator_commands(s);
                 if (count_nodes_up(s) == s->c.nodes)
                         accept_data_loss(s);
                 if (world_run_until_settled(s->w, span_s(15)) && !has_pending_reload(s))
@@ -463,13 +463,14 @@ static void check_no_group_moves(struct schedule *s)
         world_run(s->w, span_s(12));
         /* A node whose shutdown was waiting for a group to stop has powered off by now. */
         power_on_all_nodes(s);
-        revert_commands(s); /* commands that were issued without a leader have been applied by now */
+        revert_operator_commands(s); /* commands that were issued without a leader have been applied by now */
         world_run(s->w, span_s(40));
         wait_for_replicas_in_sync(s);
-        if (!s->c.tuning_round.us && !world_has_timing(s->w, 0))
-                report_violation(s, VIOLATION_DOCUMENT_FORK, "the timing that all files say is not in force");
+        if (!s->c.tuning_round.us && !world_is_timing_in_effect(s->w, 0))
+                report_violation(s, VIOLATION_STATE_DIVERGED,
+                                 "the timing that all files say is not in force");
         if (s->changes_members && !world_has_voters(s->w, world_all_nodes(s->w)))
-                report_violation(s, VIOLATION_DOCUMENT_FORK, "those whom all files name do not vote");
+                report_violation(s, VIOLATION_STATE_DIVERGED, "those whom all files name do not vote");
         world_reset_stats(s->w);
         world_run(s->w, span_s(5));
         for (uint8_t g = 0; g < s->c.groups; g++) {
@@ -559,7 +560,7 @@ static void check_node_rejoin(struct schedule *s)
         }
 }
 
-static void change_maintenance(struct schedule *s)
+static void issue_random_maintenance_command(struct schedule *s)
 {
         uint8_t by = (uint8_t)world_random(s->w, s->c.nodes), node = (uint8_t)world_random(s->w, s->c.nodes);
         uint8_t group = (uint8_t)world_random(s->w, s->c.groups);
@@ -594,7 +595,7 @@ static void run_fault_phase(struct schedule *s)
                 before += world_move_count(s->w, g);
         for (uint32_t faults = 4 + world_random(s->w, 12); faults > 0; faults--) {
                 if (s->maintenance && world_random(s->w, 2))
-                        change_maintenance(s);
+                        issue_random_maintenance_command(s);
                 if (s->c.migrates) {
                         schedule_issue_command(s, (uint8_t)world_random(s->w, s->c.nodes), COMMAND_MOVE, 0,
                                                NODE_NONE, SPAN_ZERO);
@@ -625,7 +626,7 @@ static uint32_t count_moves(const struct schedule *s)
         return moves;
 }
 
-static struct schedule_result build_result(struct schedule *s)
+static struct schedule_result build_schedule_result(struct schedule *s)
 {
         struct schedule_result r = {.nodes = s->c.nodes,
                                     .arbiter = has_arbiter_vote(s) ? s->c.arbiter->name : "absent",
@@ -650,8 +651,9 @@ static struct schedule_result build_result(struct schedule *s)
 
 struct schedule_result schedule_run(const struct schedule_options *o, uint64_t seed, FILE *trace)
 {
-        struct schedule s = {
-                .c = make_config(o, seed, trace), .maintenance = o->maintenance, .detach = o->detach};
+        struct schedule s = {.c = generate_world_config(o, seed, trace),
+                             .maintenance = o->maintenance,
+                             .detach = o->detach};
         int64_t took = -1;
         uint32_t moves = 0;
 
@@ -663,7 +665,7 @@ struct schedule_result schedule_run(const struct schedule_options *o, uint64_t s
                 s.c.links = 2;
         }
         if (o->jitter)
-                schedule_jitter_config(o, &s.c);
+                schedule_configure_for_jitter(o, &s.c);
         s.changes_members = s.c.nodes >= 3 && s.c.arbiter != &arbiter_fence && seed / 3 % 2;
         s.w = world_new(&s.c);
         if (o->freeze)
@@ -683,20 +685,20 @@ struct schedule_result schedule_run(const struct schedule_options *o, uint64_t s
                 moves = count_moves(&s);
                 /* Run the final fault-free phase. Skip it if there are placement constraints, because its
                  * time limits do not allow for the delays that they cause. */
-                if (seed % FAULT_FREE_SEED_STEP == 0 && !s.c.constraints) {
+                if (seed % FAULT_FREE_PHASE_EVERY_N_SEEDS == 0 && !s.c.constraints) {
                         world_disable_random_faults(s.w);
                         /* The many pauses have raised the tuned failure timeout, and with it the failback
                          * delay. Wait for pending failbacks. */
                         if (o->freeze)
                                 world_run(s.w, span_s(120));
                         check_no_group_moves(&s);
-                        schedule_check_disturbance(&s);
+                        schedule_check_short_disturbance(&s);
                         took = measure_failover(&s, (uint8_t)world_random(s.w, single_owner_group_count(&s)));
                         moves += count_moves(&s);
                         check_node_rejoin(&s);
                 }
         }
-        struct schedule_result r = build_result(&s);
+        struct schedule_result r = build_schedule_result(&s);
         r.failover_us = took;
         r.moves = moves;
         r.failovers = took >= 0;

@@ -22,9 +22,9 @@ struct schedule {
 /* Returns whether this number of nodes, together with the arbiter, is a majority. */
 bool schedule_is_quorum(const struct schedule *s, unsigned nodes);
 span schedule_min_tuned_timeout(const struct world_config *c);
-/* schedule_jitter_config() configures a simulation without faults. schedule_replay_jitter() then replays
+/* schedule_configure_for_jitter() configures a simulation without faults. schedule_replay_jitter() then replays
  * recorded scheduling delays in it for `length`. */
-void schedule_jitter_config(const struct schedule_options *o, struct world_config *c);
+void schedule_configure_for_jitter(const struct schedule_options *o, struct world_config *c);
 void schedule_replay_jitter(struct schedule *s, span length);
 /* Injects one random fault. */
 void schedule_inject_fault(struct schedule *s);
@@ -41,4 +41,4 @@ void schedule_check_outage_bound(struct schedule *s);
 void schedule_inject_disturbance(struct schedule *s);
 /* Injects one short fault into a healthy cluster. Checks that group0 is not restarted, and that its outage
  * exceeds the fault by at most DISTURBANCE_OUTAGE_MARGIN. */
-void schedule_check_disturbance(struct schedule *s);
+void schedule_check_short_disturbance(struct schedule *s);

@@ -34,7 +34,7 @@ static bool must_survive_disturbance(const struct schedule *s)
                s->c.arbiter != &arbiter_fence;
 }
 
-void schedule_check_disturbance(struct schedule *s)
+void schedule_check_short_disturbance(struct schedule *s)
 {
         if (!must_survive_disturbance(s))
                 return;

@@ -36,7 +36,7 @@ void arbiter_model_print_all(FILE *out)
         fprintf(out, "%-10s %s\n", arbiter_fence.name, arbiter_fence.description);
 }
 
-void arbiter_model_schedule(struct world *w, span in, uint8_t node, uint32_t serial, void *data)
+void arbiter_model_schedule_event(struct world *w, span in, uint8_t node, uint32_t serial, void *data)
 {
         world_schedule_event(w, in,
                              (struct sim_event){.type = SIM_EV_ARBITER,
@@ -46,7 +46,7 @@ void arbiter_model_schedule(struct world *w, span in, uint8_t node, uint32_t ser
                                                 .data = data});
 }
 
-bool arbiter_model_transmit(struct world *w, const struct arbiter_path *way, uint8_t node, bool there,
+bool arbiter_model_transmit(struct world *w, const struct arbiter_network_path *way, uint8_t node, bool there,
                             void *data)
 {
         span took = world_random_span(w, w->config.delay_min, w->config.delay_max);
@@ -57,19 +57,19 @@ bool arbiter_model_transmit(struct world *w, const struct arbiter_path *way, uin
         if (lost)
                 /* a TCP retransmission takes at least 200 ms */
                 took = span_add(took, span_multiply(w->config.heartbeat, 2));
-        arbiter_model_schedule(w, span_add(took, there ? way->request_delay[node] : way->reply_delay[node]),
-                               node, 0, data);
+        arbiter_model_schedule_event(
+                w, span_add(took, there ? way->request_delay[node] : way->reply_delay[node]), node, 0, data);
         return true;
 }
 
 void arbiter_model_deliver_reply(struct world *w, uint8_t node, const struct witness_reply *a, instant asked)
 {
         static struct document document;
-        struct arbiter_reply reply = witness_convert_reply(a, &document);
+        struct arbiter_reply reply = witness_to_arbiter_reply(a, &document);
 
-        machine_step(w, &w->machine[node],
-                     &(struct cluster_event){
-                             .type = CLUSTER_EV_ARBITER, .requested_at = asked, .arbiter = &reply});
+        machine_process_event(w, &w->machine[node],
+                              &(struct cluster_event){
+                                      .type = CLUSTER_EV_ARBITER, .requested_at = asked, .arbiter = &reply});
 }
 
 void arbiter_model_create(struct world *w)
@@ -89,14 +89,15 @@ static void deliver_weak_vote(struct world *w, uint8_t node, bool yes)
 {
         struct machine *m = &w->machine[node];
 
-        machine_step(w, m,
-                     &(struct cluster_event){
-                             .type = CLUSTER_EV_ARBITER, .requested_at = machine_clock(w, m), .yes = yes});
+        machine_process_event(w, m,
+                              &(struct cluster_event){.type = CLUSTER_EV_ARBITER,
+                                                      .requested_at = machine_clock(w, m),
+                                                      .yes = yes});
 }
 
 /* --- none: a node continues alone when all of its links are silent --- */
 
-static void none_on_request(struct world *w, void *self, uint8_t node)
+static void arbiter_none_on_request(struct world *w, void *self, uint8_t node)
 {
         (void)self;
         deliver_weak_vote(w, node, true);
@@ -112,7 +113,7 @@ const struct arbiter_model arbiter_none = {
         .name = "none",
         .description = "weak: who hears nobody else goes on",
         .type = CLUSTER_ARBITER_WEAK,
-        .on_request = none_on_request,
+        .on_request = arbiter_none_on_request,
 };
 
 /* --- ping: like `none`, but only for a node that reaches the ping targets --- */
@@ -140,7 +141,7 @@ static void ping_on_request(struct world *w, void *self, uint8_t node)
 
         assert(yes);
         *yes = !p->unreachable[node];
-        arbiter_model_schedule(w, world_random_span(w, span_us(100), span_ms(2)), node, 0, yes);
+        arbiter_model_schedule_event(w, world_random_span(w, span_us(100), span_ms(2)), node, 0, yes);
 } /* the agenda owns `yes`: NOLINT(clang-analyzer-unix.Malloc) */
 
 static void ping_on_event(struct world *w, void *self, struct sim_event *h)

@@ -7,8 +7,8 @@
  * of the simulator needs no change.
  *
  * A model may access the internals of the world (world_internal.h). It delivers replies to a node's core with
- * machine_step(), which drops them if the core is down or paused. For anything that takes time, the model
- * schedules an event with arbiter_model_schedule(). */
+ * machine_process_event(), which drops them if the core is down or paused. For anything that takes time, the model
+ * schedules an event with arbiter_model_schedule_event(). */
 #pragma once
 
 #include "world/world_internal.h"
@@ -30,7 +30,7 @@ struct arbiter_model {
         void (*adjust_settings)(const struct world *w, struct cluster_settings *s);
 
         /* Handles the request in w->output.arbiter_request from the core of `node`. All other output of that
-         * node's state machine has already been processed, so the model may immediately call machine_step()
+         * node's state machine has already been processed, so the model may immediately call machine_process_event()
          * for any node. The first such call overwrites w->output. */
         void (*on_request)(struct world *w, void *self, uint8_t node);
         /* Handles an event that the model has scheduled. If h->incarnation differs from
@@ -80,11 +80,11 @@ const struct arbiter_model *arbiter_model_at(size_t i);
 
 /* Schedules a call of the model's on_event() after the delay `in`. `data` is NULL or comes from malloc(), and
  * the event queue takes ownership of it. */
-void arbiter_model_schedule(struct world *w, span in, uint8_t node, uint32_t serial, void *data);
+void arbiter_model_schedule_event(struct world *w, span in, uint8_t node, uint32_t serial, void *data);
 
 /* The network path between the nodes and an arbiter on another machine. It has the same loss and delay as the
  * heartbeat links. */
-struct arbiter_path {
+struct arbiter_network_path {
         bool is_tcp; /* TCP: a lost packet is retransmitted, and arrives late */
         bool cut[WORLD_NODES_MAX];
         span request_delay[WORLD_NODES_MAX]; /* additional delay of each node's requests */
@@ -93,7 +93,7 @@ struct arbiter_path {
 /* Sends `data` from `node` to the arbiter if `there` is set, and in the other direction otherwise. on_event()
  * is called when the data arrives. Returns false if the path is cut or the packet is lost; the caller then
  * still owns `data`. */
-bool arbiter_model_transmit(struct world *w, const struct arbiter_path *way, uint8_t node, bool there,
+bool arbiter_model_transmit(struct world *w, const struct arbiter_network_path *way, uint8_t node, bool there,
                             void *data);
 /* Delivers the arbiter's reply to the node's core. `asked` is the time of the request on the node's clock. */
 void arbiter_model_deliver_reply(struct world *w, uint8_t node, const struct witness_reply *a, instant asked);

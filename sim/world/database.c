@@ -11,12 +11,12 @@
 #include <string.h>
 
 /* A replica counts as responsive for this long after it last confirmed writes to the primary. */
-#define RESPONSIVE_WINDOW_US 150000
+#define REPLICA_RESPONSE_TIMEOUT_US 150000
 /* haven-data repeats an unchanged status report to haven-core at this interval. */
 #define REPORT_INTERVAL_US 200000
 /* The primary's commits begin to wait for a joining replica once that replica lags by at most this many
  * writes. */
-#define JOIN_LAG_MAX 4
+#define REPLICA_JOIN_LAG_MAX_WRITES 4
 
 static struct sim_database *get_database(const struct world *w, uint8_t group, uint8_t node)
 {
@@ -72,20 +72,22 @@ static void trace_database(const struct world *w, const struct sim_database *e, 
 static void set_awaited_replicas(struct sim_database *e, uint64_t nodes)
 {
         for (uint64_t new = nodes & ~e->awaited; new; new &= new - 1)
-                e->began[__builtin_ctzll(new)] = e->data.position.offset;
+                e->catch_up_offset[__builtin_ctzll(new)] = e->data.position.offset;
         e->awaited = nodes;
 }
 
 static bool is_replica_responsive(const struct world *w, const struct sim_database *e, uint8_t node)
 {
-        return w->now - e->heard[node] < RESPONSIVE_WINDOW_US;
+        return w->now - e->last_confirmed_at[node] < REPLICA_RESPONSE_TIMEOUT_US;
 }
 
 static uint32_t confirmed_position(const struct sim_database *e, uint8_t node)
 {
         struct timeline_position p = e->confirmed[node];
 
-        return e->heard[node] && timeline_contains(&e->all->history, e->data.position, p) ? p.offset : 0;
+        return e->last_confirmed_at[node] && timeline_contains(&e->all->history, e->data.position, p)
+                       ? p.offset
+                       : 0;
 }
 
 /* Updates the replicas that must confirm a write before the primary acknowledges it. A replica in `may_join`
@@ -98,7 +100,7 @@ static void update_awaited_replicas(struct world *w, struct sim_database *e)
                 uint8_t node = (uint8_t)__builtin_ctzll(left);
                 if (e->awaited & node_bit(node) ||
                     (is_replica_responsive(w, e, node) &&
-                     confirmed_position(e, node) + JOIN_LAG_MAX >= e->data.position.offset))
+                     confirmed_position(e, node) + REPLICA_JOIN_LAG_MAX_WRITES >= e->data.position.offset))
                         nodes |= node_bit(node);
         }
         world_check_awaited_replicas(w, e->node, nodes);
@@ -129,7 +131,7 @@ static void stop_primary(struct world *w, struct sim_database *e, const char *wh
         e->session++;
 }
 
-static void write_marker(struct sim_database *e)
+static void write_data_marker(struct sim_database *e)
 {
         e->data.marker = e->recorded_marker = (struct data_marker){true, e->applied.epoch, e->applied.serial};
         e->recorded_position = e->data.position;
@@ -149,8 +151,8 @@ static bool promote_to_primary(struct world *w, struct sim_database *e)
         /* Mark the data as belonging to the cluster before accepting any write. Otherwise a new, empty
          * database could later replace this one. */
         if (e->applied.may_mark)
-                write_marker(e);
-        memset(e->heard, 0, sizeof(e->heard));
+                write_data_marker(e);
+        memset(e->last_confirmed_at, 0, sizeof(e->last_confirmed_at));
         e->awaited = 0;
         /* Even the first write must wait for the synchronous replicas (replication rule K4). */
         update_awaited_replicas(w, e);
@@ -257,7 +259,7 @@ static void replicate_from_primary(struct world *w, struct sim_database *e, uint
                                    .epoch = {e->data.position.timeline, e->data.position.offset}});
 }
 
-void sim_db_on_confirm(struct world *w, const struct sim_event *h)
+void sim_db_on_replica_confirmation(struct world *w, const struct sim_event *h)
 {
         struct sim_database *e = get_database(w, h->group, h->node);
 
@@ -266,12 +268,12 @@ void sim_db_on_confirm(struct world *w, const struct sim_event *h)
                 return;
         e->session_of[h->from] = h->serial;
         e->confirmed[h->from] = (struct timeline_position){h->epoch.term, h->epoch.n};
-        e->heard[h->from] = w->now;
+        e->last_confirmed_at[h->from] = w->now;
 }
 
 /* --- haven-data, between the core and the engine --- */
 
-static void send_instructions(struct world *w, const struct machine *m, struct sim_database *e)
+static void send_replication_instructions(struct world *w, const struct machine *m, struct sim_database *e)
 {
         if (machine_group_index(w, m, e->all->group) < 0)
                 return;
@@ -290,10 +292,10 @@ static void send_instructions(struct world *w, const struct machine *m, struct s
 void sim_db_send_instructions(struct world *w, struct machine *m)
 {
         for (struct sim_database *e = NULL; (e = next_database(w, machine_index(w, m), e)) != NULL;)
-                send_instructions(w, m, e);
+                send_replication_instructions(w, m, e);
 }
 
-static void apply_instructions(struct world *w, const struct machine *m, struct sim_database *e)
+static void apply_replication_instructions(struct world *w, const struct machine *m, struct sim_database *e)
 {
         if (!m->core_up || e->sent_incarnation != m->incarnation || w->now < e->arrives_at)
                 return; /* the previous instructions stay in effect */
@@ -303,7 +305,7 @@ static void apply_instructions(struct world *w, const struct machine *m, struct 
          * to join needs a new position, even if the primary was already waiting for that replica (replication
          * rule K1). */
         for (uint64_t new = e->sent.may_join & ~e->applied.may_join; new; new &= new - 1)
-                e->began[__builtin_ctzll(new)] = e->data.position.offset;
+                e->catch_up_offset[__builtin_ctzll(new)] = e->data.position.offset;
         e->applied = e->sent;
         e->applied_primary = e->sent_primary;
         e->applied_epoch = e->sent_epoch;
@@ -311,7 +313,7 @@ static void apply_instructions(struct world *w, const struct machine *m, struct 
         if (!e->applied_primary)
                 stop_primary(w, e, "is told to follow");
         if (e->applied.may_mark && e->data.exists && (e->is_primary || !e->applied_primary)) {
-                write_marker(e);
+                write_data_marker(e);
                 sim_db_check_sync_set(w, e->all);
         }
 }
@@ -322,9 +324,10 @@ static bool reports_equal(const struct primary_report *a, const struct primary_r
                a->responsive == b->responsive;
 }
 
-static void send_report(struct world *w, const struct machine *m, struct sim_database *e)
+static void send_status_report_to_core(struct world *w, const struct machine *m, struct sim_database *e)
 {
-        struct database_report *was = &e->report[(e->report_next + REPORTS_MAX - 1) % REPORTS_MAX];
+        struct database_report *was =
+                &e->report[(e->report_next + DATABASE_REPORT_RING_SIZE - 1) % DATABASE_REPORT_RING_SIZE];
         struct database_report r = {.state = sim_db_probe_data_state(e),
                                     .position = e->data.position,
                                     .is_primary = e->is_primary,
@@ -345,7 +348,7 @@ static void send_report(struct world *w, const struct machine *m, struct sim_dat
                 if (i == e->node || !is_replica_responsive(w, e, i))
                         continue;
                 r.replicas.responsive |= node_bit(i);
-                if (e->awaited & node_bit(i) && confirmed_position(e, i) >= e->began[i])
+                if (e->awaited & node_bit(i) && confirmed_position(e, i) >= e->catch_up_offset[i])
                         r.replicas.caught_up |= node_bit(i);
         }
         bool same = was->incarnation == r.incarnation && was->state == r.state &&
@@ -356,7 +359,7 @@ static void send_report(struct world *w, const struct machine *m, struct sim_dat
         e->report_at = w->now;
         int64_t arrives = w->now + world_random(w, max_ipc_delay_us(w) / 2);
         e->report_arrives = arrives > e->report_arrives ? arrives : e->report_arrives;
-        e->report[e->report_next % REPORTS_MAX] = r;
+        e->report[e->report_next % DATABASE_REPORT_RING_SIZE] = r;
         world_schedule_event(w, span_us(e->report_arrives - w->now),
                              (struct sim_event){.type = SIM_EV_DB_REPORT,
                                                 .node = e->node,
@@ -365,11 +368,11 @@ static void send_report(struct world *w, const struct machine *m, struct sim_dat
                                                 .serial = e->report_next++});
 }
 
-void sim_db_on_report(struct world *w, const struct sim_event *h)
+void sim_db_deliver_status_report(struct world *w, const struct sim_event *h)
 {
         struct machine *m = &w->machine[h->node];
         const struct sim_database *e = get_database(w, h->group, h->node);
-        struct database_report r = e->report[h->serial % REPORTS_MAX];
+        struct database_report r = e->report[h->serial % DATABASE_REPORT_RING_SIZE];
 
         if (!m->core_up || h->incarnation != m->incarnation || r.incarnation != h->incarnation ||
             machine_group_index(w, m, h->group) < 0)
@@ -378,17 +381,17 @@ void sim_db_on_report(struct world *w, const struct sim_event *h)
                 world_schedule_event(w, span_ms(1), *h);
                 return;
         }
-        machine_step(w, m,
-                     &(struct cluster_event){.type = CLUSTER_EV_REPLICA_STATE,
-                                             .group = h->group,
-                                             .replica_state = r.state,
-                                             .position = r.position.offset});
+        machine_process_event(w, m,
+                              &(struct cluster_event){.type = CLUSTER_EV_REPLICA_STATE,
+                                                      .group = h->group,
+                                                      .replica_state = r.state,
+                                                      .position = r.position.offset});
         if (r.is_primary)
-                machine_step(w, m,
-                             &(struct cluster_event){.type = CLUSTER_EV_PRIMARY_REPORT,
-                                                     .group = h->group,
-                                                     .epoch = r.epoch,
-                                                     .primary_report = r.replicas});
+                machine_process_event(w, m,
+                                      &(struct cluster_event){.type = CLUSTER_EV_PRIMARY_REPORT,
+                                                              .group = h->group,
+                                                              .epoch = r.epoch,
+                                                              .primary_report = r.replicas});
 }
 
 void sim_db_on_tick(struct world *w, const struct sim_event *h)
@@ -399,7 +402,7 @@ void sim_db_on_tick(struct world *w, const struct sim_event *h)
         world_schedule_event(w, span_us(4000 + world_random(w, 16000)), *h);
         if (is_off_or_paused(m))
                 return;
-        apply_instructions(w, m, e);
+        apply_replication_instructions(w, m, e);
         if (e->applied_primary && !e->start_reported && !get_group_state(w, e)->waiting && m->core_up &&
             w->now >= e->probed_at)
                 try_promotion(w, e);
@@ -411,7 +414,7 @@ void sim_db_on_tick(struct world *w, const struct sim_event *h)
         }
         if (sim_db_probe_data_state(e) == REPLICA_DATA_MARKED)
                 e->recorded_position = e->data.position;
-        send_report(w, m, e);
+        send_status_report_to_core(w, m, e);
 }
 
 /* --- Requests from the core --- */
@@ -449,7 +452,7 @@ void sim_db_power_off(struct world *w, struct machine *m)
                 e->applied = (struct replication_instructions){.upstream = NODE_NONE};
                 /* Keep the database down for long enough that the primary notices its absence, as with a real
                  * reboot. */
-                e->busy_until = w->now + RESPONSIVE_WINDOW_US * 2;
+                e->busy_until = w->now + REPLICA_RESPONSE_TIMEOUT_US * 2;
         }
 }
 

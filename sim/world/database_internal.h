@@ -5,8 +5,8 @@
 #include "world/database.h"
 #include "world/timeline.h"
 
-#define REPORTS_MAX           32
-#define SYNC_SET_HISTORY_SIZE 16
+#define DATABASE_REPORT_RING_SIZE 32
+#define SYNC_SET_HISTORY_SIZE     16
 
 struct data_marker {
         bool exists;
@@ -50,10 +50,10 @@ struct sim_database {
          * stopped being the primary. It is never promoted in that epoch again (replication rule K5). */
         struct epoch epoch, ended_epoch;
         uint64_t awaited;
-        uint32_t began[WORLD_NODES_MAX];
+        uint32_t catch_up_offset[WORLD_NODES_MAX];
         struct timeline_position confirmed[WORLD_NODES_MAX];
         uint32_t session_of[WORLD_NODES_MAX];
-        int64_t heard[WORLD_NODES_MAX];
+        int64_t last_confirmed_at[WORLD_NODES_MAX];
         uint32_t acknowledged;
         uint32_t session;  /* connection counter; confirmations of earlier connections are ignored */
         int64_t probed_at; /* time at which haven-data has first inspected the data */
@@ -68,7 +68,7 @@ struct sim_database {
         uint64_t sent_incarnation, applied_incarnation;
         bool start_reported;
         /* A ring buffer of the status reports that are in transit to haven-core. */
-        struct database_report report[REPORTS_MAX];
+        struct database_report report[DATABASE_REPORT_RING_SIZE];
         uint32_t report_next;
         int64_t report_at, report_arrives;
 };

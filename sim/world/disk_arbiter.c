@@ -66,7 +66,7 @@ static void schedule_io_phase(struct world *w, span in, uint8_t node, enum io_ph
 
         assert(data);
         *data = number;
-        arbiter_model_schedule(w, in, node, what, data);
+        arbiter_model_schedule_event(w, in, node, what, data);
 }
 
 static span random_io_time(struct world *w, const struct disk_process *s)
@@ -161,9 +161,10 @@ static void complete_operation(struct world *w, struct disk_model *d, uint8_t no
         s->result.read = !s->read_fails;
         bool of_this_core = s->voter.busy && s->incarnation == m->incarnation && m->core_up;
         if (of_this_core && disk_voter_complete_operation(&s->voter, &s->result, &answer, &asked))
-                machine_step(w, m,
-                             &(struct cluster_event){
-                                     .type = CLUSTER_EV_ARBITER, .requested_at = asked, .arbiter = &answer});
+                machine_process_event(w, m,
+                                      &(struct cluster_event){.type = CLUSTER_EV_ARBITER,
+                                                              .requested_at = asked,
+                                                              .arbiter = &answer});
         begin_operation(w, d, node);
 }
 
@@ -223,7 +224,7 @@ static void on_core_start(struct world *w, void *self, uint8_t node)
         disk_voter_init(&s->voter, node, w->config.nodes,
                         (struct incarnation){.boot = m->boot, .core = m->core},
                         w->settings[node]->timing.heartbeat, machine_clock(w, m));
-        arbiter_model_schedule(w, SPAN_ZERO, node, IO_PHASE_TICK, calloc(1, sizeof(uint32_t)));
+        arbiter_model_schedule_event(w, SPAN_ZERO, node, IO_PHASE_TICK, calloc(1, sizeof(uint32_t)));
 }
 
 /* Decides the outcome of an operation that was in progress when the power failed. The operation either

@@ -13,7 +13,7 @@
 
 /* After this many consecutive lease renewals, the leader renews by reading etcd instead of writing to it
  * (rule 24). The leader reaches this number after a few seconds. */
-#define QUIET_AFTER_RENEWALS 25
+#define READ_ONLY_AFTER_RENEWALS 25
 
 struct sim_etcd_exchange;
 
@@ -28,7 +28,7 @@ struct sim_etcd_client {
 
 struct etcd_model {
         bool up;
-        struct arbiter_path path;
+        struct arbiter_network_path path;
         struct etcd_store {
                 int64_t revision, key_revision; /* `key_revision` is 0 if the key does not exist */
                 /* The value is stored under the second etcd key, which is used while the leader renews its
@@ -81,7 +81,7 @@ static void destroy_model(struct world *w, void *self)
         free(e);
 }
 
-static bool is_request(const struct sim_etcd_exchange *x)
+static bool is_in_transit_to_etcd(const struct sim_etcd_exchange *x)
 {
         return x->step == STEP_READ || x->step == STEP_SWAP;
 }
@@ -90,13 +90,13 @@ static bool is_request(const struct sim_etcd_exchange *x)
 static void time_out_exchange(struct world *w, uint8_t node, struct sim_etcd_exchange *x)
 {
         x->step = STEP_FAILED;
-        arbiter_model_schedule(w, w->config.dead, node, 0, x);
+        arbiter_model_schedule_event(w, w->config.dead, node, 0, x);
 }
 
 static void transmit_exchange(struct world *w, const struct etcd_model *e, uint8_t node,
                               struct sim_etcd_exchange *x)
 {
-        if (!arbiter_model_transmit(w, &e->path, node, is_request(x), x))
+        if (!arbiter_model_transmit(w, &e->path, node, is_in_transit_to_etcd(x), x))
                 time_out_exchange(w, node, x);
 }
 
@@ -122,12 +122,12 @@ static void on_request(struct world *w, void *self, uint8_t node)
         free(r->next);
         if (r->incarnation != m->incarnation)
                 *r = (struct sim_etcd_client){.incarnation = m->incarnation,
-                                              .view = {.quiet_after = QUIET_AFTER_RENEWALS}};
+                                              .view = {.quiet_after = READ_ONLY_AFTER_RENEWALS}};
         x->incarnation = m->incarnation;
         x->requested_at = machine_clock(w, m);
-        x->request =
-                witness_convert_request(&w->output.arbiter_request, world_node_name(w, node),
-                                        (struct incarnation){.boot = m->boot, .core = m->core}, x->document);
+        x->request = witness_from_arbiter_request(&w->output.arbiter_request, world_node_name(w, node),
+                                                  (struct incarnation){.boot = m->boot, .core = m->core},
+                                                  x->document);
         r->next = x;
         if (!r->busy)
                 begin_next_exchange(w, self, node);
@@ -135,7 +135,8 @@ static void on_request(struct world *w, void *self, uint8_t node)
 
 /* --- At etcd --- */
 
-static void execute_request(struct world *w, struct etcd_model *e, uint8_t node, struct sim_etcd_exchange *x)
+static void execute_etcd_read_or_swap(struct world *w, struct etcd_model *e, uint8_t node,
+                                      struct sim_etcd_exchange *x)
 {
         if (!e->up || e->path.cut[node]) {
                 time_out_exchange(w, node, x);
@@ -172,14 +173,15 @@ static void abandon_exchange(struct world *w, struct etcd_model *e, uint8_t node
         begin_next_exchange(w, e, node);
 }
 
-static void evaluate_request(struct world *w, struct etcd_model *e, uint8_t node, struct sim_etcd_exchange *x)
+static void reply_or_send_compare_and_swap(struct world *w, struct etcd_model *e, uint8_t node,
+                                           struct sim_etcd_exchange *x)
 {
         struct machine *m = &w->machine[node];
         struct cas_arbiter *r = &e->client[node].view;
 
         x->request.document = x->document;
-        enum cas_action verdict = cas_arbiter_evaluate_request(r, machine_clock(w, m), x->requested_at,
-                                                               &x->request, &x->reply, x->bytes, &x->n);
+        enum cas_action verdict = cas_arbiter_grant_or_deny(r, machine_clock(w, m), x->requested_at,
+                                                            &x->request, &x->reply, x->bytes, &x->n);
         if (verdict == CAS_ACTION_REPLY) {
                 deliver_reply(w, e, node, x);
                 return;
@@ -194,7 +196,8 @@ static void evaluate_request(struct world *w, struct etcd_model *e, uint8_t node
         transmit_exchange(w, e, node, x);
 }
 
-static void handle_response(struct world *w, struct etcd_model *e, uint8_t node, struct sim_etcd_exchange *x)
+static void handle_etcd_response(struct world *w, struct etcd_model *e, uint8_t node,
+                                 struct sim_etcd_exchange *x)
 {
         struct machine *m = &w->machine[node];
         struct cas_arbiter *r = &e->client[node].view;
@@ -202,7 +205,7 @@ static void handle_response(struct world *w, struct etcd_model *e, uint8_t node,
         if (x->incarnation != m->incarnation || x->incarnation != e->client[node].incarnation) {
                 free(x);
         } else if (m->paused) { /* the reply waits until the core resumes */
-                arbiter_model_schedule(w, span_ms(5), node, 0, x);
+                arbiter_model_schedule_event(w, span_ms(5), node, 0, x);
         } else if (x->step == STEP_FAILED) {
                 abandon_exchange(w, e, node, x);
         } else if (e->path.cut[node]) {
@@ -213,7 +216,7 @@ static void handle_response(struct world *w, struct etcd_model *e, uint8_t node,
         } else {
                 bool ok = cas_arbiter_on_read(r, machine_clock(w, m), x->revision, x->quiet, x->bytes, x->n);
                 assert(ok);
-                evaluate_request(w, e, node, x);
+                reply_or_send_compare_and_swap(w, e, node, x);
         }
 }
 
@@ -222,10 +225,10 @@ static void on_event(struct world *w, void *self, struct sim_event *h)
         struct sim_etcd_exchange *x = h->data;
 
         h->data = NULL;
-        if (is_request(x))
-                execute_request(w, self, h->node, x);
+        if (is_in_transit_to_etcd(x))
+                execute_etcd_read_or_swap(w, self, h->node, x);
         else
-                handle_response(w, self, h->node, x);
+                handle_etcd_response(w, self, h->node, x);
 }
 
 /* --- Faults --- */
@@ -251,7 +254,7 @@ static void repair_faults(struct world *w, void *self)
         struct etcd_model *e = self;
 
         (void)w;
-        e->path = (struct arbiter_path){.is_tcp = true};
+        e->path = (struct arbiter_network_path){.is_tcp = true};
         e->up = true;
 }
 
@@ -274,7 +277,7 @@ static struct version stored_version(const struct world *w, const void *self)
 
 void world_etcd_set_delay(struct world *w, uint8_t node, span there, span back)
 {
-        struct arbiter_path *way = &((struct etcd_model *)w->arbiter_state)->path;
+        struct arbiter_network_path *way = &((struct etcd_model *)w->arbiter_state)->path;
 
         way->request_delay[node] = there;
         way->reply_delay[node] = back;
@@ -287,7 +290,7 @@ int64_t world_etcd_revision(const struct world *w)
 
 /* Deletes the key, or makes or restores a backup of the store. After a restore, the revisions continue from
  * those of the backup, so the same numbers occur again. */
-static void change_state(struct world *w, void *self, enum arbiter_state_op fate)
+static void back_up_restore_or_delete_store(struct world *w, void *self, enum arbiter_state_op fate)
 {
         struct etcd_model *e = self;
 
@@ -316,5 +319,5 @@ const struct arbiter_model arbiter_etcd = {
         .repair = repair_faults,
         .cut_link = cut_link,
         .stored_version = stored_version,
-        .change_state = change_state,
+        .change_state = back_up_restore_or_delete_store,
 };

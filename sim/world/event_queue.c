@@ -61,7 +61,7 @@ static void *resize_array(void *old, size_t count, size_t size)
         return new;
 }
 
-static uint32_t allocate_slot(struct world *w, const struct sim_event *h)
+static uint32_t allocate_event_slot(struct world *w, const struct sim_event *h)
 {
         if (w->slot_free_count == 0 && w->slot_used == w->slot_capacity) {
                 w->slot_capacity = w->slot_capacity * 2 + 512;
@@ -80,7 +80,7 @@ static void push_event(struct world *w, struct sim_event *h)
         struct event_queue_entry e = {.at = h->at,
                                       .scheduled_at = h->scheduled_at,
                                       .sequence = (uint32_t)w->sequence++,
-                                      .slot = allocate_slot(w, h)};
+                                      .slot = allocate_event_slot(w, h)};
         size_t i = w->event_count++;
 
         while (i > 0 && is_due_before(&e, &w->queue[(i - 1) / 2])) {
@@ -130,7 +130,7 @@ void machine_defer_event(struct world *w, struct machine *m, const struct sim_ev
          * scheduled. If this packet was sent more than one retry interval ago, it therefore goes before the
          * queued packets whose retries coincide with its arrival. */
         bool ahead = (int32_t)(h->scheduled_at - (uint32_t)(h->at - DELIVERY_RETRY_US)) < 0;
-        uint32_t slot = allocate_slot(w, h);
+        uint32_t slot = allocate_event_slot(w, h);
 
         while (*place) {
                 struct sim_event *other = &w->slot[*place - 1];

@@ -100,7 +100,7 @@ void world_pause_machine(struct world *w, uint8_t node, span length)
 
 /* --- Disks --- */
 
-void world_lose_state(struct world *w, uint8_t node)
+void world_delete_state_file(struct world *w, uint8_t node)
 {
         w->machine[node].state_valid = false;
         w->machine[node].disk = (struct cluster_state){.voted_for = NODE_NONE};
@@ -165,11 +165,11 @@ void world_fail_group(struct world *w, uint8_t node, uint8_t group)
 
         if (index < 0 || !m->held[group].exclusive || m->held[group].starting || m->held[group].stopping)
                 return;
-        machine_step(w, m,
-                     &(struct cluster_event){.type = CLUSTER_EV_FAILED,
-                                             .group = (uint8_t)index,
-                                             .epoch = m->held[group].epoch,
-                                             .text = "broken"});
+        machine_process_event(w, m,
+                              &(struct cluster_event){.type = CLUSTER_EV_FAILED,
+                                                      .group = (uint8_t)index,
+                                                      .epoch = m->held[group].epoch,
+                                                      .text = "broken"});
 }
 
 static void report_restarting(struct world *w, struct machine *m, uint8_t group, bool restarting)
@@ -177,10 +177,10 @@ static void report_restarting(struct world *w, struct machine *m, uint8_t group,
         int index = m->core_up && !m->paused ? machine_group_index(w, m, group) : -1;
 
         if (index >= 0)
-                machine_step(w, m,
-                             &(struct cluster_event){.type = CLUSTER_EV_RESTARTING,
-                                                     .group = (uint8_t)index,
-                                                     .yes = restarting});
+                machine_process_event(w, m,
+                                      &(struct cluster_event){.type = CLUSTER_EV_RESTARTING,
+                                                              .group = (uint8_t)index,
+                                                              .yes = restarting});
 }
 
 void world_restart_in_place(struct world *w, uint8_t node, uint8_t group, span length)
@@ -197,7 +197,7 @@ void world_set_degraded(struct world *w, uint8_t node, uint8_t group, bool unfit
         machine_report_eligibility(w, &w->machine[node], group);
 }
 
-void world_set_not_ready(struct world *w, uint8_t node, uint8_t group, bool unable)
+void world_set_prerequisite_missing(struct world *w, uint8_t node, uint8_t group, bool unable)
 {
         world_update_time_stats(w, w->now);
         w->machine[node].not_ready[group] = unable;
@@ -212,17 +212,19 @@ void world_set_mirror_backlog(struct world *w, uint8_t node, uint8_t group, bool
 void world_set_penalty(struct world *w, uint8_t node, uint16_t penalty)
 {
         if (w->machine[node].core_up)
-                machine_step(w, &w->machine[node],
-                             &(struct cluster_event){
-                                     .type = CLUSTER_EV_PENALTY, .penalty = penalty, .text = "a check"});
+                machine_process_event(w, &w->machine[node],
+                                      &(struct cluster_event){.type = CLUSTER_EV_PENALTY,
+                                                              .penalty = penalty,
+                                                              .text = "a check"});
 }
 
 void world_set_storage_access(struct world *w, uint8_t node, bool access)
 {
         w->machine[node].lacks_storage = !access;
         if (w->machine[node].core_up)
-                machine_step(w, &w->machine[node],
-                             &(struct cluster_event){.type = CLUSTER_EV_STORAGE, .yes = access});
+                machine_process_event(
+                        w, &w->machine[node],
+                        &(struct cluster_event){.type = CLUSTER_EV_STORAGE_ACCESS, .yes = access});
 }
 
 void world_set_conflict_detection(struct world *w, bool refuse)
@@ -234,12 +236,12 @@ void world_set_conflict_detection(struct world *w, bool refuse)
 
 void world_shut_down_node(struct world *w, uint8_t node)
 {
-        machine_step(w, &w->machine[node], &(struct cluster_event){.type = CLUSTER_EV_LEAVE});
+        machine_process_event(w, &w->machine[node], &(struct cluster_event){.type = CLUSTER_EV_LEAVE});
 }
 
 void world_detach_node(struct world *w, uint8_t node)
 {
-        machine_step(w, &w->machine[node], &(struct cluster_event){.type = CLUSTER_EV_DETACH});
+        machine_process_event(w, &w->machine[node], &(struct cluster_event){.type = CLUSTER_EV_DETACH});
 }
 
 bool world_is_detached(const struct world *w, uint8_t node)
@@ -257,11 +259,11 @@ void world_issue_command(struct world *w, uint8_t node, struct cluster_command o
 {
         if (order.type == COMMAND_CONFIRM_OFF)
                 world_report_confirmed_off(w, node, order.node);
-        machine_step(w, &w->machine[node],
-                     &(struct cluster_event){.type = CLUSTER_EV_COMMAND, .command = order});
+        machine_process_event(w, &w->machine[node],
+                              &(struct cluster_event){.type = CLUSTER_EV_COMMAND, .command = order});
 }
 
-void world_set_next_release(struct world *w, uint8_t node, uint32_t release)
+void world_set_next_haven_version(struct world *w, uint8_t node, uint32_t release)
 {
         w->machine[node].release = release;
 }
@@ -290,7 +292,7 @@ void world_change_arbiter_state(struct world *w, enum arbiter_state_op fate)
         w->config.arbiter->change_state(w, w->arbiter_state, fate);
 }
 
-struct version world_arbiter_version(const struct world *w)
+struct version world_arbiter_stored_version(const struct world *w)
 {
         return w->config.arbiter->stored_version(w, w->arbiter_state);
 }

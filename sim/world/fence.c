@@ -1,10 +1,10 @@
 /* Simulates fence devices and watchdogs, which power off or reset a machine from outside. */
 #include "world/world_internal.h"
 
-#define FENCE_MIN_MS 20
-#define FENCE_MAX_MS 900
-#define BOOT_MIN_MS  500
-#define BOOT_MAX_MS  4000
+#define FENCE_DURATION_MIN_MS 20
+#define FENCE_DURATION_MAX_MS 900
+#define BOOT_MIN_MS           500
+#define BOOT_MAX_MS           4000
 
 /* The values of `serial` in a SIM_EV_FENCE event. */
 enum { POWER_CUT, FENCE_REPORTS_OFF, FENCE_REPORTS_FAILURE };
@@ -21,8 +21,8 @@ static void schedule_fence_event(struct world *w, span in, struct machine *by, u
 
 void machine_fence_node(struct world *w, struct machine *m, uint8_t target)
 {
-        span off = world_random_span(w, span_ms(FENCE_MIN_MS), span_ms(FENCE_MAX_MS));
-        span told = span_add(off, world_random_span(w, span_ms(1), span_ms(FENCE_MAX_MS)));
+        span off = world_random_span(w, span_ms(FENCE_DURATION_MIN_MS), span_ms(FENCE_DURATION_MAX_MS));
+        span told = span_add(off, world_random_span(w, span_ms(1), span_ms(FENCE_DURATION_MAX_MS)));
         bool fails = world_random_bool(w, w->config.fence_fails);
 
         w->fencings++;
@@ -51,12 +51,12 @@ void world_on_fence(struct world *w, const struct sim_event *h)
         if (h->incarnation == m->incarnation)
                 world_report_fence_result(w, h->node, h->serial == FENCE_REPORTS_OFF);
         if (h->incarnation == m->incarnation)
-                machine_step(w, m,
-                             &(struct cluster_event){.type = CLUSTER_EV_FENCED,
-                                                     .requested_at = machine_clock(w, m),
-                                                     .node = h->from,
-                                                     .yes = h->serial == FENCE_REPORTS_OFF,
-                                                     .text = "by the simulator"});
+                machine_process_event(w, m,
+                                      &(struct cluster_event){.type = CLUSTER_EV_FENCED,
+                                                              .requested_at = machine_clock(w, m),
+                                                              .node = h->from,
+                                                              .yes = h->serial == FENCE_REPORTS_OFF,
+                                                              .text = "by the simulator"});
 }
 
 /* Starts the watchdog's countdown when the supervisor is paused. A running supervisor sends keepalives as

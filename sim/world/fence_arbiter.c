@@ -43,9 +43,10 @@ static void on_request(struct world *w, void *self, uint8_t node)
 
         if (begin)
                 machine_fence_node(w, m, !node);
-        machine_step(w, m,
-                     &(struct cluster_event){
-                             .type = CLUSTER_EV_ARBITER, .requested_at = now, .arbiter = &a, .text = text});
+        machine_process_event(
+                w, m,
+                &(struct cluster_event){
+                        .type = CLUSTER_EV_ARBITER, .requested_at = now, .arbiter = &a, .text = text});
 }
 
 void world_report_fence_result(struct world *w, uint8_t node, bool off)

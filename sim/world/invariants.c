@@ -12,7 +12,7 @@ static const char *const violation_names[] = {
         [VIOLATION_NO_OWNER] = "no owner",
         [VIOLATION_NEEDLESS_MOVE] = "moved",
         [VIOLATION_TWO_LEADERS] = "two leaders",
-        [VIOLATION_DOCUMENT_FORK] = "document forked",
+        [VIOLATION_STATE_DIVERGED] = "document forked",
         [VIOLATION_CONSTRAINT] = "company",
         [VIOLATION_EPOCH_REUSED] = "revived",
         [VIOLATION_MESSAGE_STORM] = "storm",
@@ -102,7 +102,7 @@ static int64_t time_held_without_lease(const struct world *w, const struct machi
         return from < until ? until - from : 0;
 }
 
-static bool is_served(const struct world *w, uint8_t g)
+static bool is_group_serving_clients(const struct world *w, uint8_t g)
 {
         for (uint8_t i = 0; i < w->config.nodes; i++) {
                 const struct machine *m = &w->machine[i];
@@ -119,7 +119,7 @@ span world_time_without_service(const struct world *w, uint8_t group)
 }
 
 /* Returns the time since the last acknowledged write if clients would notice it, and otherwise 0. */
-static int64_t write_gap(const struct world *w, uint8_t g)
+static int64_t current_write_stall_us(const struct world *w, uint8_t g)
 {
         int64_t gap = w->now - w->written_at[g];
 
@@ -128,16 +128,16 @@ static int64_t write_gap(const struct world *w, uint8_t g)
 
 void world_record_acked_write(struct world *w, uint8_t g)
 {
-        w->unwritten[g] += write_gap(w, g);
+        w->unwritten[g] += current_write_stall_us(w, g);
         w->written_at[g] = w->now;
 }
 
 span world_write_stall_time(const struct world *w, uint8_t group)
 {
-        return span_us(w->unwritten[group] + write_gap(w, group));
+        return span_us(w->unwritten[group] + current_write_stall_us(w, group));
 }
 
-span world_started_at(const struct world *w, uint8_t node, uint8_t group)
+span world_group_started_at(const struct world *w, uint8_t node, uint8_t group)
 {
         return span_us(w->machine[node].held[group].started);
 }
@@ -165,7 +165,7 @@ void world_update_time_stats(struct world *w, int64_t until)
                 uint8_t a, b;
                 int n = world_count_holders(w, g, &a, &b);
                 bool both = n > 1 && !all_started_as_everywhere(w, g);
-                if (!is_served(w, g))
+                if (!is_group_serving_clients(w, g))
                         w->unserved[g] += until - w->accounted;
                 if (n == 0)
                         w->unheld[g] += until - w->accounted;
@@ -271,7 +271,7 @@ static void check_single_holder(struct world *w, uint8_t g, bool takes)
         }
 }
 
-void world_check_resume(struct world *w, const struct machine *m, uint8_t g, struct epoch epoch)
+void world_check_frozen_group_resume(struct world *w, const struct machine *m, uint8_t g, struct epoch epoch)
 {
         if ((w->config.uses_epoch || sim_db_is_replicated(w, g)) &&
             !epoch_equal(epoch, m->held[g].first_epoch))
@@ -329,7 +329,8 @@ bool world_satisfies_constraints(const struct world *w)
                 unsigned load = 0;
                 for (uint8_t g = 0; g < w->config.groups; g++)
                         load += m->powered && m->held[g].exclusive;
-                if (words & CONSTRAINT_WITH && m->powered && m->held[0].exclusive != m->held[1].exclusive)
+                if (words & CONSTRAINT_SAME_NODE && m->powered &&
+                    m->held[0].exclusive != m->held[1].exclusive)
                         return false;
                 if ((words & CONSTRAINT_APART && holds_both_groups(m, 0, 2)) ||
                     (words & CONSTRAINT_CAPACITY && load > 2))
@@ -338,7 +339,7 @@ bool world_satisfies_constraints(const struct world *w)
         return !(words & CONSTRAINT_RESTART) || uses_weak_arbiter(w) || w->started[1] >= w->started[0];
 }
 
-void machine_set_exclusive(struct world *w, struct machine *m, uint8_t g, bool held)
+void machine_set_group_held(struct world *w, struct machine *m, uint8_t g, bool held)
 {
         bool takes = held && !m->held[g].exclusive;
 
@@ -398,22 +399,22 @@ static uint64_t hash_document(const struct document *d)
         return sum;
 }
 
-static void check_commit(struct world *w, const struct machine *m)
+static void check_and_record_committed_version(struct world *w, const struct machine *m)
 {
         const struct document *d = cluster_document(m->cluster);
         struct commit_record is = {.version = d->version, .digest = hash_document(d)};
 
         for (uint32_t i = w->commit_count; i > 0; i--) {
-                const struct commit_record *was = &w->commit[(i - 1) % COMMITS_MAX];
+                const struct commit_record *was = &w->commit[(i - 1) % COMMIT_RECORDS_MAX];
                 if (!version_equal(was->version, is.version))
                         continue;
                 if (was->digest != is.digest)
-                        world_record_node_violation(w, VIOLATION_DOCUMENT_FORK,
+                        world_record_node_violation(w, VIOLATION_STATE_DIVERGED,
                                                     "one committed version, two contents",
                                                     machine_index(w, m), NODE_NONE);
                 return;
         }
-        if (w->commit_count < COMMITS_MAX)
+        if (w->commit_count < COMMIT_RECORDS_MAX)
                 w->commit[w->commit_count++] = is;
         if (version_compare(is.version, w->committed) > 0)
                 w->committed = is.version;
@@ -421,7 +422,7 @@ static void check_commit(struct world *w, const struct machine *m)
 
 /* Checks that the node runs no group under an epoch that it has already declared ended (`sealed`, rule 12).
  * Other nodes treat that declaration as permission to start the group. */
-static void check_no_sealed_epoch_runs(struct world *w, const struct machine *m)
+static void check_no_ended_epoch_runs(struct world *w, const struct machine *m)
 {
         for (uint8_t i = 0; i < m->shared_state.ownership_count; i++) {
                 const struct cluster_ownership *t = &m->shared_state.ownership[i];
@@ -443,7 +444,7 @@ void world_check_invariants(struct world *w, struct machine *m)
         bool leads = m->shared_state.is_leader,
              elected = leads && (!m->seen_leading || m->seen_term != m->shared_state.term);
 
-        check_no_sealed_epoch_runs(w, m);
+        check_no_ended_epoch_runs(w, m);
         if (!uses_weak_arbiter(w)) {
                 if (elected) {
                         check_single_leader(w, m);
@@ -454,13 +455,13 @@ void world_check_invariants(struct world *w, struct machine *m)
                          * higher term. */
                         if (version_compare(m->seen, w->committed) < 0 &&
                             w->committed.term <= m->shared_state.term && w->config.arbiter != &arbiter_fence)
-                                world_record_node_violation(w, VIOLATION_DOCUMENT_FORK,
+                                world_record_node_violation(w, VIOLATION_STATE_DIVERGED,
                                                             "elected without what was committed",
                                                             machine_index(w, m), NODE_NONE);
                 }
                 struct version committed = cluster_committed_version(m->cluster);
                 if (!version_equal(committed, m->seen_committed) && version_equal(committed, d->version))
-                        check_commit(w, m);
+                        check_and_record_committed_version(w, m);
                 sim_db_record_sync_sets(w, d, committed);
                 m->seen_committed = committed;
         }

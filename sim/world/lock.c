@@ -15,9 +15,10 @@ uint32_t world_lock_id(void)
 void machine_report_lock_request(struct world *w, struct machine *m)
 {
         if (w->config.locks)
-                machine_step(w, m,
-                             &(struct cluster_event){
-                                     .type = CLUSTER_EV_LOCK, .text = LOCK_NAME, .yes = m->requests_lock});
+                machine_process_event(w, m,
+                                      &(struct cluster_event){.type = CLUSTER_EV_LOCK_REQUEST,
+                                                              .text = LOCK_NAME,
+                                                              .yes = m->requests_lock});
         if (!m->requests_lock)
                 world_release_lock(w, machine_index(w, m));
 }
@@ -28,10 +29,10 @@ void world_release_lock(struct world *w, uint8_t node)
         const struct sim_group_state *h = &m->held[WORLD_LOCK_INDEX];
 
         if (h->exclusive && !h->starting && !h->stopping)
-                machine_step(w, m,
-                             &(struct cluster_event){.type = CLUSTER_EV_EPOCH_ENDED,
-                                                     .lock = world_lock_id(),
-                                                     .epoch = h->epoch});
+                machine_process_event(w, m,
+                                      &(struct cluster_event){.type = CLUSTER_EV_EPOCH_ENDED,
+                                                              .lock = world_lock_id(),
+                                                              .epoch = h->epoch});
 }
 
 void world_request_lock(struct world *w, uint8_t node, bool wants)

@@ -29,7 +29,7 @@ uint32_t world_group_id(uint8_t group)
 static bool variant_runs_everywhere(const struct world_config *c, uint32_t file, uint8_t g)
 {
         return g > 0 && g == c->groups - 1 && !c->constraints &&
-               c->everywhere == !(file & VARIANT_TOGGLE_EVERYWHERE);
+               c->everywhere == !(file & VARIANT_INVERT_RUN_ON_ALL_NODES);
 }
 
 static void make_group_settings(const struct world_config *c, uint32_t file, uint8_t g,
@@ -45,7 +45,7 @@ static void make_group_settings(const struct world_config *c, uint32_t file, uin
         group->uses_epoch = c->uses_epoch;
         group->failover_delay = c->failover_delay;
         group->remote_start = c->remote_start;
-        if (group->replicated && !(file & VARIANT_PLAIN_REPLICAS)) {
+        if (group->replicated && !(file & VARIANT_DEFAULT_REPLICA_MODES)) {
                 group->asynchronous = c->asynchronous;
                 group->never_promoted = c->never_promoted | c->asynchronous;
                 group->strict = c->strict;
@@ -67,9 +67,9 @@ static void make_group_settings(const struct world_config *c, uint32_t file, uin
         group->forgive_after = c->failures_persist ? SPAN_ZERO : span_s(5);
         group->load = 1;
         group->migrates = c->migrates && g == 0;
-        if (c->constraints & CONSTRAINT_WITH && g < 2)
+        if (c->constraints & CONSTRAINT_SAME_NODE && g < 2)
                 group->with = 3;
-        group->inherits_placement = c->constraints & CONSTRAINT_WITH && g == 1;
+        group->inherits_placement = c->constraints & CONSTRAINT_SAME_NODE && g == 1;
         if (c->constraints & CONSTRAINT_APART && g % 2 == 0)
                 group->apart = 5 & ~(1U << g);
         if (c->constraints & CONSTRAINT_AFTER && g == 1)
@@ -83,7 +83,7 @@ static void make_group_settings(const struct world_config *c, uint32_t file, uin
 
 /* Applies the settings that depend on the haven release. All differences for rolling upgrades are defined
  * here. */
-static void apply_release_settings(uint32_t release, struct cluster_settings *s)
+static void apply_haven_version_settings(uint32_t release, struct cluster_settings *s)
 {
         s->feature_level = (uint8_t)(FEATURE_NEWEST + release);
 }
@@ -158,7 +158,7 @@ static void make_settings(const struct world *w, const struct machine *m, struct
                 make_group_settings(c, m->variant, g, &s->group[g]);
         if (c->arbiter && c->arbiter->adjust_settings)
                 c->arbiter->adjust_settings(w, s);
-        apply_release_settings(m->release, s);
+        apply_haven_version_settings(m->release, s);
         if (m->old_release)
                 apply_first_release_settings(w, s);
 }
@@ -178,7 +178,7 @@ void world_configure_node(struct world *w, uint8_t node, uint32_t file, bool rel
         struct cluster_settings *next = &w->settings[node][!m->settings_used];
 
         m->variant = file;
-        w->was_plain |= file & VARIANT_PLAIN_REPLICAS;
+        w->used_default_replica_modes |= file & VARIANT_DEFAULT_REPLICA_MODES;
         w->max_dead = span_max(w->max_dead, world_variant_timing(&w->config, file).dead);
         if (!reload || !m->core_up || m->paused)
                 return;
@@ -187,7 +187,7 @@ void world_configure_node(struct world *w, uint8_t node, uint32_t file, bool rel
                 return; /* the reload is rejected, for example because it omits a held group */
         m->settings_used = !m->settings_used;
         m->loaded_variant = file;
-        machine_step(w, m, &(struct cluster_event){.type = CLUSTER_EV_TIME});
+        machine_process_event(w, m, &(struct cluster_event){.type = CLUSTER_EV_TIME});
 }
 
 bool world_has_pending_config(const struct world *w, uint8_t node)
@@ -199,7 +199,7 @@ bool world_has_pending_config(const struct world *w, uint8_t node)
 
 /* --- One iteration of the core's event loop --- */
 
-void machine_step(struct world *w, struct machine *m, struct cluster_event *ev)
+void machine_process_event(struct world *w, struct machine *m, struct cluster_event *ev)
 {
         if (!m->core_up || m->paused)
                 return;
@@ -263,7 +263,7 @@ static void send_messages(struct world *w, struct machine *m, uint64_t to_mask)
                 }
                 if (w->machine[to].old_release && w->message.has_document)
                         w->message.document.timing.heartbeat =
-                                document_legacy_heartbeat(&w->message.document.timing);
+                                document_legacy_heartbeat_interval(&w->message.document.timing);
                 count_sent_message(w, m);
                 world_send_message(w, machine_index(w, m), to, &w->message);
         }
@@ -320,15 +320,15 @@ void machine_report_eligibility(struct world *w, struct machine *m, uint8_t g)
                                         : world_random_span(w, span_us(100), w->config.start_max),
                                 CLUSTER_EV_STARTED);
         }
-        machine_step(w, m,
-                     &(struct cluster_event){.type = CLUSTER_EV_ELIGIBILITY,
-                                             .group = (uint8_t)index,
-                                             .yes = !m->degraded[g] && !m->not_ready[g],
-                                             .not_ready = m->not_ready[g],
-                                             .files_missing = m->backlog[g],
-                                             .text = m->not_ready[g]  ? "no carrier"
-                                                     : m->degraded[g] ? "a check is down"
-                                                                      : "all is there"});
+        machine_process_event(w, m,
+                              &(struct cluster_event){.type = CLUSTER_EV_ELIGIBILITY,
+                                                      .group = (uint8_t)index,
+                                                      .yes = !m->degraded[g] && !m->not_ready[g],
+                                                      .not_ready = m->not_ready[g],
+                                                      .files_missing = m->backlog[g],
+                                                      .text = m->not_ready[g]  ? "no carrier"
+                                                              : m->degraded[g] ? "a check is down"
+                                                                               : "all is there"});
 }
 
 /* Carries out the state machine's action on the cluster-wide lock, as
@@ -348,11 +348,11 @@ static void run_lock_action(struct world *w, struct machine *m, const struct clu
                 result = CLUSTER_EV_STOPPED;
         } else if (a->type == ACTION_START && h->orphan) {
                 /* the lock from the previous havend has expired by now */
-                machine_set_exclusive(w, m, WORLD_LOCK_INDEX, false);
+                machine_set_group_held(w, m, WORLD_LOCK_INDEX, false);
         }
         if (a->type == ACTION_START && m->requests_lock) {
                 h->starting = true;
-                machine_set_exclusive(w, m, WORLD_LOCK_INDEX, true);
+                machine_set_group_held(w, m, WORLD_LOCK_INDEX, true);
         }
         if (a->type == ACTION_START || a->type == ACTION_ADOPT)
                 result = h->exclusive ? CLUSTER_EV_STARTED : CLUSTER_EV_EPOCH_ENDED;
@@ -376,7 +376,7 @@ static void start_group(struct world *w, struct machine *m, const struct cluster
         world_check_start_order(w, m, a->group);
         h->first_epoch = h->frozen ? h->first_epoch : a->epoch;
         if (h->frozen)
-                world_check_resume(w, m, a->group, a->epoch);
+                world_check_frozen_group_resume(w, m, a->group, a->epoch);
         else if (is_guest_group(w, a->group))
                 sim_guest_start(w, m);
         else
@@ -387,7 +387,7 @@ static void start_group(struct world *w, struct machine *m, const struct cluster
         h->frozen = h->stopping = false;
         h->starting = true;
         h->everywhere = machine_settings(w, m)->group[a->group].everywhere;
-        machine_set_exclusive(w, m, a->group, true);
+        machine_set_group_held(w, m, a->group, true);
         h->waiting = m->not_ready[a->group];
         /* The simulated database reports the result of the start after its promotion. */
         if (sim_db_is_replicated(w, a->group) && (h->waiting || !fails))
@@ -437,7 +437,8 @@ static void run_action(struct world *w, struct machine *m, const struct cluster_
 {
         struct sim_group_state *h = &m->held[a->group];
 
-        if (a->type == ACTION_ANNOUNCE || a->type == ACTION_PROBE_ADDRESSES || a->type == ACTION_CANCEL_PROBE)
+        if (a->type == ACTION_ANNOUNCE_ADDRESSES || a->type == ACTION_PROBE_ADDRESSES ||
+            a->type == ACTION_CANCEL_PROBE)
                 return; /* these actions do not affect which node holds a group */
         if (a->type == ACTION_FENCE) {
                 machine_fence_node(w, m, a->node);
@@ -463,12 +464,12 @@ static void run_action(struct world *w, struct machine *m, const struct cluster_
         case ACTION_MIGRATE_TO:
         case ACTION_MIGRATE_ABORT:
         case ACTION_MIGRATE_FROM: sim_guest_run_action(w, m, a); break;
-        case ACTION_STOP_LATER:
+        case ACTION_MARK_STOP_PENDING:
                 h->stopping = h->releasing = true;
                 sim_supervisor_update_deadline(w, m);
                 break;
         case ACTION_ADOPT:
-                if (is_guest_group(w, a->group) && h->exclusive && !sim_guest_recover(w, m))
+                if (is_guest_group(w, a->group) && h->exclusive && !sim_guest_check_and_restart(w, m))
                         break;
                 if (sim_db_is_replicated(w, a->group) && h->exclusive) {
                         sim_db_request_promotion(w, m, a->group, a->epoch);
@@ -479,7 +480,7 @@ static void run_action(struct world *w, struct machine *m, const struct cluster_
                 break;
         case ACTION_STOP: stop_group(w, m, a); break;
         case ACTION_FREEZE: freeze_group(w, m, a); break;
-        case ACTION_ANNOUNCE:
+        case ACTION_ANNOUNCE_ADDRESSES:
         case ACTION_PROBE_ADDRESSES:
         case ACTION_CANCEL_PROBE:
         case ACTION_FENCE: break;
@@ -489,7 +490,7 @@ static void run_action(struct world *w, struct machine *m, const struct cluster_
 static void write_shared_state(struct world *w, struct machine *m)
 {
         const struct cluster_shared_state *p = cluster_get_shared_state(m->cluster);
-        instant deadline = cluster_release_deadline(p);
+        instant deadline = cluster_resource_stop_deadline(p);
         bool lease_moved = deadline.us != m->shared_state.lease_end.us;
 
         if (!instant_before(machine_clock(w, m), m->shared_state.lease_end))
@@ -525,7 +526,7 @@ static void exit_core(struct world *w, struct machine *m)
 
 static void process_step_output(struct world *w, struct machine *m)
 {
-        /* `output` is valid only until the arbiter model is called. The model may call machine_step(), which
+        /* `output` is valid only until the arbiter model is called. The model may call machine_process_event(), which
          * overwrites it. */
         const struct cluster_output *output = &w->output;
         const struct arbiter_model *arbiter = w->config.arbiter;
@@ -544,7 +545,7 @@ static void process_step_output(struct world *w, struct machine *m)
                 exit_core(w, m);
                 return;
         }
-        m->due = machine_to_world_time(m, cluster_deadline(m->cluster));
+        m->due = machine_to_world_time(m, cluster_next_step_deadline(m->cluster));
         bool asks = output->arbiter_request.type != ARBITER_NO_REQUEST;
         if (arbiter && arbiter->on_step)
                 arbiter->on_step(w, w->arbiter_state, machine_index(w, m));
@@ -634,9 +635,9 @@ void machine_boot_core(struct world *w, struct machine *m, bool first)
                 world_set_storage_access(w, machine_index(w, m), !m->lacks_storage);
         /* Add an allowance for clock drift to the watchdog timeout, as haven-core does. */
         if (w->config.watchdog.us)
-                machine_step(w, m,
-                             &(struct cluster_event){.type = CLUSTER_EV_WATCHDOG,
-                                                     .wait = timing_add_drift(w->config.watchdog)});
+                machine_process_event(w, m,
+                                      &(struct cluster_event){.type = CLUSTER_EV_WATCHDOG,
+                                                              .wait = timing_add_drift(w->config.watchdog)});
 }
 
 void machine_boot(struct world *w, struct machine *m)

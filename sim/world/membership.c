@@ -18,7 +18,7 @@ struct timing world_variant_timing(const struct world_config *c, uint32_t file)
 
 void world_restart_with_release(struct world *w, uint8_t node, uint32_t release)
 {
-        world_set_next_release(w, node, release);
+        world_set_next_haven_version(w, node, release);
         world_kill_core(w, node, span_ms(5 + world_random(w, 25)));
 }
 
@@ -35,7 +35,7 @@ void world_upgrade_outdated_nodes(struct world *w)
                                 w, i, most > FEATURE_NEWEST ? (uint32_t)(most - FEATURE_NEWEST) : 0U);
 }
 
-bool world_has_timing(const struct world *w, uint32_t file)
+bool world_is_timing_in_effect(const struct world *w, uint32_t file)
 {
         struct timing wanted = world_variant_timing(&w->config, file);
 
@@ -81,7 +81,7 @@ void world_set_node_list(struct world *w, uint8_t node, uint64_t nodes)
 
 void world_add_node(struct world *w, uint8_t node, uint64_t nodes)
 {
-        world_lose_state(w, node);
+        world_delete_state_file(w, node);
         w->machine[node].configured_nodes = nodes | 1ULL << node;
         world_power_on(w, node);
 }

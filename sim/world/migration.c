@@ -16,7 +16,8 @@ static void schedule_guest_event(struct world *w, const struct machine *m, span 
                                                 .incarnation = attempt});
 }
 
-static void report_result(struct world *w, const struct machine *m, enum cluster_event_type result, bool yes)
+static void report_migration_result(struct world *w, const struct machine *m, enum cluster_event_type result,
+                                    bool yes)
 {
         world_schedule_event(w, world_random_span(w, span_us(100), w->config.start_max),
                              (struct sim_event){.type = SIM_EV_GROUP_RESULT,
@@ -28,15 +29,16 @@ static void report_result(struct world *w, const struct machine *m, enum cluster
                                                 .result = result});
 }
 
-static bool should_step_fail(struct world *w, const struct machine *m, enum cluster_action_type step)
+static bool should_migration_step_fail(struct world *w, const struct machine *m,
+                                       enum cluster_action_type step)
 {
         return m->faults.migration_fails == step || world_random_bool(w, w->config.start_fails * 2);
 }
 
-static void report_failure(struct world *w, struct machine *m)
+static void report_migration_failure(struct world *w, struct machine *m)
 {
         sim_guest_kill_agent(m);
-        report_result(w, m, m->guest.runs ? CLUSTER_EV_MIGRATED : CLUSTER_EV_MIGRATION_LOST, false);
+        report_migration_result(w, m, m->guest.runs ? CLUSTER_EV_MIGRATED : CLUSTER_EV_MIGRATION_LOST, false);
         schedule_guest_event(w, m, span_ms(300), GUEST_EV_CHECK, m->held[0].job);
 }
 
@@ -67,10 +69,10 @@ void sim_guest_start(struct world *w, struct machine *m)
                 world_record_node_violation(w, VIOLATION_TWO_OWNERS, "the guest runs twice", first, last);
 }
 
-bool sim_guest_recover(struct world *w, struct machine *m)
+bool sim_guest_check_and_restart(struct world *w, struct machine *m)
 {
-        if (!m->guest.runs && cluster_may_run_elsewhere(m->cluster, 0)) {
-                report_result(w, m, CLUSTER_EV_MIGRATION_LOST, false);
+        if (!m->guest.runs && cluster_may_have_migrated_away(m->cluster, 0)) {
+                report_migration_result(w, m, CLUSTER_EV_MIGRATION_LOST, false);
                 return false;
         }
         m->guest.complete = true;
@@ -85,11 +87,12 @@ void sim_guest_run_action(struct world *w, struct machine *m, const struct clust
         if (a->type == ACTION_MIGRATE_PREPARE) {
                 m->held[0].starting = true;
                 guest->complete = false;
-                machine_set_exclusive(w, m, 0, true);
-                report_result(w, m, CLUSTER_EV_MIGRATED, !should_step_fail(w, m, a->type));
+                machine_set_group_held(w, m, 0, true);
+                report_migration_result(w, m, CLUSTER_EV_MIGRATED,
+                                        !should_migration_step_fail(w, m, a->type));
         } else if (a->type == ACTION_MIGRATE_FROM) {
-                guest->complete = guest->runs && !should_step_fail(w, m, a->type);
-                report_result(w, m, CLUSTER_EV_MIGRATED, guest->complete);
+                guest->complete = guest->runs && !should_migration_step_fail(w, m, a->type);
+                report_migration_result(w, m, CLUSTER_EV_MIGRATED, guest->complete);
         } else if (a->type == ACTION_MIGRATE_TO && guest->runs) {
                 guest->agent = guest->attempt = m->held[0].job;
                 guest->target = a->node;
@@ -100,14 +103,14 @@ void sim_guest_run_action(struct world *w, struct machine *m, const struct clust
                         w, m, span_add(world_random_span(w, span_ms(1), slowest), m->faults.connect_delay),
                         GUEST_EV_CONNECT, guest->attempt);
         } else {
-                report_failure(w, m);
+                report_migration_failure(w, m);
         }
 }
 
 static void transfer_guest(struct world *w, struct machine *m)
 {
         struct guest *guest = &m->guest, *target = &w->machine[guest->target].guest;
-        bool sent = guest->connected && guest->runs && !should_step_fail(w, m, ACTION_MIGRATE_TO);
+        bool sent = guest->connected && guest->runs && !should_migration_step_fail(w, m, ACTION_MIGRATE_TO);
 
         world_update_time_stats(w, w->now);
         guest->connected = false;
@@ -119,9 +122,9 @@ static void transfer_guest(struct world *w, struct machine *m)
         if (guest->agent != m->held[0].job)
                 return; /* the agent is gone, so no result is reported */
         if (sent && !world_random_bool(w, w->config.start_fails))
-                report_result(w, m, CLUSTER_EV_MIGRATED, true);
+                report_migration_result(w, m, CLUSTER_EV_MIGRATED, true);
         else
-                report_failure(w, m);
+                report_migration_failure(w, m);
 }
 
 void sim_guest_on_event(struct world *w, const struct sim_event *h)
@@ -132,7 +135,7 @@ void sim_guest_on_event(struct world *w, const struct sim_event *h)
         if (h->link == GUEST_EV_CHECK) {
                 if (!m->core_up || h->incarnation != m->held[0].job)
                         return;
-                if (m->paused || sim_guest_recover(w, m))
+                if (m->paused || sim_guest_check_and_restart(w, m))
                         schedule_guest_event(w, m, span_ms(300), GUEST_EV_CHECK, h->incarnation);
         } else if (h->incarnation == guest->attempt && h->link == GUEST_EV_TRANSFER) {
                 transfer_guest(w, m);
@@ -143,6 +146,6 @@ void sim_guest_on_event(struct world *w, const struct sim_event *h)
                         GUEST_EV_TRANSFER, guest->attempt);
                 if (guest->agent == m->held[0].job && world_random_bool(w, w->config.start_fails))
                         /* The resource agent times out, but the hypervisors continue the transfer. */
-                        report_failure(w, m);
+                        report_migration_failure(w, m);
         }
 }

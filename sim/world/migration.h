@@ -14,7 +14,7 @@ void sim_guest_on_event(struct world *w, const struct sim_event *h);
 void sim_guest_start(struct world *w, struct machine *m);
 /* Checks whether the guest is running, as a health check or a restarted haven-core does, and restarts it if
  * that is allowed. Returns false if the group has to stop. */
-bool sim_guest_recover(struct world *w, struct machine *m);
+bool sim_guest_check_and_restart(struct world *w, struct machine *m);
 /* Kills the resource agent's migrate_to action. */
 void sim_guest_kill_agent(struct machine *m);
 /* Stops the guest on the node, which also aborts any transfer from or to the node. */

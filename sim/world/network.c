@@ -8,7 +8,7 @@
 
 /* A packet is rejected if its sequence number is more than this far behind the newest one, as in
  * src/net/heartbeat/replay_window.h. */
-#define WINDOW_LAG_MAX 64
+#define REPLAY_WINDOW_SEQUENCE_LAG_MAX 64
 
 /* --- Packets --- */
 
@@ -168,7 +168,7 @@ static enum receive_result update_receive_window(struct sim_receive_window *h, u
         if (age > 0)
                 *h = (struct sim_receive_window){.incarnation = m->incarnation};
         bool is_new = m->seq > h->seq;
-        if ((!is_new && h->seq - m->seq > WINDOW_LAG_MAX) || m->seq <= h->link[link])
+        if ((!is_new && h->seq - m->seq > REPLAY_WINDOW_SEQUENCE_LAG_MAX) || m->seq <= h->link[link])
                 return RECEIVE_REJECTED;
         h->link[link] = m->seq;
         if (is_new)
@@ -185,14 +185,16 @@ void world_deliver_packet(struct world *w, const struct sim_event *h)
                 return;
         switch (update_receive_window(&m->window[h->from], h->link, message)) {
         case RECEIVE_NEW:
-                machine_step(w, m,
-                             &(struct cluster_event){
-                                     .type = CLUSTER_EV_MESSAGE, .message = message, .link = h->link});
+                machine_process_event(w, m,
+                                      &(struct cluster_event){.type = CLUSTER_EV_MESSAGE,
+                                                              .message = message,
+                                                              .link = h->link});
                 break;
         case RECEIVE_DUPLICATE:
-                machine_step(w, m,
-                             &(struct cluster_event){
-                                     .type = CLUSTER_EV_DUPLICATE, .from = h->from, .link = h->link});
+                machine_process_event(w, m,
+                                      &(struct cluster_event){.type = CLUSTER_EV_DUPLICATE,
+                                                              .from = h->from,
+                                                              .link = h->link});
                 break;
         case RECEIVE_REJECTED: break;
         }
@@ -214,7 +216,7 @@ void world_cut_link(struct world *w, uint8_t from, uint8_t to, uint8_t link, boo
         w->cut[from][to][link] = cut;
 }
 
-void world_cut_pair(struct world *w, uint8_t a, uint8_t b, bool cut)
+void world_cut_links_between(struct world *w, uint8_t a, uint8_t b, bool cut)
 {
         world_record_partition_time(w);
         for (uint8_t l = 0; l < w->config.links; l++)
@@ -225,7 +227,7 @@ void world_isolate_node(struct world *w, uint8_t node, bool cut)
 {
         for (uint8_t i = 0; i < w->config.nodes; i++)
                 if (i != node)
-                        world_cut_pair(w, node, i, cut);
+                        world_cut_links_between(w, node, i, cut);
 }
 
 void world_set_link_delay(struct world *w, uint8_t from, uint8_t to, span more)

@@ -9,7 +9,7 @@ void world_check_awaited_replicas(struct world *w, uint8_t node, uint64_t waits)
                  * removal is committed (replication rule K2). */
                 waits & w->config.asynchronous & ~w->manually_promoted;
 
-        if (wrong && !w->was_plain)
+        if (wrong && !w->used_default_replica_modes)
                 world_record_node_violation(w, VIOLATION_LOST_WRITE,
                                             "commits wait for an asynchronous replica", node,
                                             (uint8_t)__builtin_ctzll(wrong));
@@ -19,7 +19,7 @@ void world_check_promotion(struct world *w, uint8_t node, bool accepted)
 {
         w->manually_promoted |= (uint64_t)accepted << node;
         if (((w->config.asynchronous | w->config.never_promoted) & ~w->manually_promoted) >> node & 1 &&
-            !w->was_plain)
+            !w->used_default_replica_modes)
                 world_record_node_violation(w, VIOLATION_NEEDLESS_MOVE,
                                             "a replica that is never promoted has been promoted", node,
                                             NODE_NONE);
@@ -27,7 +27,7 @@ void world_check_promotion(struct world *w, uint8_t node, bool accepted)
 
 void world_check_strict_write(struct world *w, uint8_t node, uint64_t confirmed)
 {
-        if (w->config.strict && !(confirmed & ~w->config.asynchronous) && !w->was_plain)
+        if (w->config.strict && !(confirmed & ~w->config.asynchronous) && !w->used_default_replica_modes)
                 world_record_node_violation(w, VIOLATION_LOST_WRITE,
                                             "a write is acknowledged without a replica in strict mode", node,
                                             NODE_NONE);

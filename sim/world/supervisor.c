@@ -6,7 +6,7 @@
 #include "world/migration.h"
 #include "world/world_internal.h"
 
-static bool is_in_shared_state(const struct sim_group_state *h)
+static bool is_lease_enforced_by_supervisor(const struct sim_group_state *h)
 {
         return h->exclusive && !h->everywhere && !h->orphan;
 }
@@ -26,7 +26,7 @@ static bool may_core_finish_release(const struct world *w, const struct machine 
 static bool has_group_to_release(const struct world *w, const struct machine *m)
 {
         for (uint8_t g = 0; g < GROUPS_AND_LOCK_MAX; g++)
-                if (is_in_shared_state(&m->held[g]) &&
+                if (is_lease_enforced_by_supervisor(&m->held[g]) &&
                     !(w->config.exclusive_data && may_core_finish_release(w, m, &m->held[g])))
                         return true;
         return false;
@@ -53,21 +53,22 @@ void sim_supervisor_update_deadline(struct world *w, struct machine *m)
 
 /* Removes the addresses of the groups that the core has begun to release. Returns false, and does nothing, if
  * the node holds any other group. */
-static bool remove_addresses(struct world *w, struct machine *m)
+static bool try_release_addresses_only(struct world *w, struct machine *m)
 {
         for (uint8_t g = 0; g < GROUPS_AND_LOCK_MAX; g++)
-                if (is_in_shared_state(&m->held[g]) && !may_core_finish_release(w, m, &m->held[g]))
+                if (is_lease_enforced_by_supervisor(&m->held[g]) &&
+                    !may_core_finish_release(w, m, &m->held[g]))
                         return false;
         for (uint8_t g = 0; g < GROUPS_AND_LOCK_MAX; g++)
-                if (is_in_shared_state(&m->held[g]) && !w->config.exclusive_data)
-                        machine_set_exclusive(w, m, g, false);
+                if (is_lease_enforced_by_supervisor(&m->held[g]) && !w->config.exclusive_data)
+                        machine_set_group_held(w, m, g, false);
         sim_supervisor_update_deadline(w, m);
         return true;
 }
 
 void sim_supervisor_release_groups(struct world *w, struct machine *m)
 {
-        if (remove_addresses(w, m))
+        if (try_release_addresses_only(w, m))
                 return;
         for (uint8_t i = 0; i < m->shared_state.ownership_count; i++) {
                 struct cluster_ownership *t = &m->shared_state.ownership[i];
@@ -81,7 +82,7 @@ void sim_supervisor_release_groups(struct world *w, struct machine *m)
         }
         for (uint8_t g = 0; g < GROUPS_AND_LOCK_MAX; g++)
                 if (m->held[g].exclusive && !m->held[g].orphan)
-                        machine_set_exclusive(w, m, g, false);
+                        machine_set_group_held(w, m, g, false);
         sim_guest_kill_agent(m);
         if (w->config.watchdog.us)
                 /* The watchdog resets the machine, which stops the guest. Without a watchdog, the hypervisor

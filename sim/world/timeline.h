@@ -11,7 +11,7 @@ struct timeline_position {
 };
 
 struct timeline_tree {
-        struct timeline *timeline;
+        struct event_timeline *timeline;
         uint32_t count, capacity;
 };
 

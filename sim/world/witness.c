@@ -17,7 +17,7 @@ struct witness_model {
         uint64_t run_id;
         struct witness witness;
         struct witness_state disk, backup;
-        struct arbiter_path path;
+        struct arbiter_network_path path;
         span disk_delay;                        /* additional delay of disk writes */
         uint32_t seq[WORLD_NODES_MAX];          /* sequence number of each node's last request */
         uint64_t known_run_id[WORLD_NODES_MAX]; /* the witness's `run_id` in its last reply to each node */
@@ -94,9 +94,9 @@ static void on_request(struct world *w, void *self, uint8_t node)
         assert(i);
         memset(i, 0, offsetof(struct witness_exchange, bytes));
         i->core_incarnation = m->incarnation;
-        i->request =
-                witness_convert_request(&w->output.arbiter_request, world_node_name(w, node),
-                                        (struct incarnation){.boot = m->boot, .core = m->core}, i->bytes);
+        i->request = witness_from_arbiter_request(&w->output.arbiter_request, world_node_name(w, node),
+                                                  (struct incarnation){.boot = m->boot, .core = m->core},
+                                                  i->bytes);
         send_request(w, self, node, i);
 }
 
@@ -121,10 +121,10 @@ static void on_request_arrived(struct world *w, struct witness_model *t, uint8_t
                 return;
         }
         if (t->saving) { /* the witness handles one request at a time */
-                arbiter_model_schedule(w, span_us(200), node, 0, i);
+                arbiter_model_schedule_event(w, span_us(200), node, 0, i);
                 return;
         }
-        if (witness_evaluate_request(&t->witness, witness_clock(w, t), &i->request, &i->reply) ==
+        if (witness_grant_or_deny(&t->witness, witness_clock(w, t), &i->request, &i->reply) ==
             WITNESS_IGNORE_STALE) {
                 free(i);
                 return;
@@ -136,7 +136,7 @@ static void on_request_arrived(struct world *w, struct witness_model *t, uint8_t
         t->saving = true;
         i->stage = SAVING_STATE;
         i->run_id = t->run_id;
-        arbiter_model_schedule(
+        arbiter_model_schedule_event(
                 w, span_add(world_random_span(w, w->config.save_min, w->config.save_max), t->disk_delay),
                 node, 0, i);
 }
@@ -219,7 +219,7 @@ static void repair_faults(struct world *w, void *self)
 {
         struct witness_model *t = self;
 
-        t->path = (struct arbiter_path){0};
+        t->path = (struct arbiter_network_path){0};
         t->disk_delay = SPAN_ZERO;
         if (!t->up)
                 boot_witness(w, t);
@@ -245,7 +245,7 @@ void world_witness_power_on(struct world *w)
 
 /* Backs up, restores or deletes the witness's state on disk. The witness reads its disk only at startup, so
  * it is restarted after a change. */
-static void change_state(struct world *w, void *self, enum arbiter_state_op fate)
+static void change_saved_witness_state(struct world *w, void *self, enum arbiter_state_op fate)
 {
         struct witness_model *t = self;
 
@@ -286,5 +286,5 @@ const struct arbiter_model arbiter_witness = {
         .repair = repair_faults,
         .cut_link = cut_link,
         .stored_version = stored_version,
-        .change_state = change_state,
+        .change_state = change_saved_witness_state,
 };

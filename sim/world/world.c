@@ -90,7 +90,7 @@ void world_free(struct world *w)
 
 /* --- Event loop --- */
 
-static void on_saved(struct world *w, struct machine *m, const struct sim_event *h)
+static void on_state_save_finished(struct world *w, struct machine *m, const struct sim_event *h)
 {
         if (!m->powered || h->incarnation != m->incarnation)
                 return;
@@ -105,12 +105,13 @@ static void on_saved(struct world *w, struct machine *m, const struct sim_event 
                                      (struct sim_event){.type = SIM_EV_SAVE_RETRY,
                                                         .node = h->node,
                                                         .incarnation = h->incarnation});
-                machine_step(w, m, &(struct cluster_event){.type = CLUSTER_EV_SAVE_FAILED, .error = ENOSPC});
+                machine_process_event(
+                        w, m, &(struct cluster_event){.type = CLUSTER_EV_SAVE_FAILED, .error = ENOSPC});
                 return;
         }
         cluster_state_copy(&m->disk, &m->writing);
         m->state_valid = m->writing.voter;
-        machine_step(w, m, &(struct cluster_event){.type = CLUSTER_EV_SAVED, .serial = h->serial});
+        machine_process_event(w, m, &(struct cluster_event){.type = CLUSTER_EV_SAVED, .serial = h->serial});
 }
 
 /* Reports a successful start to the core, although the core has since requested another action, such as a
@@ -120,11 +121,11 @@ static void report_late_start(struct world *w, struct machine *m, const struct s
         int index = m->core_up ? machine_group_index(w, m, h->group) : -1;
 
         if (index >= 0)
-                machine_step(w, m,
-                             &(struct cluster_event){.type = h->result,
-                                                     .group = (uint8_t)index,
-                                                     .epoch = h->epoch,
-                                                     .text = "late"});
+                machine_process_event(w, m,
+                                      &(struct cluster_event){.type = h->result,
+                                                              .group = (uint8_t)index,
+                                                              .epoch = h->epoch,
+                                                              .text = "late"});
 }
 
 static void on_group_result(struct world *w, struct machine *m, const struct sim_event *h)
@@ -152,7 +153,7 @@ static void on_group_result(struct world *w, struct machine *m, const struct sim
         held->frozen = h->result == CLUSTER_EV_FROZEN && h->yes;
         if (h->result == CLUSTER_EV_STOPPED || h->result == CLUSTER_EV_START_FAILED || held->frozen ||
             h->result == CLUSTER_EV_RELEASED)
-                machine_set_exclusive(w, m, h->group, false);
+                machine_set_group_held(w, m, h->group, false);
         if (is_guest_group(w, h->group) &&
             (h->result == CLUSTER_EV_STOPPED || h->result == CLUSTER_EV_START_FAILED))
                 sim_guest_stop(w, m);
@@ -165,13 +166,14 @@ static void on_group_result(struct world *w, struct machine *m, const struct sim
                 held->starting = held->stopping = false;
         if (h->group >= machine_settings(w, m)->group_count && h->group != WORLD_LOCK_INDEX)
                 return;
-        machine_step(w, m,
-                     &(struct cluster_event){.type = h->result,
-                                             .group = h->group,
-                                             .lock = h->group == WORLD_LOCK_INDEX ? world_lock_id() : 0,
-                                             .epoch = h->epoch,
-                                             .yes = h->yes,
-                                             .text = "in the simulator"});
+        machine_process_event(
+                w, m,
+                &(struct cluster_event){.type = h->result,
+                                        .group = h->group,
+                                        .lock = h->group == WORLD_LOCK_INDEX ? world_lock_id() : 0,
+                                        .epoch = h->epoch,
+                                        .yes = h->yes,
+                                        .text = "in the simulator"});
         if (h->group == WORLD_LOCK_INDEX &&
             !m->requests_lock) /* The program withdrew its lock request while the lock was being granted. */
                 world_release_lock(w, h->node);
@@ -184,7 +186,7 @@ static void on_resume(struct world *w, struct machine *m, const struct sim_event
         world_update_time_stats(w, w->now);
         world_record_partition_time(w);
         machine_end_pause(w, m, w->now);
-        machine_step(w, m, &(struct cluster_event){.type = CLUSTER_EV_TIME});
+        machine_process_event(w, m, &(struct cluster_event){.type = CLUSTER_EV_TIME});
         machine_report_lock_request(w, m); /* lock requests were queued during the pause */
 }
 
@@ -194,14 +196,14 @@ static void dispatch_event(struct world *w, struct sim_event *h)
 
         switch (h->type) {
         case SIM_EV_PACKET:
-                if (m->paused && w->config.buffers) {
+                if (m->paused && w->config.queues_while_paused) {
                         machine_defer_event(w, m, h);
                         break;
                 }
                 world_deliver_packet(w, h);
                 world_unref_packet(w, h->packet);
                 break;
-        case SIM_EV_SAVED: on_saved(w, m, h); break;
+        case SIM_EV_SAVED: on_state_save_finished(w, m, h); break;
         case SIM_EV_SAVE_RETRY:
                 if (m->core_up && h->incarnation == m->incarnation && m->save_retry_at <= w->now)
                         machine_save_state(w, m);
@@ -233,8 +235,8 @@ static void dispatch_event(struct world *w, struct sim_event *h)
         case SIM_EV_FLAP: world_on_flap(w, h); break;
         case SIM_EV_GUEST: sim_guest_on_event(w, h); break;
         case SIM_EV_DB_TICK: sim_db_on_tick(w, h); break;
-        case SIM_EV_DB_CONFIRM: sim_db_on_confirm(w, h); break;
-        case SIM_EV_DB_REPORT: sim_db_on_report(w, h); break;
+        case SIM_EV_DB_CONFIRM: sim_db_on_replica_confirmation(w, h); break;
+        case SIM_EV_DB_REPORT: sim_db_deliver_status_report(w, h); break;
         }
 }
 
@@ -276,7 +278,7 @@ void world_run(struct world *w, span length)
                         if (m->release_at <= w->now && !m->supervisor_paused)
                                 sim_supervisor_release_groups(w, m);
                         if (m->due <= w->now && is_core_running(m))
-                                machine_step(w, m, &(struct cluster_event){.type = CLUSTER_EV_TIME});
+                                machine_process_event(w, m, &(struct cluster_event){.type = CLUSTER_EV_TIME});
                 }
         }
         w->now = end;

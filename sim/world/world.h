@@ -49,7 +49,7 @@ struct world_config {
         /* Automatic tuning may raise the failure timeout for groups that restart slowly. If false, it does
          * not, as when `dead-least` is set. */
         bool tuning_uses_restarts;
-        bool buffers;              /* packets for a paused core are queued; false: they are lost */
+        bool queues_while_paused;  /* packets for a paused core are queued; false: they are lost */
         span arbiter_dead;         /* the disk arbiter's own, longer failure timeout; 0: none */
         span delay_min, delay_max; /* network delay of a packet */
         double loss;               /* probability that a link loses a packet, 0 to 1 */
@@ -103,11 +103,11 @@ struct world_config {
         FILE *trace;                    /* destination of a detailed trace; NULL: none */
 };
 
-#define CONSTRAINT_WITH     1U  /* group1 runs on the same node as group0 */
-#define CONSTRAINT_APART    2U  /* group2 never runs on the same node as group0 */
-#define CONSTRAINT_AFTER    4U  /* group1 starts after group0 */
-#define CONSTRAINT_CAPACITY 8U  /* each node has the capacity for two groups */
-#define CONSTRAINT_RESTART  16U /* with CONSTRAINT_AFTER: group1 restarts with group0 */
+#define CONSTRAINT_SAME_NODE 1U  /* group1 runs on the same node as group0 */
+#define CONSTRAINT_APART     2U  /* group2 never runs on the same node as group0 */
+#define CONSTRAINT_AFTER     4U  /* group1 starts after group0 */
+#define CONSTRAINT_CAPACITY  8U  /* each node has the capacity for two groups */
+#define CONSTRAINT_RESTART   16U /* with CONSTRAINT_AFTER: group1 restarts with group0 */
 
 enum violation {
         VIOLATION_TWO_OWNERS,    /* invariant I1: two nodes hold one group */
@@ -115,7 +115,7 @@ enum violation {
         VIOLATION_NEEDLESS_MOVE, /* invariants I2, I4, I5: a group moved without cause, or too often */
         VIOLATION_TWO_LEADERS,   /* invariant I3: two leaders in one term */
         /* Invariant I3: a committed version of the replicated state was lost, or differs between nodes. */
-        VIOLATION_DOCUMENT_FORK,
+        VIOLATION_STATE_DIVERGED,
         VIOLATION_CONSTRAINT, /* a placement or ordering constraint was broken */
         /* Invariant I1: a group runs under an epoch that has already ended (rule 12). */
         VIOLATION_EPOCH_REUSED,
@@ -154,7 +154,7 @@ void world_enable_random_faults(struct world *w, const struct world_config *conf
 /* Cuts or restores one heartbeat link in one direction. */
 void world_cut_link(struct world *w, uint8_t from, uint8_t to, uint8_t link, bool cut);
 /* Cuts or restores all heartbeat links between two nodes, in both directions. */
-void world_cut_pair(struct world *w, uint8_t a, uint8_t b, bool cut);
+void world_cut_links_between(struct world *w, uint8_t a, uint8_t b, bool cut);
 /* Cuts or restores all links between `node` and the other nodes. */
 void world_isolate_node(struct world *w, uint8_t node, bool cut);
 /* Sets the additional delay of all future packets from `from` to `to`. */
@@ -178,7 +178,7 @@ void world_pause_core(struct world *w, uint8_t node, span length);
 void world_pause_supervisor(struct world *w, uint8_t node, span length);
 /* Pauses both the core and the supervisor. The machine's clock and its watchdog keep running. */
 void world_pause_machine(struct world *w, uint8_t node, span length);
-void world_lose_state(struct world *w, uint8_t node);
+void world_delete_state_file(struct world *w, uint8_t node);
 void world_back_up_state(struct world *w, uint8_t node); /* makes a backup of the state file */
 /* Restores the backup that world_back_up_state() made, including the boot counter. Returns false if there is
  * no backup. */
@@ -212,9 +212,9 @@ void world_restart_in_place(struct world *w, uint8_t node, uint8_t group, span l
 void world_set_degraded(struct world *w, uint8_t node, uint8_t group, bool unfit);
 /* Sets whether the node lacks a prerequisite of the group: a carrier, an interface or its own address. A
  * start on the node waits for the prerequisite. */
-void world_set_not_ready(struct world *w, uint8_t node, uint8_t group, bool unable);
+void world_set_prerequisite_missing(struct world *w, uint8_t node, uint8_t group, bool unable);
 /* Sets whether the node has a backlog of mirrored files that it has yet to receive. With a backlog, the node
- * does not become ready for a switchover. If world_set_not_ready() is also in effect, the backlog is reported
+ * does not become ready for a switchover. If world_set_prerequisite_missing() is also in effect, the backlog is reported
  * as the reason. */
 void world_set_mirror_backlog(struct world *w, uint8_t node, uint8_t group, bool backlog);
 /* Lowers the node's score for all groups, as a health check with a penalty does. */
@@ -279,16 +279,16 @@ bool world_has_voters(const struct world *w, uint64_t nodes);
 #define VARIANT_LONG_TIMEOUT 8  /* `dead` is four times as long */
 #define VARIANT_FAST_TIMING  16 /* `heartbeat` and `dead` are scaled to two fifths */
 /* Turns off asynchronous replicas, never-promoted replicas and strict mode. */
-#define VARIANT_PLAIN_REPLICAS 64
+#define VARIANT_DEFAULT_REPLICA_MODES 64
 /* Switches the last group between running on all nodes (`everywhere`) and having a single owner. */
-#define VARIANT_TOGGLE_EVERYWHERE 32
-#define VARIANT_COUNT             64
+#define VARIANT_INVERT_RUN_ON_ALL_NODES 32
+#define VARIANT_COUNT                   64
 /* The random schedules do not use this flag. */
 #define VARIANT_GROUP_RENAMED 128 /* group0 has another name, but the same resources */
 struct timing world_variant_timing(const struct world_config *c, uint32_t file);
 /* Returns whether the heartbeat timing of the configuration variant `file` is fully in effect on all running
  * nodes. */
-bool world_has_timing(const struct world *w, uint32_t file);
+bool world_is_timing_in_effect(const struct world *w, uint32_t file);
 /* Returns the lowest feature level in the replicated state of any running node. */
 uint8_t world_feature_level(const struct world *w);
 /* Upgrades every running node that does not support the feature level that other nodes have reached. */
@@ -296,9 +296,9 @@ void world_upgrade_outdated_nodes(struct world *w);
 /* Simulates `haven restart`: a new core of the given release continues from shared memory. Release 0 is the
  * current one, and release N supports N more feature levels. */
 void world_restart_with_release(struct world *w, uint8_t node, uint32_t release);
-/* Sets the haven release that the node runs after the next restart of haven-core. apply_release_settings() in
+/* Sets the haven release that the node runs after the next restart of haven-core. apply_haven_version_settings() in
  * machine.c defines what each release supports. */
-void world_set_next_release(struct world *w, uint8_t node, uint32_t release);
+void world_set_next_haven_version(struct world *w, uint8_t node, uint32_t release);
 /* Injects one random fault into the arbiter. */
 void world_inject_arbiter_fault(struct world *w);
 /* Repairs all faults of the arbiter. */
@@ -318,7 +318,7 @@ void world_cut_arbiter_link(struct world *w, uint8_t node, bool cut);
 /* --- Queries about the real state of the world --- */
 bool world_is_powered(const struct world *w, uint8_t node);
 /* Returns the version of the replicated state that the witness, etcd or arbiter disk stores. */
-struct version world_arbiter_version(const struct world *w);
+struct version world_arbiter_stored_version(const struct world *w);
 /* Returns the node that really holds the group, or NODE_NONE. Pass WORLD_LOCK_INDEX as `group` for the lock.
  * If there are several holders, returns the one with the lowest index. */
 uint8_t world_group_holder(const struct world *w, uint8_t group);
@@ -341,7 +341,7 @@ span world_time_without_service(const struct world *w, uint8_t group);
  * data. */
 span world_write_stall_time(const struct world *w, uint8_t group);
 /* Returns when the node last started the group. Resuming a frozen group does not count as a start. */
-span world_started_at(const struct world *w, uint8_t node, uint8_t group);
+span world_group_started_at(const struct world *w, uint8_t node, uint8_t group);
 /* Returns the mask of the nodes that have finished starting the group since world_reset_stats(). */
 uint64_t world_nodes_that_served(const struct world *w, uint8_t group);
 uint32_t world_fence_attempt_count(const struct world *w); /* attempts to power a node off */

@@ -164,7 +164,7 @@ struct machine {
         /* Random additional delay before the supervisor next releases the groups of an expired lease. */
         span release_late;
         struct service_faults faults;
-        uint32_t release;          /* the haven release, as for world_set_next_release() */
+        uint32_t release;          /* the haven release, as for world_set_next_haven_version() */
         uint32_t variant;          /* the configuration on disk, as for world_configure_node() */
         uint32_t loaded_variant;   /* the configuration that the core has loaded */
         uint64_t configured_nodes; /* bit i: the configuration lists node i */
@@ -196,7 +196,7 @@ struct commit_record {
         struct version version;
         uint64_t digest;
 };
-#define COMMITS_MAX 4096
+#define COMMIT_RECORDS_MAX 4096
 
 struct world {
         struct world_config config;
@@ -211,9 +211,9 @@ struct world {
         span delay[WORLD_NODES_MAX][WORLD_NODES_MAX];
         void *arbiter_state;
         struct sim_database_group *databases; /* one per group with replicated data; NULL: no such group */
-        /* Some node has used VARIANT_PLAIN_REPLICAS, which turns off asynchronous replicas, never-promoted
+        /* Some node has used VARIANT_DEFAULT_REPLICA_MODES, which turns off asynchronous replicas, never-promoted
          * replicas and strict mode. The checks of replica_invariants.h then do not apply. */
-        bool was_plain;
+        bool used_default_replica_modes;
         uint64_t manually_promoted; /* nodes that an operator has promoted */
         uint32_t flapping;          /* generation number; flap events of earlier generations are ignored */
         int64_t last_partition;     /* when a node was last cut off from another or paused; -1: never */
@@ -241,7 +241,7 @@ struct world {
         int64_t holder_lost_at[GROUPS_AND_LOCK_MAX]; /* when each group last lost a holder */
         uint32_t moves[GROUPS_AND_LOCK_MAX];
         uint8_t last_holder[GROUPS_AND_LOCK_MAX];
-        struct commit_record commit[COMMITS_MAX];
+        struct commit_record commit[COMMIT_RECORDS_MAX];
         uint32_t commit_count;
         /* the newest version of the replicated state that any leader has committed */
         struct version committed;
@@ -288,7 +288,7 @@ static inline const struct cluster_settings *machine_settings(const struct world
 }
 /* Sets the time in `ev`, passes the event to the state machine, and carries out the resulting actions. Does
  * nothing if the core is down or paused. */
-void machine_step(struct world *w, struct machine *m, struct cluster_event *ev);
+void machine_process_event(struct world *w, struct machine *m, struct cluster_event *ev);
 void machine_boot(struct world *w, struct machine *m);
 /* Begins to write the node's state file, unless a write is already in progress. */
 void machine_save_state(struct world *w, struct machine *m);
@@ -356,7 +356,7 @@ void world_check_invariants(struct world *w, struct machine *m);
 /* Checks the start order of the groups. Must be called before group `g` is started. */
 void world_check_start_order(struct world *w, const struct machine *m, uint8_t g);
 /* Checks that `m` may resume the frozen group under `epoch` (rules 42 and 43). */
-void world_check_resume(struct world *w, const struct machine *m, uint8_t g, struct epoch epoch);
+void world_check_frozen_group_resume(struct world *w, const struct machine *m, uint8_t g, struct epoch epoch);
 /* Records that a write of the group was acknowledged. */
 void world_record_acked_write(struct world *w, uint8_t g);
-void machine_set_exclusive(struct world *w, struct machine *m, uint8_t g, bool held);
+void machine_set_group_held(struct world *w, struct machine *m, uint8_t g, bool held);

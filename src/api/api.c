@@ -22,14 +22,14 @@
 
 /* Interval at which subscribers (the request `watch`) are sent the cluster status even if nothing changes.
  * The same timer checks for idle clients. */
-#define TICK_MS 1000
+#define STATUS_BROADCAST_INTERVAL_MS 1000
 /* Delay between an event and the status update that is sent to subscribers, so that a burst of events
  * produces only one update. */
-#define DEBOUNCE_MS 50
+#define STATUS_DEBOUNCE_MS 50
 
 struct api {
         uv_pipe_t server;
-        uv_timer_t tick; /* Fires every TICK_MS while there are clients. */
+        uv_timer_t tick; /* Fires every STATUS_BROADCAST_INTERVAL_MS while there are clients. */
         uv_timer_t debounce;
         int handles; /* Number of libuv handles not yet closed. Closing the last one frees the api. */
         struct api_hooks hooks;
@@ -39,7 +39,7 @@ struct api {
         struct api_client *client[API_CLIENTS_MAX]; /* NULL marks a free slot. */
         int client_count;
         struct view view; /* Buffer for building a status snapshot, which is too large for the stack. */
-        char text[API_TEXT_SIZE];
+        char text[API_EXPLANATION_SIZE];
 };
 
 static json_t *make_ok_response(const char *text)
@@ -78,14 +78,14 @@ static json_t *current_view_json(struct api *api)
 
 /* Sends the cluster status to all clients that have subscribed with `watch`. A client that has not yet read
  * the previous status is skipped, because it needs only the latest one. */
-static void broadcast_view(struct api *api)
+static void send_status_to_subscribers(struct api *api)
 {
         char *text = NULL;
         size_t n = 0;
 
         for (int i = 0; i < API_CLIENTS_MAX; i++) {
                 struct api_client *c = api->client[i];
-                if (!c || c->subscription != SUBSCRIPTION_VIEWS ||
+                if (!c || c->subscription != SUBSCRIPTION_STATUS ||
                     uv_stream_get_write_queue_size((uv_stream_t *)&c->pipe) > 0)
                         continue;
                 if (!text) {
@@ -105,7 +105,7 @@ static void broadcast_view(struct api *api)
 
 static void on_debounce_timer(uv_timer_t *timer)
 {
-        broadcast_view(timer->data);
+        send_status_to_subscribers(timer->data);
 }
 
 static void on_tick(uv_timer_t *timer)
@@ -114,8 +114,8 @@ static void on_tick(uv_timer_t *timer)
 
         for (int i = 0; i < API_CLIENTS_MAX; i++)
                 if (api->client[i])
-                        api_client_check_idle_timeout(api->client[i], span_ms(TICK_MS));
-        broadcast_view(api);
+                        api_client_check_idle_timeout(api->client[i], span_ms(STATUS_BROADCAST_INTERVAL_MS));
+        send_status_to_subscribers(api);
 }
 
 static void send_event(void *user, const struct view_event *e)
@@ -247,7 +247,7 @@ void api_handle_request(struct api *api, struct api_client *c, const char *line,
                                           api->hooks.checks ? api->hooks.checks(api->user) : json_object()));
                 return;
         case REQUEST_WATCH:
-                c->subscription = SUBSCRIPTION_VIEWS;
+                c->subscription = SUBSCRIPTION_STATUS;
                 api_client_send(c, wrap_in_object("view", current_view_json(api)));
                 return;
         case REQUEST_EVENTS: handle_events_request(api, c, &r); return;
@@ -355,7 +355,7 @@ void api_broadcast_event(struct api *api, const struct view_event *e)
 bool api_has_view_subscribers(const struct api *api)
 {
         for (int i = 0; i < API_CLIENTS_MAX; i++)
-                if (api->client[i] && api->client[i]->subscription == SUBSCRIPTION_VIEWS)
+                if (api->client[i] && api->client[i]->subscription == SUBSCRIPTION_STATUS)
                         return true;
         return false;
 }
@@ -363,7 +363,7 @@ bool api_has_view_subscribers(const struct api *api)
 void api_notify_view_changed(struct api *api)
 {
         if (api_has_view_subscribers(api) && !uv_is_active((uv_handle_t *)&api->debounce))
-                uv_timer_start(&api->debounce, on_debounce_timer, DEBOUNCE_MS, 0);
+                uv_timer_start(&api->debounce, on_debounce_timer, STATUS_DEBOUNCE_MS, 0);
 }
 
 void api_remove_client(struct api *api, struct api_client *c)
@@ -396,7 +396,7 @@ static void reject_excess_connection(uv_stream_t *server)
 
 /* Returns true if the number of read-only clients is within its limit. On a socket that accepts commands,
  * read-only clients may use only half of the client slots, so that operators can always connect. */
-static bool is_within_reader_limit(const struct api *api)
+static bool is_within_read_only_client_limit(const struct api *api)
 {
         int looking = 0;
 
@@ -418,7 +418,7 @@ static void authorize_client(struct api *api, struct api_client *c)
                 api_client_reject(
                         c, API_ERROR_PERMISSION_DENIED,
                         "permission denied: only root and the users listed under 'operators' or 'viewers' in haven.conf may query the cluster");
-        else if (c->access == API_ACCESS_READ && !is_within_reader_limit(api))
+        else if (c->access == API_ACCESS_READ && !is_within_read_only_client_limit(api))
                 api_client_reject(
                         c, API_ERROR_BUSY,
                         "too many read-only clients are connected; try again later, or close one (such as 'haven watch')");
@@ -442,7 +442,8 @@ static void on_connection(uv_stream_t *server, int status)
                 return;
         api->client_count++;
         if (api->client_count == 1)
-                uv_timer_start(&api->tick, on_tick, TICK_MS, TICK_MS);
+                uv_timer_start(&api->tick, on_tick, STATUS_BROADCAST_INTERVAL_MS,
+                               STATUS_BROADCAST_INTERVAL_MS);
         authorize_client(api, api->client[slot]);
 }
 

@@ -45,8 +45,8 @@
 /* Bytes of unread responses above which a client is disconnected. */
 #define API_UNREAD_BYTES_MAX (4 * 1024 * 1024)
 /* Timeout for a client that neither sends requests nor reads responses. */
-#define API_IDLE_TIMEOUT span_s(30)
-#define API_TEXT_SIZE    16384 /* Size of the buffer for the text that the hook `explain` returns. */
+#define API_IDLE_TIMEOUT     span_s(30)
+#define API_EXPLANATION_SIZE 16384 /* Size of the buffer for the text that the hook `explain` returns. */
 
 struct api;
 struct api_reply;

@@ -46,7 +46,7 @@ static bool is_write_queue_empty(const struct api_client *c)
 /* Closes the connection if the client has finished sending and all of its responses have been written. */
 static void close_if_finished(struct api_client *c)
 {
-        if (c->ended && !c->reply && is_write_queue_empty(c))
+        if (c->input_ended && !c->reply && is_write_queue_empty(c))
                 api_client_close(c);
 }
 
@@ -146,17 +146,17 @@ void api_client_process_input(struct api_client *c)
 {
         size_t done = 0;
 
-        if (c->working)
+        if (c->processing_input)
                 /* This is a recursive call, made because a command completed immediately. The loop in the
                  * outer call will process the remaining lines. */
                 return;
-        c->working = true;
+        c->processing_input = true;
         while (!c->closing && !c->reply && done < c->input_used) {
                 const char *line = c->input + done;
                 size_t left = c->input_used - done;
                 const char *newline = memchr(line, '\n', left);
 
-                if (!newline && !c->ended)
+                if (!newline && !c->input_ended)
                         break;
                 /* After EOF, accept a last line that has no newline. This is safe even if the line was cut
                  * off, because a truncated JSON object fails to parse. */
@@ -164,7 +164,7 @@ void api_client_process_input(struct api_client *c)
                 done += newline ? n + 1 : n;
                 api_handle_request(c->api, c, line, n);
         }
-        c->working = false;
+        c->processing_input = false;
         if (c->closing)
                 return;
         c->input_used -= done;
@@ -180,7 +180,7 @@ void api_client_process_input(struct api_client *c)
 void api_client_reject(struct api_client *c, enum api_error code, const char *why)
 {
         c->input_used = 0;
-        c->ended = true;
+        c->input_ended = true;
         uv_read_stop((uv_stream_t *)&c->pipe);
         api_client_send(c, api_error_response(code, why));
         close_if_finished(c);
@@ -203,7 +203,7 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buffer)
         struct api_client *c = stream->data;
 
         if (n == UV_EOF && c->subscription == SUBSCRIPTION_NONE) {
-                c->ended = true;
+                c->input_ended = true;
                 uv_read_stop(stream);
                 api_client_process_input(c);
                 return;

@@ -5,7 +5,7 @@
 
 #include <jansson.h>
 
-enum api_subscription { SUBSCRIPTION_NONE, SUBSCRIPTION_EVENTS, SUBSCRIPTION_VIEWS };
+enum api_subscription { SUBSCRIPTION_NONE, SUBSCRIPTION_EVENTS, SUBSCRIPTION_STATUS };
 
 struct api_client {
         struct api *api;
@@ -20,9 +20,9 @@ struct api_client {
         /* Idle time: the time since the client last sent or read anything. Time during which the event loop
          * was not running is not counted. */
         span idle_time;
-        bool working;     /* api_client_process_input() is running. Used to detect a recursive call. */
+        bool processing_input; /* api_client_process_input() is running. Used to detect a recursive call. */
         bool read_paused; /* Reading is paused, because the input buffer is full of unanswered requests. */
-        bool ended;       /* No more requests will arrive. Close once all responses have been sent. */
+        bool input_ended; /* No more requests will arrive. Close once all responses have been sent. */
         bool closing;
 };
 

@@ -29,13 +29,13 @@ struct journal {
 };
 
 /* An iterator over lines, from the last to the first. */
-struct reverse_iterator {
+struct reverse_line_iterator {
         const char *start;
         const char *end; /* End of the part not yet visited, just after a newline. */
 };
 
 /* Steps to the previous line. Returns false if there is none. */
-static bool previous_line(struct reverse_iterator *b, const char **ret_line, size_t *ret_n)
+static bool previous_line(struct reverse_line_iterator *b, const char **ret_line, size_t *ret_n)
 {
         if (b->end == b->start)
                 return false;
@@ -49,7 +49,7 @@ static bool previous_line(struct reverse_iterator *b, const char **ret_line, siz
 }
 
 /* Steps to the previous event, skipping lines that are not valid events. Returns false if there is none. */
-static bool previous_event(struct reverse_iterator *b, struct view_event *ret_event)
+static bool previous_event(struct reverse_line_iterator *b, struct view_event *ret_event)
 {
         const char *line;
         size_t n;
@@ -64,15 +64,15 @@ static bool previous_event(struct reverse_iterator *b, struct view_event *ret_ev
         return false;
 }
 
-static struct reverse_iterator iterate_from_end(const struct journal *j)
+static struct reverse_line_iterator iterate_from_end(const struct journal *j)
 {
-        return (struct reverse_iterator){j->text, j->text + j->used};
+        return (struct reverse_line_iterator){j->text, j->text + j->used};
 }
 
 /* Returns the start of the last JOURNAL_READ_MAX lines. */
-static const char *newest_lines(const char *text, size_t n)
+static const char *find_start_of_newest_lines(const char *text, size_t n)
 {
-        struct reverse_iterator b = {text, text + n};
+        struct reverse_line_iterator b = {text, text + n};
         const char *line;
 
         for (int i = 0; i < JOURNAL_READ_MAX && previous_line(&b, &line, &n); i++)
@@ -84,7 +84,7 @@ static const char *newest_lines(const char *text, size_t n)
 static void append_to_buffer(struct journal *j, const char *lines, size_t n)
 {
         if (j->used + n > j->capacity) {
-                const char *newest = newest_lines(j->text, j->used);
+                const char *newest = find_start_of_newest_lines(j->text, j->used);
                 j->used -= (size_t)(newest - j->text);
                 memmove(j->text, newest, j->used);
                 while (j->used + n >
@@ -118,7 +118,7 @@ static int load_log_file(struct journal *j, const char *path, char *buffer)
         /* Anything after the last newline is a line that a power failure left incomplete. */
         const char *newline = n ? memrchr(buffer, '\n', (size_t)n) : NULL;
         if (newline) {
-                const char *newest = newest_lines(buffer, (size_t)(newline + 1 - buffer));
+                const char *newest = find_start_of_newest_lines(buffer, (size_t)(newline + 1 - buffer));
                 append_to_buffer(j, newest, (size_t)(newline + 1 - newest));
         }
         return 0;
@@ -136,7 +136,7 @@ static int load_log_files(struct journal *j, const char *path)
         if (!error)
                 error = load_log_file(j, path, buffer);
         free(buffer);
-        struct reverse_iterator b = iterate_from_end(j);
+        struct reverse_line_iterator b = iterate_from_end(j);
         if (!error && previous_event(&b, &e))
                 j->last = e.number;
         return error;
@@ -197,7 +197,7 @@ void journal_read(struct journal *j, uint64_t after, int count, journal_read_fn 
 {
         int room = count > JOURNAL_READ_MAX ? JOURNAL_READ_MAX : count < 0 ? 0 : count, left = room;
         struct view_event *events = calloc((size_t)room + 1, sizeof(*events));
-        struct reverse_iterator b = iterate_from_end(j);
+        struct reverse_line_iterator b = iterate_from_end(j);
 
         assert(events);
         while (left > 0 && previous_event(&b, &events[left - 1]) && events[left - 1].number > after)

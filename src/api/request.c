@@ -244,7 +244,7 @@ static enum api_error parse_params(json_t *json, struct request *r, char *error)
 enum api_error request_parse(const char *line, size_t n, struct request *ret_request,
                              char error[REQUEST_ERROR_SIZE])
 {
-        struct request r = {.count = REQUEST_EVENTS_DEFAULT};
+        struct request r = {.count = REQUEST_EVENT_COUNT_DEFAULT};
         json_error_t why;
         json_t *json = json_loadb(line, n, JSON_REJECT_DUPLICATES, &why);
         enum api_error result = API_ERROR_INVALID_REQUEST;

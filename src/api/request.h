@@ -79,8 +79,8 @@ struct request {
         uint64_t after;
 };
 
-#define REQUEST_EVENTS_DEFAULT 20
-#define REQUEST_ERROR_SIZE     352
+#define REQUEST_EVENT_COUNT_DEFAULT 20
+#define REQUEST_ERROR_SIZE          352
 
 /* Returns true if the request is a command that changes something, and false if it is a query. */
 bool request_is_command(const struct request *r);

@@ -131,7 +131,7 @@ struct view_failover_forecast {
 
 /* A prediction of what a short pause or network outage would do to the group on its active node. Its
  * processes are either frozen and later resumed, or stopped and restarted. */
-struct view_freezing {
+struct view_freeze_forecast {
         bool configured; /* The group's own settings and resource types allow freezing. */
         bool possible;
         char text[PROBLEM_TEXT_SIZE]; /* Why freezing is not possible, or "". */
@@ -159,7 +159,7 @@ struct view_group {
         int eligibility_count;
         struct view_eligibility eligibility[NODES_MAX];
         struct view_failover_forecast forecast;
-        struct view_freezing freezing;
+        struct view_freeze_forecast freezing;
         struct view_drill drill;
         struct view_failover_stats takeovers; /* Not read by view_from_json(). */
         bool everywhere; /* The group has no single owner; `instance` has its state on each node. */
@@ -231,8 +231,8 @@ struct view_unavailable_feature {
         char text[PROTECTION_TEXT_SIZE];
 };
 
-#define VIEW_UNAVAILABLE_MAX 16
-#define VIEW_PROBLEMS_MAX    256
+#define VIEW_UNAVAILABLE_FEATURES_MAX 16
+#define VIEW_PROBLEMS_MAX             256
 
 #define VIEW_SPLIT_BRAIN_WARNING                                                                             \
         "split brain is possible: a network partition can start a group on both sides"
@@ -284,7 +284,7 @@ struct view {
         int refusal_count;
         struct view_rejected_packets refusal[VIEW_REJECT_REASONS_MAX];
         int unavailable_count;
-        struct view_unavailable_feature unavailable[VIEW_UNAVAILABLE_MAX];
+        struct view_unavailable_feature unavailable[VIEW_UNAVAILABLE_FEATURES_MAX];
         /* One of: ok, warning, critical, unknown. "" if havend is of a release that does not report
          * problems. */
         char health[12];

@@ -14,7 +14,7 @@ static const char *const severity_labels[] = {[SEVERITY_WARNING] = "warning",
 
 /* Counts the problems that have persisted long enough to be confirmed. They are at the beginning of the
  * list. */
-static int count_confirmed(const struct view *v)
+static int count_confirmed_problems(const struct view *v)
 {
         int n = 0;
 
@@ -61,7 +61,7 @@ static void print_problem_list(const struct styled_output *p, const struct view 
 
 void view_print_problems(const struct styled_output *p, const struct view *v)
 {
-        int count = count_confirmed(v);
+        int count = count_confirmed_problems(v);
 
         if (count == 0)
                 return;
@@ -93,7 +93,7 @@ static void print_summary(const struct styled_output *p, const struct view *v)
                       [HEALTH_CRITICAL] = {"HAVEN CRITICAL", STYLE_BAD},
                       [HEALTH_UNKNOWN] = {"HAVEN UNKNOWN", STYLE_WARN}};
         enum view_health health = view_get_health(v);
-        int count = count_confirmed(v);
+        int count = count_confirmed_problems(v);
         char place[PROBLEM_SUBJECT_SIZE];
 
         print_styled(p, states[health].tint, states[health].word);

@@ -82,7 +82,7 @@ static json_t *timing_to_json(const struct view_timing *s)
         return json;
 }
 
-static void write_node(json_t *nodes, const struct view_node *n)
+static void add_node_json(json_t *nodes, const struct view_node *n)
 {
         json_t *node = add_object(nodes);
         char boot[20];
@@ -110,7 +110,7 @@ static void write_node(json_t *nodes, const struct view_node *n)
         }
 }
 
-static void write_replicas(json_t *group, const struct view_group *g)
+static void add_replicas_json(json_t *group, const struct view_group *g)
 {
         json_t *copies = g->replica_count ? add_array(group, "copies") : NULL;
 
@@ -133,7 +133,7 @@ static void write_replicas(json_t *group, const struct view_group *g)
 }
 
 /* Adds the member "takeovers", unless the group has never moved to this node. */
-static void write_failover_stats(json_t *group, const struct view_failover_stats *t)
+static void add_failover_stats_json(json_t *group, const struct view_failover_stats *t)
 {
         static const char *const names[] = {"lost", "planned"};
 
@@ -149,7 +149,7 @@ static void write_failover_stats(json_t *group, const struct view_failover_stats
         set_member(group, "takeovers", takeovers);
 }
 
-static void write_eligibility(json_t *group, const struct view_group *g)
+static void add_eligibility_json(json_t *group, const struct view_group *g)
 {
         json_t *nodes = add_array(group, "eligibility");
 
@@ -160,14 +160,14 @@ static void write_eligibility(json_t *group, const struct view_group *g)
         }
 }
 
-static void write_freezing(json_t *group, const struct view_freezing *f)
+static void add_freeze_forecast_json(json_t *group, const struct view_freeze_forecast *f)
 {
         set_member(group, "freeze_configured", json_boolean(f->configured));
         set_member(group, "freeze_possible", json_boolean(f->possible));
         set_text(group, "freeze_text", f->text);
 }
 
-static void write_failover_forecast(json_t *group, const struct view_failover_forecast *s)
+static void add_failover_forecast_json(json_t *group, const struct view_failover_forecast *s)
 {
         set_member(group, "survives",
                    s->answer == SURVIVES_UNKNOWN ? json_null() : json_boolean(s->answer == SURVIVES_YES));
@@ -176,7 +176,7 @@ static void write_failover_forecast(json_t *group, const struct view_failover_fo
         set_text(group, "survives_unverified", s->unverified);
 }
 
-static void write_group(json_t *groups, const struct view_group *g)
+static void add_group_json(json_t *groups, const struct view_group *g)
 {
         json_t *group = add_object(groups);
 
@@ -194,9 +194,9 @@ static void write_group(json_t *groups, const struct view_group *g)
                 set_text(group, "running_on", g->running_on);
         if (g->maintenance[0])
                 set_text(group, "maintenance", g->maintenance);
-        write_eligibility(group, g);
-        write_failover_forecast(group, &g->forecast);
-        write_freezing(group, &g->freezing);
+        add_eligibility_json(group, g);
+        add_failover_forecast_json(group, &g->forecast);
+        add_freeze_forecast_json(group, &g->freezing);
         if (g->drill.since_us) {
                 json_t *drill = json_object();
                 assert(drill);
@@ -207,7 +207,7 @@ static void write_group(json_t *groups, const struct view_group *g)
                 set_text(drill, "to", g->drill.to);
                 set_member(group, "drill", drill);
         }
-        write_failover_stats(group, &g->takeovers);
+        add_failover_stats_json(group, &g->takeovers);
         json_t *places = g->everywhere ? add_array(group, "everywhere") : NULL;
         for (int i = 0; places && i < g->instance_count; i++) {
                 json_t *place = add_object(places);
@@ -232,10 +232,10 @@ static void write_group(json_t *groups, const struct view_group *g)
                 set_text(check, "text", g->check[i].text);
                 set_member(check, "age_us", json_integer(g->check[i].age_us));
         }
-        write_replicas(group, g);
+        add_replicas_json(group, g);
 }
 
-static void write_unavailable_features(json_t *json, const struct view *v)
+static void add_unavailable_features_json(json_t *json, const struct view *v)
 {
         json_t *array = add_array(json, "unavailable");
 
@@ -279,7 +279,7 @@ json_t *view_to_json(const struct view *v)
         set_text(gate, "state", v->gate);
         set_text(gate, "text", v->gate_text);
         set_member(json, "gate", gate);
-        write_unavailable_features(json, v);
+        add_unavailable_features_json(json, v);
         set_member(maintenance, "on", json_boolean(v->maintenance));
         set_text(maintenance, "text", v->maintenance_text);
         set_text(maintenance, "who", v->maintenance_who);
@@ -287,10 +287,10 @@ json_t *view_to_json(const struct view *v)
         set_member(json, "maintenance", maintenance);
         json_t *nodes = add_array(json, "nodes");
         for (int i = 0; i < v->node_count; i++)
-                write_node(nodes, &v->node[i]);
+                add_node_json(nodes, &v->node[i]);
         json_t *groups = add_array(json, "groups");
         for (int i = 0; i < v->group_count; i++)
-                write_group(groups, &v->group[i]);
+                add_group_json(groups, &v->group[i]);
         json_t *locks = add_array(json, "locks");
         for (int i = 0; i < v->lock_count; i++) {
                 json_t *lock = add_object(locks);
@@ -360,7 +360,7 @@ static int get_array(const json_t *object, const char *key, int room, json_t **r
         return n < (size_t)room ? (int)n : room;
 }
 
-static void read_timing(const json_t *json, struct view_timing *s)
+static void timing_from_json(const json_t *json, struct view_timing *s)
 {
         s->heartbeat_us = json_get_integer_or(json, "heartbeat_us", 0);
         s->dead_us = json_get_integer_or(json, "dead_us", 0);
@@ -376,7 +376,7 @@ static void read_timing(const json_t *json, struct view_timing *s)
         s->wall_us = json_get_integer_or(json, "wall_us", 0);
 }
 
-static void read_node(const json_t *node, struct view_node *n)
+static void node_from_json(const json_t *node, struct view_node *n)
 {
         json_t *links;
         char boot[20];
@@ -402,7 +402,7 @@ static void read_node(const json_t *node, struct view_node *n)
         }
 }
 
-static void read_replicas(const json_t *group, struct view_group *g)
+static void replicas_from_json(const json_t *group, struct view_group *g)
 {
         json_t *copies;
 
@@ -425,7 +425,7 @@ static void read_replicas(const json_t *group, struct view_group *g)
         }
 }
 
-static void read_eligibility(const json_t *group, struct view_group *g)
+static void eligibility_from_json(const json_t *group, struct view_group *g)
 {
         json_t *nodes;
 
@@ -437,14 +437,14 @@ static void read_eligibility(const json_t *group, struct view_group *g)
         }
 }
 
-static void read_freezing(const json_t *group, struct view_freezing *f)
+static void freeze_forecast_from_json(const json_t *group, struct view_freeze_forecast *f)
 {
         f->configured = json_get_bool(group, "freeze_configured");
         f->possible = json_get_bool(group, "freeze_possible");
         GET_STRING(group, "freeze_text", f->text);
 }
 
-static void read_failover_forecast(const json_t *group, struct view_failover_forecast *s)
+static void failover_forecast_from_json(const json_t *group, struct view_failover_forecast *s)
 {
         const json_t *answer = json_object_get(group, "survives");
 
@@ -456,7 +456,7 @@ static void read_failover_forecast(const json_t *group, struct view_failover_for
         GET_STRING(group, "survives_unverified", s->unverified);
 }
 
-static void read_group(const json_t *group, struct view_group *g)
+static void group_from_json(const json_t *group, struct view_group *g)
 {
         json_t *places, *resources, *checks;
 
@@ -466,9 +466,9 @@ static void read_group(const json_t *group, struct view_group *g)
         GET_STRING(group, "failure", g->failure);
         GET_STRING(group, "running_on", g->running_on);
         GET_STRING(group, "maintenance", g->maintenance);
-        read_eligibility(group, g);
-        read_failover_forecast(group, &g->forecast);
-        read_freezing(group, &g->freezing);
+        eligibility_from_json(group, g);
+        failover_forecast_from_json(group, &g->forecast);
+        freeze_forecast_from_json(group, &g->freezing);
         GET_STRING(group, "node", g->node);
         GET_STRING(group, "epoch", g->epoch);
         g->since_us = json_get_integer_or(group, "since_us", 0);
@@ -506,14 +506,14 @@ static void read_group(const json_t *group, struct view_group *g)
                 GET_STRING(check, "text", g->check[i].text);
                 g->check[i].age_us = json_get_integer_or(check, "age_us", -1);
         }
-        read_replicas(group, g);
+        replicas_from_json(group, g);
 }
 
-static void read_unavailable_features(const json_t *json, struct view *v)
+static void unavailable_features_from_json(const json_t *json, struct view *v)
 {
         json_t *array;
 
-        v->unavailable_count = get_array(json, "unavailable", VIEW_UNAVAILABLE_MAX, &array);
+        v->unavailable_count = get_array(json, "unavailable", VIEW_UNAVAILABLE_FEATURES_MAX, &array);
         for (int i = 0; i < v->unavailable_count; i++) {
                 const json_t *entry = json_array_get(array, (size_t)i);
                 GET_STRING(entry, "name", v->unavailable[i].name);
@@ -555,10 +555,10 @@ int view_from_json(const json_t *json, struct view *v)
          * clause, after a semicolon, to the text in "timing". */
         v->timing_pending = json_object_get(json, "timing_pending") ? json_get_bool(json, "timing_pending")
                                                                     : strchr(v->timing, ';') != NULL;
-        read_timing(json_object_get(json, "speed"), &v->speed);
+        timing_from_json(json_object_get(json, "speed"), &v->speed);
         GET_STRING(gate, "state", v->gate);
         GET_STRING(gate, "text", v->gate_text);
-        read_unavailable_features(json, v);
+        unavailable_features_from_json(json, v);
         view_problems_from_json(json, v);
         v->maintenance = json_get_bool(maintenance, "on");
         GET_STRING(maintenance, "text", v->maintenance_text);
@@ -566,10 +566,10 @@ int view_from_json(const json_t *json, struct view *v)
         GET_STRING(maintenance, "why", v->maintenance_why);
         v->node_count = get_array(json, "nodes", NODES_MAX, &array);
         for (int i = 0; i < v->node_count; i++)
-                read_node(json_array_get(array, (size_t)i), &v->node[i]);
+                node_from_json(json_array_get(array, (size_t)i), &v->node[i]);
         v->group_count = get_array(json, "groups", GROUPS_MAX, &array);
         for (int i = 0; i < v->group_count; i++)
-                read_group(json_array_get(array, (size_t)i), &v->group[i]);
+                group_from_json(json_array_get(array, (size_t)i), &v->group[i]);
         v->lock_count = get_array(json, "locks", VIEW_LOCKS_MAX, &array);
         for (int i = 0; i < v->lock_count; i++) {
                 const json_t *lock = json_array_get(array, (size_t)i);

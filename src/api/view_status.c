@@ -47,7 +47,7 @@ static void print_time(const struct styled_output *p, int64_t wall_us)
 
 /* Completes the "timing" line of the status. Explains that the failure timeout cannot be shorter because a
  * group takes long to restart. */
-static void print_timeout_floor(const struct styled_output *p, const struct view_timing *s)
+static void print_min_timeout_reason(const struct styled_output *p, const struct view_timing *s)
 {
         char limit[SPAN_TEXT_SIZE];
 
@@ -74,7 +74,7 @@ static void print_timing(const struct styled_output *p, const struct view_timing
                 return;
         }
         if (s->dead_us <= s->restart_least_us) {
-                print_timeout_floor(p, s);
+                print_min_timeout_reason(p, s);
                 return;
         }
         if (s->dead_us <= s->least_us) {
@@ -99,7 +99,7 @@ static void print_timing(const struct styled_output *p, const struct view_timing
 /* Prints the state of the eBPF lease filter, which enforces the lease in the kernel. Without the filter, a
  * node on which all processes hang keeps answering for its virtual IPs until their lifetime in the kernel
  * expires. */
-static void print_lease_gate(const struct styled_output *p, const struct view *v)
+static void print_lease_filter_state(const struct styled_output *p, const struct view *v)
 {
         bool in_force = strcmp(v->gate, "in-force") == 0;
 
@@ -202,7 +202,7 @@ static void print_cluster(const struct styled_output *p, const struct view *v)
         if (v->speed.chosen || (v->speed.dead_us > 0 && !v->timing_pending))
                 print_timing(p, &v->speed);
         if (v->gate[0]) /* Earlier releases of havend do not report the state of the eBPF lease filter. */
-                print_lease_gate(p, v);
+                print_lease_filter_state(p, v);
         print_unavailable_features(p, v);
         if (v->maintenance) {
                 print_label(p, "maintenance");
@@ -395,7 +395,7 @@ static void print_replicas(const struct styled_output *p, const struct view_grou
         }
 }
 
-static void print_drill(const struct styled_output *p, const struct view_drill *d, int indent)
+static void print_last_failover_drill(const struct styled_output *p, const struct view_drill *d, int indent)
 {
         char age[AGE_TEXT_SIZE], outage[AGE_TEXT_SIZE];
 
@@ -455,7 +455,8 @@ static void print_failover_forecast(const struct styled_output *p, const struct 
 
 /* Prints why the group cannot be frozen during a short fault, but only if its own settings would allow
  * freezing. `haven explain` shows the reason in all cases. */
-static void print_freeze_obstacle(const struct styled_output *p, const struct view_freezing *f, int indent)
+static void print_why_group_cannot_freeze(const struct styled_output *p, const struct view_freeze_forecast *f,
+                                          int indent)
 {
         if (!f->configured || f->possible)
                 return;
@@ -497,17 +498,17 @@ static void print_group(const struct styled_output *p, const struct view_group *
         }
         fputc('\n', p->to);
         print_failure(p, g, indent);
-        print_drill(p, &g->drill, indent);
+        print_last_failover_drill(p, &g->drill, indent);
         if (has_resource_states(g)) {
                 print_resources(p, g, indent);
                 print_group_checks(p, g, indent);
         }
         print_replicas(p, g, indent);
         print_failover_forecast(p, &g->forecast, indent);
-        print_freeze_obstacle(p, &g->freezing, indent);
+        print_why_group_cannot_freeze(p, &g->freezing, indent);
 }
 
-const char *view_rejection_hint(const char *reason)
+const char *view_packet_rejection_hint(const char *reason)
 {
         static const struct {
                 const char *reason, *hint;
@@ -555,7 +556,7 @@ static void print_rejected_packets(const struct styled_output *p, const struct v
                         fputs("  last from ", p->to);
                         text_print_sanitized(p->to, v->refusal[i].last_from);
                 }
-                const char *hint = view_rejection_hint(v->refusal[i].reason);
+                const char *hint = view_packet_rejection_hint(v->refusal[i].reason);
                 if (hint)
                         fprintf(p->to, "  (%s)", hint);
                 fputc('\n', p->to);

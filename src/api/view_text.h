@@ -25,7 +25,7 @@ void view_event_print_with_node(const struct view_event *e, const char *node, in
                                 FILE *to);
 /* Returns an explanation, for the operator, of a reason why heartbeat packets were refused (`reason` in
  * struct view_rejected_packets). Returns NULL if the reason is self-explanatory. */
-const char *view_rejection_hint(const char *reason);
+const char *view_packet_rejection_hint(const char *reason);
 
 /* Buffer size for view_format_age(). */
 #define AGE_TEXT_SIZE 32

@@ -28,7 +28,7 @@ ssize_t file_read(const char *path, void *buffer, size_t size)
         return excess < 0 ? excess : excess > 0 ? -EFBIG : n;
 }
 
-static int write_synced(const char *path, const void *bytes, size_t n, mode_t mode)
+static int write_and_fsync_file(const char *path, const void *bytes, size_t n, mode_t mode)
 {
         int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, mode);
 
@@ -49,7 +49,7 @@ int file_replace(const char *path, const void *bytes, size_t n, mode_t mode)
 
         if ((size_t)snprintf(fresh, sizeof(fresh), "%s.new", path) >= sizeof(fresh))
                 return -ENAMETOOLONG;
-        error = write_synced(fresh, bytes, n, mode);
+        error = write_and_fsync_file(fresh, bytes, n, mode);
         if (!error && rename(fresh, path) == -1)
                 error = -errno;
         if (error) {
@@ -91,7 +91,7 @@ static int open_spare_file(const char *spare, size_t capacity, mode_t mode)
         return fd;
 }
 
-static int write_in_place(const char *spare, const void *bytes, size_t n, size_t capacity, mode_t mode)
+static int overwrite_spare_file(const char *spare, const void *bytes, size_t n, size_t capacity, mode_t mode)
 {
         struct stat st;
         int fd = open_spare_file(spare, capacity, mode);
@@ -117,7 +117,7 @@ int file_replace_preallocated(const char *path, const void *bytes, size_t n, siz
 
         if ((size_t)snprintf(spare, sizeof(spare), "%s.spare", path) >= sizeof(spare))
                 return -ENAMETOOLONG;
-        int error = write_in_place(spare, bytes, n, capacity, mode);
+        int error = overwrite_spare_file(spare, bytes, n, capacity, mode);
         if (error)
                 return error;
         if (renameat2(AT_FDCWD, spare, AT_FDCWD, path, RENAME_EXCHANGE) == -1 && rename(spare, path) == -1)

@@ -8,7 +8,7 @@ void loop_free_handle(uv_handle_t *handle)
         free(handle);
 }
 
-void loop_free_data(uv_handle_t *handle)
+void loop_free_handle_data(uv_handle_t *handle)
 {
         free(handle->data);
 }
@@ -64,7 +64,7 @@ void loop_timer_cancel(struct loop_timer *t)
 void loop_timer_free(struct loop_timer *t)
 {
         if (t)
-                uv_close((uv_handle_t *)&t->uv, loop_free_data);
+                uv_close((uv_handle_t *)&t->uv, loop_free_handle_data);
 }
 
 struct loop_watch {
@@ -105,5 +105,5 @@ void loop_watch_set_events(struct loop_watch *w, int events)
 void loop_watch_free(struct loop_watch *w)
 {
         if (w)
-                uv_close((uv_handle_t *)&w->uv, loop_free_data);
+                uv_close((uv_handle_t *)&w->uv, loop_free_handle_data);
 }

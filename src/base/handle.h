@@ -14,7 +14,7 @@
  * struct. */
 void loop_free_handle(uv_handle_t *handle);
 /* A callback for uv_close() that frees `handle->data`, the struct in which the handle is embedded. */
-void loop_free_data(uv_handle_t *handle);
+void loop_free_handle_data(uv_handle_t *handle);
 
 struct loop_timer;
 typedef void loop_timer_fn(void *user);

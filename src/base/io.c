@@ -23,7 +23,7 @@ ssize_t io_read_up_to(int fd, void *bytes, size_t size)
 
 /* Adds the `result` of one system call to *done. Returns 0 if the transfer can continue, or a negative errno.
  * A result of 0 counts as the error `zero_errno`. */
-static int advance(size_t *done, ssize_t result, int zero_errno)
+static int add_transferred_bytes(size_t *done, ssize_t result, int zero_errno)
 {
         if (result > 0) {
                 *done += (size_t)result;
@@ -40,7 +40,7 @@ int io_pread_all(int fd, void *bytes, size_t n, uint64_t offset)
 
         for (size_t done = 0; done < n && !error;) {
                 ssize_t r = pread(fd, (uint8_t *)bytes + done, n - done, (off_t)(offset + done));
-                error = advance(&done, r, ENODATA);
+                error = add_transferred_bytes(&done, r, ENODATA);
         }
         return error;
 }
@@ -51,7 +51,7 @@ int io_recv_all(int fd, void *bytes, size_t n)
 
         for (size_t done = 0; done < n && !error;) {
                 ssize_t r = recv(fd, (uint8_t *)bytes + done, n - done, 0);
-                error = advance(&done, r, ECONNRESET);
+                error = add_transferred_bytes(&done, r, ECONNRESET);
         }
         return error;
 }
@@ -62,7 +62,7 @@ int io_write_all(int fd, const void *bytes, size_t n)
 
         for (size_t done = 0; done < n && !error;) {
                 ssize_t r = write(fd, (const uint8_t *)bytes + done, n - done);
-                error = advance(&done, r, EIO);
+                error = add_transferred_bytes(&done, r, EIO);
         }
         return error;
 }
@@ -73,7 +73,7 @@ int io_pwrite_all(int fd, const void *bytes, size_t n, uint64_t offset)
 
         for (size_t done = 0; done < n && !error;) {
                 ssize_t r = pwrite(fd, (const uint8_t *)bytes + done, n - done, (off_t)(offset + done));
-                error = advance(&done, r, EIO);
+                error = add_transferred_bytes(&done, r, EIO);
         }
         return error;
 }
@@ -84,7 +84,7 @@ int io_send_all(int fd, const void *bytes, size_t n)
 
         for (size_t done = 0; done < n && !error;) {
                 ssize_t r = send(fd, (const uint8_t *)bytes + done, n - done, MSG_NOSIGNAL);
-                error = advance(&done, r, EIO);
+                error = add_transferred_bytes(&done, r, EIO);
         }
         return error;
 }

@@ -72,7 +72,7 @@ static bool member_name_matches(const struct cluster *c, uint8_t node)
                d->member[node].name == c->settings->node_id[node];
 }
 
-bool cluster_numbering_matches(const struct cluster *c)
+bool cluster_node_indices_match(const struct cluster *c)
 {
         for (uint8_t i = 0; i < c->state.document.member_count; i++)
                 if (i >= c->settings->node_count || !member_name_matches(c, i))
@@ -109,9 +109,9 @@ bool cluster_is_leader_with_lease(const struct cluster *c)
         return c->role == ROLE_LEADER && instant_before(c->now, c->leader_lease_end);
 }
 
-uint8_t cluster_supported_level(const struct cluster *c)
+uint8_t cluster_supported_feature_level(const struct cluster *c)
 {
-        return c->settings->feature_level ? c->settings->feature_level : release_feature_level();
+        return c->settings->feature_level ? c->settings->feature_level : release_max_feature_level();
 }
 
 void cluster_log(struct cluster *c, enum log_event_type kind, enum reason_code code, const char *subject,
@@ -201,9 +201,11 @@ static void update_shared_state(struct cluster *c)
         for (uint8_t i = 0; i < p->ownership_count; i++)
                 p->ownership[i] = (struct cluster_ownership){
                         .group = c->settings->group[i].id,
-                        .state = c->ownership[i].freezing.phase || is_parked(c, i) ? OWNERSHIP_STOPPING
-                                                                                   : c->ownership[i].state,
-                        .frozen = c->ownership[i].freezing.phase == FREEZE_DONE || is_parked(c, i),
+                        .state = c->ownership[i].freezing.phase || is_frozen_for_failback(c, i)
+                                         ? OWNERSHIP_STOPPING
+                                         : c->ownership[i].state,
+                        .frozen =
+                                c->ownership[i].freezing.phase == FREEZE_DONE || is_frozen_for_failback(c, i),
                         .epoch = c->ownership[i].epoch,
                         .sealed = c->ownership[i].sealed,
                         .sync_request = c->replication[i].request,
@@ -296,7 +298,7 @@ static void begin_step(struct cluster *c, instant now, struct cluster_output *ou
 void cluster_init_group(struct cluster *c, uint8_t g, struct group_ownership ownership)
 {
         c->ownership[g] = ownership;
-        c->tracking[g] = (struct group_tracking){.refused_node = NODE_NONE};
+        c->tracking[g] = (struct group_bookkeeping){.refused_node = NODE_NONE};
         c->replication[g] = (struct group_replication){.former_owner = NODE_NONE};
         memset(c->facts[g], 0, sizeof(c->facts[g]));
 }
@@ -354,7 +356,7 @@ void cluster_init(struct cluster *c, const struct cluster_settings *settings,
                                                          span_multiply(c->timing.stagger, settings->self)));
         c->heard_before = start->first_core ? 0 : start->shared.heard;
         c->has_newest_state = start->shared.has_newest_state;
-        detach_resume(c);
+        detach_begin_rejoin(c);
         if (!c->first_core)
                 cluster_log(c, EVENT_MEMBER, CODE_CORE_RESTARTED, cluster_node_name(c, settings->self),
                             "haven-core was restarted; running groups are not affected");
@@ -386,7 +388,7 @@ static void detect_own_pause(struct cluster *c)
                                 instant_min(c->now, instant_add(c->peer[i].silent_from, missed));
         if (gap.us <= c->timing.dead.us)
                 return;
-        arbiter_listen(c);
+        arbiter_wait_for_peer_heartbeats(c);
         cluster_log(
                 c, EVENT_PAUSED, CODE_NODE_PAUSED, cluster_node_name(c, c->settings->self),
                 "haven did not run on this node for %s, probably because the machine was paused or overloaded. That is longer than the failure timeout, so other nodes might have taken over, and this node stops or freezes its groups",
@@ -423,7 +425,7 @@ void cluster_step(struct cluster *c, const struct cluster_event *event, struct c
                 break;
         case CLUSTER_EV_DETACH: detach_request(c); break;
         case CLUSTER_EV_FENCED: fencing_on_result(c, event); break;
-        case CLUSTER_EV_LOCK: lock_set_requested(c, event->text, event->yes); break;
+        case CLUSTER_EV_LOCK_REQUEST: lock_set_requested(c, event->text, event->yes); break;
         case CLUSTER_EV_PENALTY:
                 if (event->penalty < c->penalty)
                         c->penalty_lowered_at = c->now;
@@ -438,7 +440,7 @@ void cluster_step(struct cluster *c, const struct cluster_event *event, struct c
                 c->changed |= c->watchdog.us != event->wait.us;
                 c->watchdog = event->wait;
                 break;
-        case CLUSTER_EV_STORAGE:
+        case CLUSTER_EV_STORAGE_ACCESS:
                 c->changed |= c->has_storage != event->yes;
                 c->has_storage = event->yes;
                 break;
@@ -462,7 +464,7 @@ void cluster_step(struct cluster *c, const struct cluster_event *event, struct c
         run_update_passes(c);
 }
 
-instant cluster_deadline(const struct cluster *c)
+instant cluster_next_step_deadline(const struct cluster *c)
 {
         instant due = instant_min(instant_min(cluster_next_send_time(c), election_deadline(c)),
                                   instant_min(early_probe_deadline(c), replication_deadline(c)));
@@ -498,7 +500,7 @@ bool cluster_holds_group(const struct cluster *c, uint32_t group)
 
 bool cluster_is_group_parked(const struct cluster *c, uint8_t group)
 {
-        return is_parked(c, group);
+        return is_frozen_for_failback(c, group);
 }
 
 /* A reload can change the indices of groups. Moves the peers' reports on each group to that group's index in
@@ -523,7 +525,7 @@ int cluster_reconfigure(struct cluster *c, const struct cluster_settings *given)
         struct cluster_settings next = *given;
         const struct cluster_settings *old = c->settings, *settings = &next;
         struct group_ownership ownership[CLUSTER_GROUPS_MAX];
-        struct group_tracking tracking[CLUSTER_GROUPS_MAX];
+        struct group_bookkeeping tracking[CLUSTER_GROUPS_MAX];
         struct group_replication copies[CLUSTER_GROUPS_MAX];
 
         assert(settings->node_count == old->node_count && settings->self == old->self);
@@ -537,7 +539,7 @@ int cluster_reconfigure(struct cluster *c, const struct cluster_settings *given)
                 if (!kept && c->ownership[i].state != OWNERSHIP_NONE)
                         return -EBUSY;
         }
-        if (unconfigured_any_running(c))
+        if (unconfigured_is_any_group_running(c))
                 return -EBUSY; /* A group that is no longer configured is still being stopped. */
         for (uint8_t i = 0; i < old->group_count; i++) {
                 bool named = false;
@@ -554,7 +556,7 @@ int cluster_reconfigure(struct cluster *c, const struct cluster_settings *given)
                 ownership[j] = i >= 0 ? c->ownership[i] : ownership_initial_state(c, &settings->group[j]);
                 if (i < 0)
                         unconfigured_restore_group(c, settings->group[j].id, &ownership[j]);
-                tracking[j] = i >= 0 ? c->tracking[i] : (struct group_tracking){.refused_node = NODE_NONE};
+                tracking[j] = i >= 0 ? c->tracking[i] : (struct group_bookkeeping){.refused_node = NODE_NONE};
                 copies[j] =
                         i >= 0 ? c->replication[i] : (struct group_replication){.former_owner = NODE_NONE};
         }

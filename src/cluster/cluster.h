@@ -11,7 +11,7 @@
  *     write cluster_get_shared_state(c) to shared memory, before any message is sent (rule 5)
  *     carry out output's actions, log its entries, and save the state if output.save is set
  *     for each node in output.send_to: call cluster_build_message(c, instant_now(), node, &message) and send it
- *     call again with CLUSTER_EV_TIME no later than cluster_deadline(c)
+ *     call again with CLUSTER_EV_TIME no later than cluster_next_step_deadline(c)
  *
  * Terms that are used throughout src/cluster:
  *
@@ -143,7 +143,7 @@ struct cluster_settings {
         uint8_t link_count;
         struct timing timing;
         /* Length of one measurement period for the automatic tuning of the heartbeat interval and the failure
-         * timeout (timing/delay_stats.h), normally TUNING_ROUND_LENGTH. With tuning, `timing` holds only the
+         * timeout (timing/delay_stats.h), normally TUNING_SAMPLE_INTERVAL. With tuning, `timing` holds only the
          * initial values. 0 turns the tuning off, so that `timing` applies unchanged. */
         span tuning_round;
         span tuning_min_dead; /* shortest failure timeout that automatic tuning may choose */
@@ -230,7 +230,7 @@ struct cluster_shared_state {
 };
 
 /* Returns the time at which the supervisor and the kernel must stop the node's resources. */
-static inline instant cluster_release_deadline(const struct cluster_shared_state *p)
+static inline instant cluster_resource_stop_deadline(const struct cluster_shared_state *p)
 {
         return p->detached ? INSTANT_NEVER : p->lease_end;
 }
@@ -314,7 +314,7 @@ enum cluster_event_type {
         CLUSTER_EV_WATCHDOG,
         /* Reports in `yes` whether this node has access to the shared storage from which fencing can cut it
          * off. */
-        CLUSTER_EV_STORAGE,
+        CLUSTER_EV_STORAGE_ACCESS,
         /* The next three events concern groups with replicated data. */
         /* Reports the state of this node's copy of the data, in the fields `replica_state` and `position`. */
         CLUSTER_EV_REPLICA_STATE,
@@ -327,7 +327,7 @@ enum cluster_event_type {
         CLUSTER_EV_EPOCH_ENDED,
         /* `text` is the name of a lock, with LOCK_NAME_PREFIX. `yes`: a program on this node requests or
          * holds the lock. */
-        CLUSTER_EV_LOCK,
+        CLUSTER_EV_LOCK_REQUEST,
 };
 
 /* The state of the replicas, as reported by the primary on this node. The masks have one bit per node, and
@@ -389,7 +389,7 @@ enum cluster_action_type {
         ACTION_START,
         ACTION_STOP,
         ACTION_ADOPT,
-        ACTION_ANNOUNCE,
+        ACTION_ANNOUNCE_ADDRESSES,
         ACTION_PROBE_ADDRESSES, /* probe whether another host uses the group's addresses, ahead of a failover */
         ACTION_CANCEL_PROBE,    /* cancel ACTION_PROBE_ADDRESSES, because the owner is responding again */
         /* Prepare this node as the target of a live migration: mark the group as held, and check that the
@@ -399,7 +399,7 @@ enum cluster_action_type {
         ACTION_MIGRATE_ABORT, /* abort ACTION_MIGRATE_TO, even if an earlier haven-core began it */
         ACTION_MIGRATE_FROM,
         /* Mark the group as being released, but stop none of its resources until ACTION_STOP follows. */
-        ACTION_STOP_LATER,
+        ACTION_MARK_STOP_PENDING,
         /* Remove the virtual IPs and freeze the processes. A later ACTION_START resumes the processes if that
          * action has the same epoch, or has `parked` set. */
         ACTION_FREEZE,
@@ -459,24 +459,24 @@ struct cluster_log_entry {
         char text[CLUSTER_TEXT_SIZE];
 };
 
-#define CLUSTER_LOG_ENTRIES_MAX 48
-#define CLUSTER_ACTIONS_MAX     (2 * CLUSTER_GROUPS_MAX + CLUSTER_NODES_MAX)
-#define CLUSTER_COMMANDS_MAX    4
+#define CLUSTER_LOG_ENTRIES_MAX      48
+#define CLUSTER_ACTIONS_MAX          (2 * CLUSTER_GROUPS_MAX + CLUSTER_NODES_MAX)
+#define CLUSTER_PENDING_COMMANDS_MAX 4
 
 /* The result of an operator's command. */
 enum command_error {
         COMMAND_OK,
-        COMMAND_ERR_NO_LEADER,       /* there is no leader, or the leader did not reply in time */
-        COMMAND_ERR_UNKNOWN_TARGET,  /* the leader does not know that group or node */
-        COMMAND_ERR_NOT_POSSIBLE,    /* for example, the node is offline or not in the group's list */
-        COMMAND_ERR_BUSY,            /* too many commands are pending */
-        COMMAND_ERR_NODE_ALIVE,      /* the node sends heartbeats, so it is not off */
-        COMMAND_ERR_NO_FENCE_DEVICE, /* no fence device can power off that node */
-        COMMAND_ERR_SELF_FENCE,      /* the leader cannot fence itself */
-        COMMAND_ERR_NO_DATA_LOSS,    /* the group runs on up-to-date data, so there is no loss to accept */
-        COMMAND_ERR_OLD_RELEASE,     /* a node runs an older release that does not support the command */
-        COMMAND_ERR_NO_DATA,         /* that node has no data for the group */
-        COMMAND_ERR_LOCK_NOT_HELD,   /* no program holds that lock */
+        COMMAND_ERR_NO_LEADER,         /* there is no leader, or the leader did not reply in time */
+        COMMAND_ERR_UNKNOWN_TARGET,    /* the leader does not know that group or node */
+        COMMAND_ERR_NOT_POSSIBLE,      /* for example, the node is offline or not in the group's list */
+        COMMAND_ERR_BUSY,              /* too many commands are pending */
+        COMMAND_ERR_NODE_ALIVE,        /* the node sends heartbeats, so it is not off */
+        COMMAND_ERR_NO_FENCE_DEVICE,   /* no fence device can power off that node */
+        COMMAND_ERR_SELF_FENCE,        /* the leader cannot fence itself */
+        COMMAND_ERR_NO_LOSS_TO_ACCEPT, /* the group runs on up-to-date data, so there is no loss to accept */
+        COMMAND_ERR_OLD_RELEASE,       /* a node runs an older release that does not support the command */
+        COMMAND_ERR_NO_DATA,           /* that node has no data for the group */
+        COMMAND_ERR_LOCK_NOT_HELD,     /* no program holds that lock */
 };
 
 struct completed_command {
@@ -501,7 +501,7 @@ struct cluster_output {
         uint8_t log_count;
         struct cluster_log_entry log[CLUSTER_LOG_ENTRIES_MAX];
         uint8_t completed_count;
-        struct completed_command completed[CLUSTER_COMMANDS_MAX];
+        struct completed_command completed[CLUSTER_PENDING_COMMANDS_MAX];
 };
 
 struct cluster; /* opaque; the caller provides cluster_size() bytes */
@@ -515,7 +515,7 @@ void cluster_init(struct cluster *c, const struct cluster_settings *settings,
 void cluster_step(struct cluster *c, const struct cluster_event *event, struct cluster_output *ret_output);
 
 /* Returns the latest time at which the caller must deliver CLUSTER_EV_TIME. */
-instant cluster_deadline(const struct cluster *c);
+instant cluster_next_step_deadline(const struct cluster *c);
 
 /* Builds the message to node `to` and assigns its sequence number. `now` must be read from the clock just
  * before the call (rule 19). */
@@ -589,10 +589,10 @@ enum group_state cluster_group_state_on_node(const struct cluster *c, uint8_t gr
                                              instant now);
 /* Returns whether the idle node `node` is not needed for the group, because as many nodes as the setting
  * `instances` demands already run the group. */
-bool cluster_is_spare(const struct cluster *c, uint8_t group, uint8_t node);
+bool cluster_is_spare_node_for_group(const struct cluster *c, uint8_t group, uint8_t node);
 /* Returns whether a live migration may have taken the resource to another node, so that this node must not
  * restart it. */
-bool cluster_may_run_elsewhere(const struct cluster *c, uint8_t group);
+bool cluster_may_have_migrated_away(const struct cluster *c, uint8_t group);
 /* Returns whether this node is restarting resources of the group, as last reported by
  * CLUSTER_EV_RESTARTING. */
 bool cluster_is_group_restarting(const struct cluster *c, uint8_t group);

@@ -16,13 +16,13 @@ enum election_role { ROLE_FOLLOWER, ROLE_CANDIDATE, ROLE_LEADER };
 
 /* Hashes of the groups named in a group's `restart-with` setting, and of their current epochs. A change of
  * the epochs shows that one of those groups has restarted or moved. */
-struct provider_digests {
+struct restart_dependency_digests {
         uint64_t groups, epochs;
 };
 
 /* This node's state for freezing one group (freeze/freeze.h). */
 struct group_freeze_state {
-        enum freeze_phase phase; /* Never FREEZE_YIELDED, which occurs only in status reports. */
+        enum freeze_phase phase; /* Never FREEZE_SUCCESSOR_YIELDED, which occurs only in status reports. */
         bool resuming;           /* the start in progress resumes the frozen group */
         instant since;           /* when the freezing began */
         instant resumed;         /* when the group was last resumed */
@@ -101,8 +101,9 @@ struct group_ownership {
         /* Resources of the group are being restarted on this node (CLUSTER_EV_RESTARTING). */
         bool restarting;
         bool announces_restart; /* a local restart of the group is being reported to the other nodes */
-        struct provider_digests providers; /* epochs of the `restart-with` groups when this group started */
-        bool unmanaged_on_disk;            /* the state file still says that haven never managed the group */
+        struct restart_dependency_digests
+                providers;      /* epochs of the `restart-with` groups when this group started */
+        bool unmanaged_on_disk; /* the state file still says that haven never managed the group */
         struct restart_measurement restart;
         struct migration_progress migration;
         struct group_freeze_state freezing;
@@ -133,7 +134,7 @@ struct group_replication {
 
 /* Bookkeeping for one group that is kept only in this node's memory, outside the replicated state. It is
  * mostly used by the leader. */
-struct group_tracking {
+struct group_bookkeeping {
         /* when the group stops being marked as failed on each node */
         instant failure_expiry[CLUSTER_NODES_MAX];
         uint8_t refused_node;
@@ -268,7 +269,7 @@ struct cluster {
         instant arbiter_granted;
         instant arbiter_denied; /* when a weak arbiter last refused its vote */
         /* Until this time, the node waits for its peers' heartbeats instead of relying on a weak arbiter; see
-         * arbiter_listen(). */
+         * arbiter_wait_for_peer_heartbeats(). */
         instant listen_until;
         bool arbiter_refused;
         /* As of a weak arbiter's last vote, the time since another node could last have been the leader. It
@@ -304,8 +305,8 @@ struct cluster {
 
         uint32_t next_command_id;
         /* pending commands of this node's operators, oldest first */
-        struct cluster_command command[CLUSTER_COMMANDS_MAX];
-        instant command_deadline[CLUSTER_COMMANDS_MAX];
+        struct cluster_command command[CLUSTER_PENDING_COMMANDS_MAX];
+        instant command_deadline[CLUSTER_PENDING_COMMANDS_MAX];
         uint8_t command_count;
         bool command_applied; /* as the leader, this node has applied command[0] */
         /* command[0] is complete once this version of the replicated state is committed. */
@@ -339,7 +340,7 @@ struct cluster {
         /* These arrays are large. Unused entries are not initialized, so most of their memory is never
          * touched. */
         struct group_ownership ownership[CLUSTER_GROUPS_MAX];
-        struct group_tracking tracking[CLUSTER_GROUPS_MAX];
+        struct group_bookkeeping tracking[CLUSTER_GROUPS_MAX];
         struct group_replication replication[CLUSTER_GROUPS_MAX];
         /* What is known about each group on each peer, indexed by group and then by node. */
         struct peer_group_status facts[CLUSTER_GROUPS_MAX][CLUSTER_NODES_MAX];
@@ -361,7 +362,7 @@ static inline const struct assignment *group_assignment(const struct cluster *c,
 {
         return document_find_group_hinted(&c->state.document, c->settings->group[g].id, g);
 }
-static inline bool is_parked(const struct cluster *c, uint8_t g)
+static inline bool is_frozen_for_failback(const struct cluster *c, uint8_t g)
 {
         return !epoch_is_none(c->ownership[g].freezing.parked);
 }
@@ -371,7 +372,7 @@ int cluster_group_index(const struct cluster *c, uint32_t id);
  * only if its messages carry the same hash. */
 uint32_t cluster_membership_digest(const struct cluster *c);
 /* Returns whether the settings number the nodes in the same way as the replicated state. */
-bool cluster_numbering_matches(const struct cluster *c);
+bool cluster_node_indices_match(const struct cluster *c);
 /* Returns whether the peer has not left the cluster, and a message from it arrived less than `silence` ago.
  * Only messages that prove communication in both directions count (consensus/receive.c). */
 bool peer_heard_within(const struct cluster *c, uint8_t node, span silence);
@@ -380,7 +381,7 @@ bool peer_heard_within(const struct cluster *c, uint8_t node, span silence);
 bool peer_is_valid_voter(const struct cluster *c, uint8_t node);
 bool cluster_is_leader_with_lease(const struct cluster *c);
 /* Returns the highest feature level that this node supports (rule 27). */
-uint8_t cluster_supported_level(const struct cluster *c);
+uint8_t cluster_supported_feature_level(const struct cluster *c);
 
 void cluster_log(struct cluster *c, enum log_event_type kind, enum reason_code code, const char *subject,
                  const char *format, ...) __attribute__((format(printf, 5, 6), cold));
@@ -415,7 +416,7 @@ uint8_t voters_quorum_size(const struct cluster *c, uint64_t set);
 bool voters_have_quorum(const struct cluster *c, uint64_t nodes, bool strong);
 /* As voters_have_quorum(), but counts a weak arbiter's granted vote where arbiter_weak_vote_counts() allows
  * it. */
-bool voters_have_weak_quorum(const struct cluster *c, uint64_t nodes, span silence);
+bool voters_have_weak_arbiter_quorum(const struct cluster *c, uint64_t nodes, span silence);
 /* Returns the time until which a quorum supports this leader, or INSTANT_LONG_AGO if there is no quorum.
  * During a membership change, both the old and the new voters need a quorum. Each acknowledgment counts for
  * one lease duration from when its request was sent. */
@@ -455,7 +456,7 @@ struct timing tuning_desired_timing(const struct cluster *c);
 /* timing/restart_cost.c */
 /* Measures how long the group takes to start and to stop. Must be called before the group's state changes to
  * `next`. */
-void restart_cost_track(struct cluster *c, uint8_t g, enum ownership_state next);
+void restart_cost_time_start_or_stop(struct cluster *c, uint8_t g, enum ownership_state next);
 /* Records a pause of this node. Must be called at the beginning of the step. */
 void restart_cost_record_pause(struct cluster *c);
 /* Stores the peer's report on restart times, and records any long gap since its previous message. Must be
@@ -472,10 +473,10 @@ void arbiter_on_reply(struct cluster *c, const struct cluster_event *event);
  * that renewal was requested. */
 void arbiter_postpone_request(struct cluster *c, instant asked);
 /* Makes this node wait for the heartbeats of its peers before it relies on a weak arbiter (rule 47). */
-void arbiter_listen(struct cluster *c);
+void arbiter_wait_for_peer_heartbeats(struct cluster *c);
 /* Returns whether a split brain is possible now: the arbiter is weak (ping or none) and a voter is offline.
  * That voter might be running groups on the other side of a partition. */
-bool arbiter_may_be_split(const struct cluster *c);
+bool arbiter_is_split_brain_possible(const struct cluster *c);
 /* Returns whether a weak arbiter's vote currently counts toward a quorum of the voters in `set`. The arbiter
  * stands in only for voters that have been silent for the duration `silence`. If `votes` is set (for
  * elections and commits), it also stands in for voters that cannot write their state file. */
@@ -515,7 +516,7 @@ void follower_on_leader_message(struct cluster *c, uint8_t from, const struct me
 void document_adopt(struct cluster *c, const struct document *d, uint8_t from);
 /* Returns the time until which the node may still hold a lease. No group is taken from it earlier. */
 instant leader_node_lease_expiry(const struct cluster *c, uint8_t node);
-span leader_grant_duration(const struct cluster *c, instant now);
+span leader_grantable_lease_duration(const struct cluster *c, instant now);
 /* Returns when this leader's lease would end if only the acknowledgments of nodes counted. */
 instant leader_lease_end_without_arbiter(const struct cluster *c);
 /* After a change of voters, shortens the leader's lease to what the acknowledgments of the new voters
@@ -527,7 +528,7 @@ uint64_t cluster_node_boot_count(const struct cluster *c, uint8_t node);
 bool group_report_is_released(const struct group_report *h, struct epoch epoch);
 /* Pass this to peer_has_released() if the owner's boot count is unknown. A reboot then proves nothing, and
  * only the peer's report that the epoch has ended counts. */
-#define BOOT_ANY 0
+#define BOOT_COUNT_UNKNOWN 0
 bool peer_has_released(const struct cluster *c, uint8_t node, uint8_t group, uint64_t boot,
                        struct epoch epoch);
 /* Returns whether `node` is online and reports that it holds the group under exactly this epoch. */
@@ -571,7 +572,8 @@ static inline bool is_replicated(const struct cluster *c, uint8_t group)
 /* Sets up the synchronous set when this node becomes the primary under its current epoch. */
 void replication_init_primary(struct cluster *c, uint8_t g);
 /* Restores the request to change the synchronous set that the previous haven-core saved in shared memory. */
-void replication_restore_request(struct cluster *c, uint8_t g, const struct sync_set_request *promise);
+void replication_restore_sync_set_request(struct cluster *c, uint8_t g,
+                                          const struct sync_set_request *promise);
 void replication_update_groups(struct cluster *c);
 void replication_update_instructions(struct cluster *c);
 void replication_handle_event(struct cluster *c, const struct cluster_event *event);
@@ -637,7 +639,7 @@ void placement_build_query(const struct cluster *c, struct placement_query *ret_
 /* placement/flapping.c */
 /* Counts the repeated faults of a node, so that a failback to it can be delayed. `disturbed` means that the
  * node currently cannot run the group, and `holds` means that it holds the group. */
-void flapping_track(struct cluster *c, uint8_t g, uint8_t node, bool disturbed, bool holds);
+void flapping_record_node_state(struct cluster *c, uint8_t g, uint8_t node, bool disturbed, bool holds);
 bool flapping_delays_failback(const struct cluster *c, uint8_t g, uint8_t node);
 
 /* groups/start_order.c */
@@ -654,7 +656,7 @@ bool start_order_needs_local_instance(const struct cluster *c, uint8_t g);
 /* groups/everywhere.c */
 /* Returns whether the group may run on all nodes. If it was a single-owner group, it must have no owner, and
  * no former owner that might still hold it. */
-bool everywhere_may_begin(const struct assignment *a);
+bool everywhere_may_run_on_all_nodes(const struct assignment *a);
 void everywhere_update_as_leader(struct cluster *c, uint8_t g);
 /* Advances the change of a group from running on all nodes (`everywhere`) to having a single owner. Must be
  * called in each step until the change is complete. */
@@ -670,11 +672,11 @@ void everywhere_update_local_state(struct cluster *c, uint8_t g);
 void fencing_update(struct cluster *c);
 /* Returns whether the group cannot start on this node before the node has been unfenced. */
 bool fencing_awaits_unfencing(const struct cluster *c, uint8_t g);
-void fencing_suspect_silent_nodes(struct cluster *c);
-void fencing_suspect_former_voters(struct cluster *c, uint64_t nodes);
+void fencing_assume_silent_nodes_active(struct cluster *c);
+void fencing_assume_former_voters_active(struct cluster *c, uint64_t nodes);
 /* Records that unreachable nodes might be running groups, after this leader has committed a version with a
  * weak arbiter's vote. Such a node has missed the commit, and could assign a group to itself. */
-void fencing_suspect_after_commit(struct cluster *c);
+void fencing_assume_active_after_commit(struct cluster *c);
 /* Returns whether another node might also start this group, which has exclusive data. This is possible if a
  * weak arbiter replaced that node's vote in the last commit. */
 bool fencing_has_split_brain_risk(const struct cluster *c, uint8_t g);
@@ -738,7 +740,7 @@ void ownership_update(struct cluster *c);
 void ownership_handle_event(struct cluster *c, const struct cluster_event *event);
 void ownership_adopt_groups(struct cluster *c);
 void ownership_set_state(struct cluster *c, uint8_t g, enum ownership_state hold);
-const char *ownership_start_obstacle(struct cluster *c, uint8_t g, const struct assignment *a);
+const char *ownership_start_blocked_reason(struct cluster *c, uint8_t g, const struct assignment *a);
 void ownership_start_group(struct cluster *c, uint8_t g, struct epoch epoch);
 void ownership_stop_group(struct cluster *c, uint8_t g, const char *why);
 /* Returns whether the stop of group `g` must wait until groups that depend on it have stopped. This applies
@@ -752,7 +754,7 @@ void ownership_abandon_assignment(struct cluster *c, uint8_t g);
 void ownership_decline_assignment(struct cluster *c, uint8_t g);
 /* Handles a request to release the group under an epoch that this node does not hold. Marks that epoch as
  * ended, so that this node's messages confirm the release (rule 17). */
-void ownership_seal_unheld_epochs(struct cluster *c, uint8_t g, const struct assignment *a);
+void ownership_mark_unheld_epochs_ended(struct cluster *c, uint8_t g, const struct assignment *a);
 /* Retries the stop of a group in OWNERSHIP_STOP_FAILED when the retry is due. */
 void ownership_retry_stop(struct cluster *c, uint8_t g);
 
@@ -783,7 +785,7 @@ void unconfigured_add_group(struct cluster *c, const struct cluster_ownership *t
 /* If the group was removed from the configuration and has been added again, copies its highest ended epoch to
  * t->sealed. */
 void unconfigured_restore_group(struct cluster *c, uint32_t group, struct group_ownership *t);
-bool unconfigured_any_running(const struct cluster *c);
+bool unconfigured_is_any_group_running(const struct cluster *c);
 void unconfigured_fill_shared_state(const struct cluster *c, struct cluster_shared_state *p);
 void unconfigured_fill_message(const struct cluster *c, struct message *m);
 

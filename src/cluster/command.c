@@ -9,7 +9,7 @@ static void complete_command(struct cluster *c, uint8_t i, enum command_error er
 {
         struct cluster_output *output = c->output;
 
-        if (output->completed_count == CLUSTER_COMMANDS_MAX)
+        if (output->completed_count == CLUSTER_PENDING_COMMANDS_MAX)
                 return; /* The output of this step is full, so the result is reported in a later step. */
         output->completed[output->completed_count++] =
                 (struct completed_command){.id = c->command[i].id, .error = error};
@@ -31,7 +31,7 @@ void cluster_enqueue_command(struct cluster *c, const struct cluster_command *or
                         (struct completed_command){.id = order->id, .error = COMMAND_ERR_OLD_RELEASE};
                 return;
         }
-        if (c->command_count == CLUSTER_COMMANDS_MAX) {
+        if (c->command_count == CLUSTER_PENDING_COMMANDS_MAX) {
                 c->output->completed[c->output->completed_count++] =
                         (struct completed_command){.id = order->id, .error = COMMAND_ERR_BUSY};
                 return;
@@ -43,7 +43,7 @@ void cluster_enqueue_command(struct cluster *c, const struct cluster_command *or
 
 /* Returns whether the group and all groups that are colocated with it can run on the node without displacing
  * another group. */
-static bool can_run_on(const struct cluster *c, uint8_t g, uint8_t node)
+static bool can_colocated_groups_run_on(const struct cluster *c, uint8_t g, uint8_t node)
 {
         struct placement_query q;
         struct placement p[CLUSTER_GROUPS_MAX];
@@ -54,8 +54,8 @@ static bool can_run_on(const struct cluster *c, uint8_t g, uint8_t node)
         uint64_t unit = placement_colocated_groups(&q, g);
         for (uint8_t i = 0; i < c->settings->group_count; i++)
                 others |= p[i].to == node ? 1ULL << i : 0;
-        return placement_unit_eligibility(&q, unit, node) == ELIGIBILITY_OK &&
-               placement_unit_fits(&q, unit, others & ~unit, node, NULL);
+        return placement_eligibility_for_groups(&q, unit, node) == ELIGIBILITY_OK &&
+               placement_groups_fit_on_node(&q, unit, others & ~unit, node, NULL);
 }
 
 /* Chooses the target for a move that names no node: the most preferred node that can run the group and is not
@@ -65,7 +65,7 @@ static uint8_t choose_move_target(const struct cluster *c, uint8_t g, uint8_t ow
         const struct cluster_group *group = &c->settings->group[g];
 
         for (uint8_t i = 0; i < group->node_count; i++)
-                if (group->node[i] != owner && can_run_on(c, g, group->node[i]))
+                if (group->node[i] != owner && can_colocated_groups_run_on(c, g, group->node[i]))
                         return group->node[i];
         return NODE_NONE;
 }
@@ -88,7 +88,7 @@ static enum command_error apply_move(struct cluster *c, uint8_t g, uint8_t node)
         uint8_t to = node != NODE_NONE ? node : choose_move_target(c, g, a ? a->owner : NODE_NONE);
 
         if (!a || to == NODE_NONE || c->settings->group[g].everywhere || maintenance_is_suspended(c, g) ||
-            !can_run_on(c, g, to))
+            !can_colocated_groups_run_on(c, g, to))
                 return COMMAND_ERR_NOT_POSSIBLE;
         set_move_target(c, g, to);
         return COMMAND_OK;
@@ -241,6 +241,6 @@ void cluster_process_commands(struct cluster *c)
         if (c->command_count)
                 process_local_command(c);
         while (c->command_count && instant_reached(c->now, c->command_deadline[0]) &&
-               c->output->completed_count < CLUSTER_COMMANDS_MAX)
+               c->output->completed_count < CLUSTER_PENDING_COMMANDS_MAX)
                 complete_command(c, 0, COMMAND_ERR_NO_LEADER);
 }

@@ -52,7 +52,7 @@ enum group_run_mode {
         GROUP_EVERYWHERE, /* the group runs on all of its nodes, and has no owner (groups/everywhere.c) */
         /* The group is changing from all nodes to a single owner. No node may start it, but some may still be
          * running it. */
-        GROUP_LEAVING_EVERYWHERE,
+        GROUP_CHANGING_TO_SINGLE_OWNER,
         GROUP_RUN_MODE_COUNT
 };
 enum group_admin_state { GROUP_ENABLED, GROUP_DISABLED /* `haven stop` */ };
@@ -155,7 +155,7 @@ struct document_timing {
 
 /* Returns the heartbeat interval to announce to older releases. They do not retransmit unanswered messages,
  * so they may need a shorter interval than the real one. */
-span document_legacy_heartbeat(const struct document_timing *t);
+span document_legacy_heartbeat_interval(const struct document_timing *t);
 
 struct document {
         struct version version;
@@ -208,7 +208,7 @@ static inline bool epoch_is_none(struct epoch e)
 /* Returns the highest feature level that this release supports (docs/rules.md, rule 27). A new field that
  * older releases can safely ignore needs no new level. A feature that all nodes must obey is used only after
  * the document's `feature_level` has reached the level that introduced it. */
-uint8_t release_feature_level(void);
+uint8_t release_max_feature_level(void);
 /* Feature level for synchronous sets. The cluster moves to it only if a group has replicated data. */
 #define FEATURE_REPLICATION 2
 /* Feature level for cluster-wide locks. The cluster moves to it only when a program requests a lock. */

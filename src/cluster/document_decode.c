@@ -14,7 +14,7 @@ static void fail_unless(struct reader *r, bool good)
                 r->failed = true;
 }
 
-static struct version get_version(struct reader *r)
+static struct version decode_version(struct reader *r)
 {
         struct version v = version_get(r);
 
@@ -22,7 +22,7 @@ static struct version get_version(struct reader *r)
         return v;
 }
 
-static struct epoch get_epoch(struct reader *r)
+static struct epoch decode_epoch(struct reader *r)
 {
         struct epoch e;
 
@@ -31,7 +31,7 @@ static struct epoch get_epoch(struct reader *r)
         return e;
 }
 
-static uint8_t get_node(struct reader *r)
+static uint8_t decode_node_index(struct reader *r)
 {
         uint8_t node = reader_get_u8(r);
 
@@ -39,7 +39,7 @@ static uint8_t get_node(struct reader *r)
         return node;
 }
 
-static uint8_t get_node_or_none(struct reader *r)
+static uint8_t decode_node_index_or_none(struct reader *r)
 {
         uint8_t node = reader_get_u8(r);
 
@@ -47,7 +47,7 @@ static uint8_t get_node_or_none(struct reader *r)
         return node;
 }
 
-static span get_duration(struct reader *r)
+static span decode_duration(struct reader *r)
 {
         uint64_t left = reader_get_u64(r);
 
@@ -57,7 +57,7 @@ static span get_duration(struct reader *r)
 
 /* Reads the next field, and returns its tag. Tags must ascend, so the tag must be higher than the previous
  * one, `before`. Returns 0 at the end of the input or on an error. */
-static uint8_t get_field(struct reader *r, uint8_t before, struct reader *ret_content)
+static uint8_t read_next_field(struct reader *r, uint8_t before, struct reader *ret_content)
 {
         if (r->failed || reader_remaining(r) == 0)
                 return 0;
@@ -69,7 +69,7 @@ static uint8_t get_field(struct reader *r, uint8_t before, struct reader *ret_co
 
 /* Marks the reader `r` as failed unless the field's `content` was read without error and exactly to its
  * end. */
-static void close_field(struct reader *r, const struct reader *content)
+static void require_field_fully_read(struct reader *r, const struct reader *content)
 {
         fail_unless(r, !content->failed && reader_remaining(content) == 0);
 }
@@ -83,7 +83,7 @@ static void save_unknown_fields(struct document *d, enum field_scope place, uint
         struct reader content;
         struct writer w;
 
-        while ((tag = get_field(r, tag, &content)) != 0)
+        while ((tag = read_next_field(r, tag, &content)) != 0)
                 ;
         if (r->failed)
                 return;
@@ -98,7 +98,7 @@ static void save_unknown_fields(struct document *d, enum field_scope place, uint
                 d->unknown_size = (uint16_t)(w.at - d->unknown_fields);
 }
 
-static void get_unconfirmed_stops(struct reader *r, struct assignment *a)
+static void decode_unconfirmed_stops(struct reader *r, struct assignment *a)
 {
         fail_unless(r, reader_remaining(r) > 0);
         while (!r->failed && reader_remaining(r) > 0) {
@@ -107,13 +107,13 @@ static void get_unconfirmed_stops(struct reader *r, struct assignment *a)
                         return;
                 }
                 struct unconfirmed_stop *unconfirmed = &a->unconfirmed[a->unconfirmed_count++];
-                unconfirmed->node = get_node(r);
+                unconfirmed->node = decode_node_index(r);
                 unconfirmed->boot = reader_get_u64(r);
-                unconfirmed->epoch = get_epoch(r);
+                unconfirmed->epoch = decode_epoch(r);
         }
 }
 
-static void get_lock_name(struct reader *r, struct assignment *a)
+static void decode_lock_name(struct reader *r, struct assignment *a)
 {
         size_t n = reader_remaining(r);
         const uint8_t *name = reader_get_bytes(r, n);
@@ -123,20 +123,20 @@ static void get_lock_name(struct reader *r, struct assignment *a)
                 memcpy(a->lock, name, n); /* The buffer is already zeroed, which terminates the name. */
 }
 
-static void get_group_field(enum group_field tag, struct reader *r, struct assignment *a)
+static void decode_group_field(enum group_field tag, struct reader *r, struct assignment *a)
 {
         switch (tag) {
         case GROUP_FIELD_DISABLED: a->admin = GROUP_DISABLED; break;
         case GROUP_FIELD_FROM:
-                a->from = get_node(r);
-                a->from_epoch = get_epoch(r);
+                a->from = decode_node_index(r);
+                a->from_epoch = decode_epoch(r);
                 break;
-        case GROUP_FIELD_MOVE_TARGET: a->move_target = get_node(r); break;
+        case GROUP_FIELD_MOVE_TARGET: a->move_target = decode_node_index(r); break;
         case GROUP_FIELD_FAILED:
                 a->failed = reader_get_u64(r);
                 fail_unless(r, a->failed != 0);
                 break;
-        case GROUP_FIELD_UNCONFIRMED_STOPS: get_unconfirmed_stops(r, a); break;
+        case GROUP_FIELD_UNCONFIRMED_STOPS: decode_unconfirmed_stops(r, a); break;
         case GROUP_FIELD_RUN_MODE:
                 a->run_mode = reader_get_u8(r);
                 fail_unless(r, a->run_mode != GROUP_SINGLE_OWNER && a->run_mode < GROUP_RUN_MODE_COUNT);
@@ -147,54 +147,54 @@ static void get_group_field(enum group_field tag, struct reader *r, struct assig
                 a->initial_data = reader_get_u8(r);
                 fail_unless(r, (a->sync_set || a->serial) && a->initial_data < INITIAL_DATA_COUNT);
                 break;
-        case GROUP_FIELD_LOCK: get_lock_name(r, a); break;
+        case GROUP_FIELD_LOCK: decode_lock_name(r, a); break;
         case GROUP_FIELD_MAINTENANCE:
-                a->maintenance = (struct maintenance){.on = true, .remaining = get_duration(r)};
+                a->maintenance = (struct maintenance){.on = true, .remaining = decode_duration(r)};
                 a->maintenance.resource = reader_get_u32(r);
                 break;
         case GROUP_FIELD_MIGRATION:
-                a->migration.source = get_node(r);
-                a->migration.target = get_node(r);
-                a->migration.source_epoch = get_epoch(r);
-                a->migration.epoch = get_epoch(r);
+                a->migration.source = decode_node_index(r);
+                a->migration.target = decode_node_index(r);
+                a->migration.source_epoch = decode_epoch(r);
+                a->migration.epoch = decode_epoch(r);
                 fail_unless(r, !epoch_is_none(a->migration.epoch));
                 break;
         case GROUP_FIELD_COUNT: break;
         }
 }
 
-static void get_group(struct reader *r, struct document *d)
+static void decode_group_entry(struct reader *r, struct document *d)
 {
         struct assignment *a = &d->group[d->group_count];
         struct reader content;
         uint8_t tag = 0;
 
         *a = (struct assignment){.group = reader_get_u32(r), .from = NODE_NONE, .move_target = NODE_NONE};
-        a->owner = get_node_or_none(r);
+        a->owner = decode_node_index_or_none(r);
         a->owner_boot = reader_get_u64(r);
-        a->epoch = get_epoch(r);
+        a->epoch = decode_epoch(r);
         /* Reject a group that is listed twice, because it could have two owners. */
         fail_unless(r, !document_find_group_const(d, a->group));
         d->group_count++;
         const uint8_t *at = r->at;
-        while ((tag = get_field(r, tag, &content)) != 0 && tag < GROUP_FIELD_COUNT) {
-                get_group_field((enum group_field)tag, &content, a);
-                close_field(r, &content);
+        while ((tag = read_next_field(r, tag, &content)) != 0 && tag < GROUP_FIELD_COUNT) {
+                decode_group_field((enum group_field)tag, &content, a);
+                require_field_fully_read(r, &content);
                 at = r->at;
         }
         if (tag)
                 save_unknown_fields(d, FIELD_SCOPE_GROUP, a->group, r, tag, at);
 }
 
-static void get_node_field(enum node_field tag, struct reader *r, struct member *m)
+static void decode_node_field(enum node_field tag, struct reader *r, struct member *m)
 {
         switch (tag) {
         case NODE_FIELD_STANDBY:
                 m->standby = true;
-                m->standby_left = get_duration(r);
+                m->standby_left = decode_duration(r);
                 break;
         case NODE_FIELD_WATCHDOG:
-                m->watchdog = get_duration(r);
+                m->watchdog = decode_duration(r);
                 fail_unless(r, m->watchdog.us != 0);
                 break;
         case NODE_FIELD_FENCING: m->fencing = true; break;
@@ -207,14 +207,14 @@ static void get_node_field(enum node_field tag, struct reader *r, struct member 
                 fail_unless(r, m->name != 0);
                 break;
         case NODE_FIELD_MAINTENANCE:
-                m->maintenance = (struct maintenance){.on = true, .remaining = get_duration(r)};
+                m->maintenance = (struct maintenance){.on = true, .remaining = decode_duration(r)};
                 break;
         case NODE_FIELD_DETACHED: m->detached = true; break;
         case NODE_FIELD_COUNT: break;
         }
 }
 
-static void get_node_entry(struct reader *r, struct document *d)
+static void decode_node_entry(struct reader *r, struct document *d)
 {
         struct member *m = &d->member[d->member_count];
         struct reader content;
@@ -222,9 +222,9 @@ static void get_node_entry(struct reader *r, struct document *d)
 
         m->boot = reader_get_u64(r);
         const uint8_t *at = r->at;
-        while ((tag = get_field(r, tag, &content)) != 0 && tag < NODE_FIELD_COUNT) {
-                get_node_field((enum node_field)tag, &content, m);
-                close_field(r, &content);
+        while ((tag = read_next_field(r, tag, &content)) != 0 && tag < NODE_FIELD_COUNT) {
+                decode_node_field((enum node_field)tag, &content, m);
+                require_field_fully_read(r, &content);
                 at = r->at;
         }
         if (tag)
@@ -234,8 +234,8 @@ static void get_node_entry(struct reader *r, struct document *d)
 
 /* Decodes a list of length-prefixed entries by calling `get` for each. An empty list is invalid, because the
  * encoder would have omitted the field. */
-static void get_list(struct reader *r, struct document *d, const uint8_t *count, uint8_t max,
-                     void (*get)(struct reader *, struct document *))
+static void decode_entry_list(struct reader *r, struct document *d, const uint8_t *count, uint8_t max,
+                              void (*get)(struct reader *, struct document *))
 {
         struct reader entry;
 
@@ -246,33 +246,33 @@ static void get_list(struct reader *r, struct document *d, const uint8_t *count,
                 if (r->failed)
                         return;
                 get(&entry, d);
-                close_field(r, &entry);
+                require_field_fully_read(r, &entry);
         }
 }
 
-static void get_timing(struct reader *r, struct document_timing *t)
+static void decode_timing(struct reader *r, struct document_timing *t)
 {
-        t->heartbeat = get_duration(r);
-        t->dead = get_duration(r);
-        t->lease_dead = get_duration(r);
+        t->heartbeat = decode_duration(r);
+        t->dead = decode_duration(r);
+        t->lease_dead = decode_duration(r);
         fail_unless(r, !r->failed && timing_is_feasible(t->heartbeat, t->dead, t->lease_dead));
 }
 
 /* Reads the real heartbeat interval from DOCUMENT_FIELD_RETRANSMIT_TIMING, but only if that field matches
  * DOCUMENT_FIELD_TIMING. A leader with an older release may have changed DOCUMENT_FIELD_TIMING, and passed on
  * the outdated DOCUMENT_FIELD_RETRANSMIT_TIMING as an unknown field. */
-static void get_retransmit_timing(struct reader *r, struct document_timing *t)
+static void decode_retransmit_timing(struct reader *r, struct document_timing *t)
 {
         struct document_timing seldom;
 
-        get_timing(r, &seldom);
+        decode_timing(r, &seldom);
         if (!r->failed && document_needs_retransmission(&seldom) && seldom.dead.us == t->dead.us &&
             seldom.lease_dead.us == t->lease_dead.us &&
-            document_legacy_heartbeat(&seldom).us == t->heartbeat.us)
+            document_legacy_heartbeat_interval(&seldom).us == t->heartbeat.us)
                 t->heartbeat = seldom.heartbeat;
 }
 
-static void get_voters(struct reader *r, struct document *d)
+static void decode_voters(struct reader *r, struct document *d)
 {
         uint64_t members = d->member_count == 64 ? UINT64_MAX : (1ULL << d->member_count) - 1;
 
@@ -281,20 +281,22 @@ static void get_voters(struct reader *r, struct document *d)
         fail_unless(r, d->voters != 0 && ((d->voters | d->old_voters) & ~members) == 0);
 }
 
-static void get_document_field(enum document_field tag, struct reader *r, struct document *d)
+static void decode_document_field(enum document_field tag, struct reader *r, struct document *d)
 {
         switch (tag) {
         case DOCUMENT_FIELD_MAINTENANCE:
                 d->maintenance = true;
-                d->maintenance_left = get_duration(r);
+                d->maintenance_left = decode_duration(r);
                 break;
         case DOCUMENT_FIELD_NODES:
-                get_list(r, d, &d->member_count, DOCUMENT_NODES_MAX, get_node_entry);
+                decode_entry_list(r, d, &d->member_count, DOCUMENT_NODES_MAX, decode_node_entry);
                 break;
-        case DOCUMENT_FIELD_GROUPS: get_list(r, d, &d->group_count, DOCUMENT_GROUPS_MAX, get_group); break;
-        case DOCUMENT_FIELD_TIMING: get_timing(r, &d->timing); break;
-        case DOCUMENT_FIELD_VOTERS: get_voters(r, d); break;
-        case DOCUMENT_FIELD_RETRANSMIT_TIMING: get_retransmit_timing(r, &d->timing); break;
+        case DOCUMENT_FIELD_GROUPS:
+                decode_entry_list(r, d, &d->group_count, DOCUMENT_GROUPS_MAX, decode_group_entry);
+                break;
+        case DOCUMENT_FIELD_TIMING: decode_timing(r, &d->timing); break;
+        case DOCUMENT_FIELD_VOTERS: decode_voters(r, d); break;
+        case DOCUMENT_FIELD_RETRANSMIT_TIMING: decode_retransmit_timing(r, &d->timing); break;
         case DOCUMENT_FIELD_AUTO_TUNING: d->auto_tuning = true; break;
         case DOCUMENT_FIELD_COUNT: break;
         }
@@ -310,11 +312,11 @@ int document_decode(const uint8_t *bytes, size_t n, struct document *ret_documen
         fail_unless(&r, reader_get_u8(&r) == FORMAT_VERSION);
         d.feature_level = reader_get_u8(&r);
         d.members = reader_get_u32(&r);
-        d.version = get_version(&r);
+        d.version = decode_version(&r);
         const uint8_t *at = r.at;
-        while ((tag = get_field(&r, tag, &content)) != 0 && tag < DOCUMENT_FIELD_COUNT) {
-                get_document_field((enum document_field)tag, &content, &d);
-                close_field(&r, &content);
+        while ((tag = read_next_field(&r, tag, &content)) != 0 && tag < DOCUMENT_FIELD_COUNT) {
+                decode_document_field((enum document_field)tag, &content, &d);
+                require_field_fully_read(&r, &content);
                 at = r.at;
         }
         if (tag)

@@ -183,7 +183,7 @@ static void put_timing_field(struct writer *w, enum document_field tag, span hea
         writer_end_part(w, content);
 }
 
-span document_legacy_heartbeat(const struct document_timing *t)
+span document_legacy_heartbeat_interval(const struct document_timing *t)
 {
         return document_needs_retransmission(t) ? span_us(t->lease_dead.us / 5) : t->heartbeat;
 }
@@ -206,7 +206,8 @@ static void put_document_fields(struct writer *w, const struct document *d)
         if (d->group_count)
                 put_groups(w, d);
         if (d->timing.heartbeat.us)
-                put_timing_field(w, DOCUMENT_FIELD_TIMING, document_legacy_heartbeat(&d->timing), &d->timing);
+                put_timing_field(w, DOCUMENT_FIELD_TIMING, document_legacy_heartbeat_interval(&d->timing),
+                                 &d->timing);
         if (d->voters)
                 put_voters(w, d);
         if (d->timing.heartbeat.us && document_needs_retransmission(&d->timing))

@@ -136,7 +136,7 @@ enum freeze_phase {
         FREEZE_DONE,    /* the virtual IPs are removed, and the processes are frozen */
         /* Reported by the target of a canceled failover. It has given up its epoch without serving clients,
          * so the frozen former owner may resume. */
-        FREEZE_YIELDED,
+        FREEZE_SUCCESSOR_YIELDED,
         FREEZE_PHASE_COUNT
 };
 

@@ -9,7 +9,7 @@
  *   5  FEATURE_MIGRATION: live migration
  *   6  FEATURE_DETACH: detached nodes
  *   7  FEATURE_FREEZE: frozen groups */
-uint8_t release_feature_level(void)
+uint8_t release_max_feature_level(void)
 {
         return FEATURE_NEWEST;
 }

@@ -63,7 +63,7 @@ struct status_ranges {
 };
 
 enum check_http_method { METHOD_GET, METHOD_HEAD, METHOD_OPTIONS, METHOD_POST };
-enum http_redirect { HTTP_REDIRECT_STAY, HTTP_REDIRECT_FOLLOW };
+enum http_redirect { HTTP_REDIRECT_NO_FOLLOW, HTTP_REDIRECT_FOLLOW };
 enum http_version { HTTP_VERSION_1_1, HTTP_VERSION_2 };
 
 struct check_http {

@@ -59,7 +59,7 @@ static void fill_group_settings(const struct config *c, const struct config_grou
         to->failback_after = from->failback_after;
         to->forgive_after = from->forgive_after;
         to->freeze_timeout = config_group_can_freeze(from) ? from->freeze_timeout : SPAN_ZERO;
-        to->uses_epoch = config_group_uses_epoch(from);
+        to->uses_epoch = config_group_uses_epoch_variable(from);
         to->failover_delay = from->failover_delay;
         to->mirrors = config_has_mirror(from, NULL);
         for (size_t i = 0; i < from->resource_count; i++)
@@ -128,7 +128,7 @@ static void compute_colocation_closure(struct cluster_settings *s)
 /* Computes the transitive closure of `with_everywhere`, the set of `everywhere` groups that a group must run
  * with. If A needs the `everywhere` group B, and B needs the `everywhere` group C, then a failure of C stops
  * B. A therefore needs C too. */
-static void compute_everywhere_closure(struct cluster_settings *s)
+static void make_with_everywhere_transitive(struct cluster_settings *s)
 {
         for (uint8_t via = 0; via < s->group_count; via++)
                 for (uint8_t g = 0; g < s->group_count; g++)
@@ -156,5 +156,5 @@ void config_to_cluster_settings(const struct config *c, struct cluster_settings 
                                           group_names_to_mask(c, c->group[i].apart));
         }
         compute_colocation_closure(s);
-        compute_everywhere_closure(s);
+        make_with_everywhere_transitive(s);
 }

@@ -136,7 +136,7 @@ static span estimate_reload_time(const struct config *c)
 
 /* Estimates how long a restarted haven-core needs to resume management of all existing virtual IPs. The new
  * process does not obtain a lease until it has finished. The measured time for 1000 addresses is 150 ms. */
-static span estimate_restart_time(const struct config *c)
+static span estimate_core_restart_time(const struct config *c)
 {
         int64_t addresses = 0;
 
@@ -146,13 +146,13 @@ static span estimate_restart_time(const struct config *c)
         return span_us(addresses * 150);
 }
 
-/* The lower bound of the auto-tuned failure timeout starts at TUNING_LOW_RATE_TIMEOUT_MIN, because a shorter
+/* The lower bound of the auto-tuned failure timeout starts at TUNING_TIMEOUT_MIN_AT_10_HZ, because a shorter
  * timeout needs more than the default ten heartbeats per second. Only the `dead-least` setting can lower it.
  * The bound is at least 500 ms if wrongly declaring a node failed is expensive (fencing, a watchdog, a
  * database), or if each vote of the arbiter requires a disk write. */
 span config_min_failure_timeout(const struct config *c)
 {
-        span cheap = c->dead_least.us > 0 ? c->dead_least : TUNING_LOW_RATE_TIMEOUT_MIN;
+        span cheap = c->dead_least.us > 0 ? c->dead_least : TUNING_TIMEOUT_MIN_AT_10_HZ;
         bool slow = c->fence_count > 0 || c->watchdog.present || c->arbiter.type == ARBITER_DISK ||
                     c->arbiter.type == ARBITER_ETCD || c->arbiter.type == ARBITER_FENCE;
 
@@ -165,7 +165,7 @@ span config_min_failure_timeout(const struct config *c)
          * `dead-least`, ignore the estimate for a restart, because the user may know that these nodes are
          * faster. */
         span holds = c->dead_least.us > 0 ? estimate_reload_time(c)
-                                          : span_max(estimate_reload_time(c), estimate_restart_time(c));
+                                          : span_max(estimate_reload_time(c), estimate_core_restart_time(c));
         return tuning_shortest_timeout(holds, cheap, TUNING_TIMEOUT_MAX, true);
 }
 
@@ -326,17 +326,17 @@ void config_free(struct config *c)
         free(c);
 }
 
-bool config_fence_is_pill(const struct config_fence *f)
+bool config_fence_is_poison_pill(const struct config_fence *f)
 {
         return strcmp(f->agent, "disk") == 0;
 }
 
-const char *config_pill_device(const struct config *c)
+const char *config_poison_pill_device(const struct config *c)
 {
         const struct config_fence *pill = NULL;
 
         for (size_t i = 0; i < c->fence_count && !pill; i++)
-                if (config_fence_is_pill(&c->fence[i]))
+                if (config_fence_is_poison_pill(&c->fence[i]))
                         pill = &c->fence[i];
         for (char **o = pill ? pill->option : NULL; o && *o; o++)
                 if (strncmp(*o, "device=", 7) == 0)

@@ -88,13 +88,13 @@ struct config_arbiter {
         enum arbiter_type type;
         struct config_location place; /* Line 0 if the file has no arbiter section. */
         size_t target_count;
-        struct ip target[TARGETS_MAX]; /* ping: the hosts to ping; witness: its addresses. */
-        uint16_t port;                 /* The port of the witness. */
-        char device[256];              /* For disk: a block device or file. */
-        bool disk_link;                /* For disk: the arbiter disk is also used as a heartbeat link. */
-        span disk_lease_time;          /* For disk: lease duration, or 0; see config_disk_lease_time(). */
-        char **endpoint;               /* For etcd: URLs. */
-        char key_prefix[128];          /* For etcd: the prefix of haven's keys. */
+        struct ip target[TARGET_ADDRESSES_MAX]; /* ping: the hosts to ping; witness: its addresses. */
+        uint16_t port;                          /* The port of the witness. */
+        char device[256];                       /* For disk: a block device or file. */
+        bool disk_link;       /* For disk: the arbiter disk is also used as a heartbeat link. */
+        span disk_lease_time; /* For disk: lease duration, or 0; see config_disk_lease_time(). */
+        char **endpoint;      /* For etcd: URLs. */
+        char key_prefix[128]; /* For etcd: the prefix of haven's keys. */
         char ca[256], cert[256], cert_key[256]; /* For etcd: file names, or empty. */
 };
 
@@ -231,12 +231,12 @@ enum alert_event {
         ALERT_DOWN = 1U << 0,         /* A node, a group's service or a monitored service failed. */
         ALERT_UP = 1U << 1,           /* The failed object has recovered. */
         ALERT_MOVED = 1U << 2,        /* A group has a new owner. */
-        ALERT_SPLIT = 1U << 3,        /* Split brain or a duplicate address was detected. */
+        ALERT_SPLIT_BRAIN = 1U << 3,  /* Split brain or a duplicate address was detected. */
         ALERT_BLOCKED = 1U << 4,      /* An operator must intervene. */
         ALERT_FAILING = 1U << 5,      /* Reminder that a reported failure continues. */
         ALERT_FLAPPING = 1U << 6,     /* Flapping; alerts pause until the state is stable. */
         ALERT_FENCED = 1U << 7,       /* Fencing of a node succeeded or failed. */
-        ALERT_QUORUM = 1U << 8,       /* The quorum was lost. */
+        ALERT_QUORUM_LOST = 1U << 8,  /* The quorum was lost. */
         ALERT_ACKNOWLEDGED = 1U << 9, /* An operator has acknowledged a failure. */
         ALERT_UNKNOWN = 1U << 10,     /* A service can no longer be checked. */
         ALERT_PROBLEM = 1U << 11,     /* A problem (docs/problems.md) was confirmed. */
@@ -419,7 +419,7 @@ void config_print(const struct config *c, FILE *to);
 void config_print_masked(const struct config *c, FILE *to);
 /* Returns a copy of `c->text`, the canonical configuration text. If `c->timing_unset` is set, the timing
  * settings are left out, so that parsing the copy sets `timing_unset` again. The caller frees the result. */
-char *config_round_trip_text(const struct config *c);
+char *config_reparsable_text(const struct config *c);
 
 /* Prints "FILE:LINE: TEXT" and a newline. Line 0 refers to the whole file and is omitted. */
 void config_print_error(FILE *to, const char *file, int line, const char *text);
@@ -443,9 +443,9 @@ int config_find_watch_target(const struct config *c, const char *text, int *ret_
                              int *ret_host);
 
 /* Returns true for `agent = disk`, which writes a poison pill to a shared disk. */
-bool config_fence_is_pill(const struct config_fence *f);
+bool config_fence_is_poison_pill(const struct config_fence *f);
 /* Returns the disk for poison pills, or NULL if no fence section uses them. */
-const char *config_pill_device(const struct config *c);
+const char *config_poison_pill_device(const struct config *c);
 /* Returns true if any fence device is configured for the node with this index. */
 bool config_can_fence(const struct config *c, int node);
 
@@ -459,7 +459,7 @@ bool config_link_is_shared(const struct config *c, int link, int node, int other
  * link. */
 const struct ip *config_link_ip(const struct config *c, int link, int node);
 /* Returns the link's multicast group or broadcast address; family 0 if it has neither. */
-struct ip config_link_group_address(const struct config *c, int link, int node);
+struct ip config_link_mcast_or_bcast_address(const struct config *c, int link, int node);
 /* Returns `node`'s end of the serial line to `other`. The two nodes must share the link. */
 const struct config_serial *config_link_serial(const struct config *c, int link, int node, int other);
 /* Returns how long a serial line at `baud` needs to transmit one heartbeat. The estimate is for a heartbeat

@@ -169,7 +169,7 @@ static struct ip broadcast_address(struct ip ip, uint8_t bits)
         return ip;
 }
 
-struct ip config_link_group_address(const struct config *c, int link, int node)
+struct ip config_link_mcast_or_bcast_address(const struct config *c, int link, int node)
 {
         const struct config_link *l = &c->link[link];
         const struct ip *own = config_link_ip(c, link, node);
@@ -189,14 +189,15 @@ const struct config_serial *config_link_serial(const struct config *c, int link,
 }
 
 /* Sizes for estimating a heartbeat on a serial line (docs/protocol.md). HEARTBEAT_BYTES is the size of the
- * leader's heartbeat, with framing but without the replicated state. Each group adds GROUP_BYTES. A test
+ * leader's heartbeat, with framing but without the replicated state. Each group adds HEARTBEAT_BYTES_PER_GROUP. A test
  * compares these values with real packets. Each byte takes ten bits on the line. */
-#define HEARTBEAT_BYTES 190
-#define GROUP_BYTES     24
+#define HEARTBEAT_BYTES           190
+#define HEARTBEAT_BYTES_PER_GROUP 24
 
 span config_serial_heartbeat_time(const struct config *c, int baud)
 {
-        return span_us((int64_t)(HEARTBEAT_BYTES + GROUP_BYTES * c->group_count) * 10 * 1000000 / baud);
+        return span_us((int64_t)(HEARTBEAT_BYTES + HEARTBEAT_BYTES_PER_GROUP * c->group_count) * 10 *
+                       1000000 / baud);
 }
 
 static const char *base_name(const char *path)

@@ -147,7 +147,7 @@ void config_apply_interface_names(struct config *c, const char *node)
         }
 }
 
-static void validate_addresses(struct config_tree *t, const struct config_node *n)
+static void validate_local_addresses(struct config_tree *t, const struct config_node *n)
 {
         char text[IP_TEXT_SIZE];
 
@@ -174,8 +174,8 @@ static void validate_addresses(struct config_tree *t, const struct config_node *
         }
 }
 
-static void validate_resource(struct config_tree *t, const struct config_node *n,
-                              const struct config_resource *r)
+static void validate_resource_on_node(struct config_tree *t, const struct config_node *n,
+                                      const struct config_resource *r)
 {
         const char *device = config_local_interface(n, config_resource_interface(r));
         char text[IP_TEXT_SIZE];
@@ -206,11 +206,11 @@ static void validate_resource(struct config_tree *t, const struct config_node *n
 void config_validate_node_overrides(struct config_tree *t, const struct config *c)
 {
         for (size_t i = 0; i < c->node_count; i++)
-                validate_addresses(t, &c->node[i]);
+                validate_local_addresses(t, &c->node[i]);
         for (size_t i = 0; i < c->group_count; i++) {
                 const struct config_group *g = &c->group[i];
                 for (size_t n = 0; n < g->node_count; n++)
                         for (size_t k = 0; k < g->resource_count; k++)
-                                validate_resource(t, &c->node[g->node[n]], &g->resource[k]);
+                                validate_resource_on_node(t, &c->node[g->node[n]], &g->resource[k]);
         }
 }

@@ -5,8 +5,8 @@
 
 #include <string.h>
 
-bool resource_parse_host_title(struct config_tree *t, const struct config_entry *e, struct config_resource *r,
-                               struct ip *ret_ip)
+bool resource_parse_ip_title(struct config_tree *t, const struct config_entry *e, struct config_resource *r,
+                             struct ip *ret_ip)
 {
         char text[IP_TEXT_SIZE];
 
@@ -43,7 +43,7 @@ void resource_parse_directory_title(struct config_tree *t, const struct config_e
                 text_copy(r->name, sizeof(r->name), "/");
 }
 
-bool resource_lists_equal(char *const *a, char *const *b)
+bool resource_string_lists_equal(char *const *a, char *const *b)
 {
         size_t i = 0;
 
@@ -53,7 +53,7 @@ bool resource_lists_equal(char *const *a, char *const *b)
         return !(a && a[i]) && !(b && b[i]);
 }
 
-bool resource_always_same(const struct config_resource *a, const struct config_resource *b)
+bool resource_always_same_instance(const struct config_resource *a, const struct config_resource *b)
 {
         return true;
 }

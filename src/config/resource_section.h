@@ -55,14 +55,14 @@
 
 /* Parses a section title that is an IP address without a prefix length, and names the resource after its
  * canonical form. Records an error and returns false if the title is invalid. */
-bool resource_parse_host_title(struct config_tree *t, const struct config_entry *e, struct config_resource *r,
-                               struct ip *ret_ip);
+bool resource_parse_ip_title(struct config_tree *t, const struct config_entry *e, struct config_resource *r,
+                             struct ip *ret_ip);
 /* Sets the resource's name from a section title that is a directory, without repeated and trailing slashes.
  * If the title is invalid, the error message shows `example` as a correct section. */
 void resource_parse_directory_title(struct config_tree *t, const struct config_entry *e,
                                     struct config_resource *r, const char *example);
 /* Compares two NULL-terminated lists of strings. NULL equals an empty list. */
-bool resource_lists_equal(char *const *a, char *const *b);
+bool resource_string_lists_equal(char *const *a, char *const *b);
 /* Always returns true. A resource type uses this as its `same_instance` function if a reload can apply every
  * change without replacing the running resource. */
-bool resource_always_same(const struct config_resource *a, const struct config_resource *b);
+bool resource_always_same_instance(const struct config_resource *a, const struct config_resource *b);

@@ -42,7 +42,7 @@ struct config_address_resource {
         struct ip ip;
         uint8_t prefix;
         char device[16]; /* Network interface; if empty, the interface in the address's subnet is used. */
-        struct ip verify[TARGETS_MAX];
+        struct ip verify[TARGET_ADDRESSES_MAX];
         size_t verify_count;
         bool skip_probe;     /* probe = no: skip duplicate address detection. */
         char label[16];      /* IPv4 label after "eth0:", or empty. */

@@ -23,9 +23,9 @@ enum resource_type_id config_parse_resource_type(const char *word)
         return RESOURCE_NONE;
 }
 
-char ***config_resource_list(struct config_resource *r, size_t i)
+char ***config_resource_string_list(struct config_resource *r, size_t i)
 {
-        size_t offset = i < RESOURCE_LISTS_MAX ? resource_type_of(r)->list_offsets[i] : 0;
+        size_t offset = i < RESOURCE_STRING_LISTS_MAX ? resource_type_of(r)->list_offsets[i] : 0;
 
         return offset ? (char ***)((char *)r + offset) : NULL;
 }
@@ -34,7 +34,7 @@ void config_resource_free(struct config_resource *r)
 {
         char ***list;
 
-        for (size_t i = 0; (list = config_resource_list(r, i)); i++)
+        for (size_t i = 0; (list = config_resource_string_list(r, i)); i++)
                 argv_free(*list);
         if (resource_type_of(r)->free_settings)
                 resource_type_of(r)->free_settings(r);

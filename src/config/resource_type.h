@@ -12,8 +12,8 @@ struct config_entry;
 struct config_tree;
 struct config_setting;
 
-#define RESOURCE_LISTS_MAX 2
-#define RESOURCE_PATH_SIZE 320
+#define RESOURCE_STRING_LISTS_MAX 2
+#define RESOURCE_PATH_SIZE        320
 
 /* The offset of a member of struct config_resource, for a descriptor or a row of its settings table. */
 #define RESOURCE_FIELD(member) offsetof(struct config_resource, member)
@@ -46,7 +46,7 @@ struct resource_type {
          * the type has no such setting. */
         /* Offsets of the settings that are string lists. Type-independent code copies these lists for the
          * resource's driver, and frees them. */
-        size_t list_offsets[RESOURCE_LISTS_MAX];
+        size_t list_offsets[RESOURCE_STRING_LISTS_MAX];
         size_t ip_offset;        /* The struct ip that the resource adds or listens on. */
         size_t interface_offset; /* The name of a network interface, which can differ between nodes. */
 
@@ -132,7 +132,7 @@ static inline const struct resource_type *resource_type_of(const struct config_r
 enum resource_type_id config_parse_resource_type(const char *word);
 
 /* Returns the location of the i-th string list in `list_offsets`, or NULL past the last one. */
-char ***config_resource_list(struct config_resource *r, size_t i);
+char ***config_resource_string_list(struct config_resource *r, size_t i);
 /* Frees the settings of a resource that belongs to a struct config. */
 void config_resource_free(struct config_resource *r);
 /* Returns the address that the resource adds or listens on. Its family is 0 if there is none. */

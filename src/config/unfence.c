@@ -7,9 +7,9 @@
 #include <inttypes.h>
 #include <string.h>
 
-#define KEY_DIGITS 16
+#define RESERVATION_KEY_DIGITS_MAX 16
 
-const char *config_fence_find_value(char *const *entries, const char *name)
+const char *config_fence_option_value(char *const *entries, const char *name)
 {
         size_t n = strlen(name);
 
@@ -32,9 +32,9 @@ bool config_fence_uses_reservations(const struct config_fence *f)
 const char *config_reservation_key(const struct config *c, const struct config_fence *f, int node,
                                    char generated[static UNFENCE_KEY_SIZE])
 {
-        const char *key = config_fence_find_value(f->option, "key");
+        const char *key = config_fence_option_value(f->option, "key");
 
-        key = key ? key : config_fence_find_value(f->plug, c->node[node].name);
+        key = key ? key : config_fence_option_value(f->plug, c->node[node].name);
         /* Generate a key only for fence_scsi. The key of fence_mpath must match multipath.conf. */
         if (key || !uses_agent(f, "fence_scsi"))
                 return key;
@@ -49,7 +49,7 @@ bool config_unfence_is_required(const struct config_fence *f, int node)
         return f->unfence && memchr(f->node, node, f->node_count);
 }
 
-static bool is_storage_option(const struct config_fence *f, const char *option)
+static bool option_affects_storage_access(const struct config_fence *f, const char *option)
 {
         char name[64];
 
@@ -60,11 +60,11 @@ static bool is_storage_option(const struct config_fence *f, const char *option)
 
 uint32_t config_unfence_digest(const struct config *c, const struct config_fence *f, int node)
 {
-        const char *plug = config_fence_find_value(f->plug, c->node[node].name);
+        const char *plug = config_fence_option_value(f->plug, c->node[node].name);
         uint32_t digest = text_hash(f->agent) + (plug ? 3 * text_hash(plug) : 0);
 
         for (char **o = f->option; o && *o; o++)
-                if (is_storage_option(f, *o))
+                if (option_affects_storage_access(f, *o))
                         digest += text_hash(*o);
         return digest;
 }
@@ -75,7 +75,7 @@ static bool is_valid_reservation_key(const char *key)
 {
         size_t n = strspn(key, "0123456789abcdef");
 
-        return n > 0 && n <= KEY_DIGITS && key[n] == '\0' && key[0] != '0';
+        return n > 0 && n <= RESERVATION_KEY_DIGITS_MAX && key[n] == '\0' && key[0] != '0';
 }
 
 /* Returns the index of another node that also uses `key`, or -1. `key` belongs to the node at position
@@ -136,7 +136,7 @@ static bool has_device(const char *devices, const char *device)
 
 static void validate_reservations(struct config_tree *t, const struct config *c, const struct config_fence *f)
 {
-        const char *devices = config_fence_find_value(f->option, "devices");
+        const char *devices = config_fence_option_value(f->option, "devices");
 
         for (size_t i = 0; i < f->node_count; i++)
                 validate_reservation_key(t, c, f, i);
@@ -191,7 +191,8 @@ bool config_fence_only_isolates(const struct config *c, int node)
 /* Rejects a fencing level that only cuts off the storage, if both sides of a network partition can have a
  * quorum. The fenced node would keep running its groups, or would start them again once it has been
  * unfenced. */
-static void validate_quorum(struct config_tree *t, const struct config *c, const struct config_fence *f)
+static void reject_storage_fence_split_brain(struct config_tree *t, const struct config *c,
+                                             const struct config_fence *f)
 {
         for (size_t i = 0; config_risks_split_brain(c) && i < f->node_count; i++) {
                 if (!leaves_node_running(c, f, f->node[i]))
@@ -207,7 +208,8 @@ static void validate_quorum(struct config_tree *t, const struct config *c, const
 
 /* Rejects storage fencing alone for replicated data. The node would count as fenced, although its own copy of
  * the data is still writable. */
-static void validate_replicas(struct config_tree *t, const struct config *c, const struct config_fence *f)
+static void reject_storage_fence_for_replicas(struct config_tree *t, const struct config *c,
+                                              const struct config_fence *f)
 {
         for (const struct config_group *g = c->group; g < c->group + c->group_count; g++) {
                 bool exposed = false;
@@ -225,10 +227,10 @@ static void validate_replicas(struct config_tree *t, const struct config *c, con
 void config_validate_unfence(struct config_tree *t, const struct config *c)
 {
         for (const struct config_fence *f = c->fence; f < c->fence + c->fence_count; f++) {
-                validate_quorum(t, c, f);
-                validate_replicas(t, c, f);
-                if (f->unfence &&
-                    (config_fence_is_pill(f) || fence_agent_plugin(f->agent) || fence_agent_is_bmc(f->agent)))
+                reject_storage_fence_split_brain(t, c, f);
+                reject_storage_fence_for_replicas(t, c, f);
+                if (f->unfence && (config_fence_is_poison_pill(f) || fence_agent_plugin(f->agent) ||
+                                   fence_agent_is_bmc(f->agent)))
                         config_error(
                                 t, f->place,
                                 "fence %s: unfence = yes is for agents that cut a node off from its storage, but agent %s resets or powers off the node; remove the setting",

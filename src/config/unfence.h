@@ -8,7 +8,7 @@
 #define UNFENCE_KEY_SIZE 24
 
 /* Returns the value of `name` in a list of NAME=VALUE entries, or NULL. */
-const char *config_fence_find_value(char *const *entries, const char *name);
+const char *config_fence_option_value(char *const *entries, const char *name);
 /* Returns true if the agent works with SCSI persistent reservations. */
 bool config_fence_uses_reservations(const struct config_fence *f);
 /* Returns the node's reservation key, which may point into `generated`. Returns NULL if the section lacks a

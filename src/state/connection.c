@@ -12,10 +12,10 @@
 #include <sys/time.h>
 #include <unistd.h>
 
-#define INPUT_ROOM_FIRST 65536
+#define INPUT_BUFFER_INITIAL_SIZE 65536
 /* Maximum size of the input buffer, and thus of a response line. The largest possible status is several times
  * smaller. */
-#define INPUT_ROOM_MAX (16 * 1024 * 1024)
+#define INPUT_BUFFER_SIZE_MAX (16 * 1024 * 1024)
 
 void connection_close(struct control_connection *c)
 {
@@ -46,12 +46,12 @@ int connection_send(struct control_connection *c, json_t *request)
         return error;
 }
 
-int connection_fill(struct control_connection *c)
+int connection_read_into_buffer(struct control_connection *c)
 {
         if (c->used == c->capacity) {
-                if (c->capacity == INPUT_ROOM_MAX)
+                if (c->capacity == INPUT_BUFFER_SIZE_MAX)
                         return -EMSGSIZE;
-                c->capacity = c->capacity ? c->capacity * 2 : INPUT_ROOM_FIRST;
+                c->capacity = c->capacity ? c->capacity * 2 : INPUT_BUFFER_INITIAL_SIZE;
                 c->input = realloc(c->input, c->capacity);
                 assert(c->input);
         }
@@ -83,7 +83,7 @@ int connection_receive(struct control_connection *c, json_t **ret_line)
         bool bad;
 
         while (!(*ret_line = connection_next_line(c, &bad))) {
-                int error = bad ? -EBADMSG : connection_fill(c);
+                int error = bad ? -EBADMSG : connection_read_into_buffer(c);
                 if (error)
                         return error;
         }

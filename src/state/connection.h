@@ -23,15 +23,15 @@ int connection_send(struct control_connection *c, json_t *request);
 /* Waits for data, and appends it to the input buffer. Returns 0, -ENODATA if havend has closed the
  * connection, -EAGAIN if the timeout from connection_set_timeout() has expired, or another negative
  * errno. */
-int connection_fill(struct control_connection *c);
+int connection_read_into_buffer(struct control_connection *c);
 /* Parses the next complete line of the input buffer, and returns it as a new JSON reference. Returns NULL if
  * no line is complete yet. If the line is not valid JSON, returns NULL and sets *ret_bad. */
 json_t *connection_next_line(struct control_connection *c, bool *ret_bad);
-/* Sets the timeout of connection_fill(). 0 means no timeout. */
+/* Sets the timeout of connection_read_into_buffer(). 0 means no timeout. */
 void connection_set_timeout(struct control_connection *c, int seconds);
 
 /* Waits for the next line, and stores it in *ret_line as a new reference, or NULL on failure. Returns 0,
- * -EBADMSG if the line is not valid JSON, or an error of connection_fill(). */
+ * -EBADMSG if the line is not valid JSON, or an error of connection_read_into_buffer(). */
 int connection_receive(struct control_connection *c, json_t **ret_line);
 /* Sends `request`, releases the caller's reference to it, and returns the response as a new reference.
  * Returns NULL after any error, or if havend sends nothing for `timeout_s` seconds. */

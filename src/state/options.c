@@ -26,7 +26,7 @@ static const char usage[] =
         "      --version        show the version and exit\n\n"
         "See havend(8), haven(8) and haven.conf(5).\n";
 
-enum { OPTION_RUN_DIR = 256, OPTION_STATE_DIR, OPTION_VERSION, OPTION_TAKE_OVER };
+enum { OPTION_RUN_DIR = 256, OPTION_STATE_DIR, OPTION_VERSION, OPTION_CAN_TAKE_OVER };
 
 static const struct option long_options[] = {
         {"config", required_argument, NULL, 'c'},
@@ -34,7 +34,7 @@ static const struct option long_options[] = {
         {"foreground", no_argument, NULL, 'f'},
         {"run-dir", required_argument, NULL, OPTION_RUN_DIR},
         {"state-dir", required_argument, NULL, OPTION_STATE_DIR},
-        {"can-take-over", required_argument, NULL, OPTION_TAKE_OVER},
+        {"can-take-over", required_argument, NULL, OPTION_CAN_TAKE_OVER},
         {"help", no_argument, NULL, 'h'},
         {"version", no_argument, NULL, OPTION_VERSION},
         {0},
@@ -60,7 +60,7 @@ static bool parse_node_option(const char *given, char node[static NAME_SIZE], FI
         return false;
 }
 
-static bool parse_layout_option(const char *given, unsigned *ret_layout, FILE *errors)
+static bool parse_layout_version_option(const char *given, unsigned *ret_layout, FILE *errors)
 {
         char *end;
         unsigned long layout = strtoul(given, &end, 10);
@@ -110,8 +110,8 @@ enum options_result options_parse(int argc, char **argv, FILE *out, FILE *errors
                 case OPTION_STATE_DIR:
                         good = parse_path_option(optarg, "state directory", o.state_dir, errors) && good;
                         break;
-                case OPTION_TAKE_OVER:
-                        good = parse_layout_option(optarg, &o.shared_state_version, errors) && good;
+                case OPTION_CAN_TAKE_OVER:
+                        good = parse_layout_version_option(optarg, &o.shared_state_version, errors) && good;
                         break;
                 case 'h': fputs(usage, out); return OPTIONS_DONE;
                 case OPTION_VERSION: fprintf(out, "havend %s\n", HAVEN_VERSION); return OPTIONS_DONE;

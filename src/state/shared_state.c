@@ -153,7 +153,7 @@ struct shared_group *shared_group_find_or_add(struct shared_state *l, uint32_t g
         if (!unused && (unused = find_entry_to_evict(l)) != NULL) {
                 unused->epoch_term = unused->epoch_n = 0;
                 unused->sealed_term = unused->sealed_n = 0;
-                *shared_group_sync_request(l, unused) = (struct shared_sync_request){0};
+                *shared_group_sync_set_request(l, unused) = (struct shared_sync_set_request){0};
                 l->lock[unused - l->group][0] = '\0';
         }
         if (unused)
@@ -161,7 +161,8 @@ struct shared_group *shared_group_find_or_add(struct shared_state *l, uint32_t g
         return unused;
 }
 
-struct shared_sync_request *shared_group_sync_request(struct shared_state *l, const struct shared_group *g)
+struct shared_sync_set_request *shared_group_sync_set_request(struct shared_state *l,
+                                                              const struct shared_group *g)
 {
         return &l->sync_request[g - l->group];
 }
@@ -170,7 +171,7 @@ bool shared_group_mark_held(struct shared_state *l, struct shared_group *g, stru
 {
         enum shared_entry_state state = shared_entry_get_state(&g->state);
 
-        if (!is_epoch_newer(epoch, shared_group_sealed_epoch(g)))
+        if (!is_epoch_newer(epoch, shared_group_last_ended_epoch(g)))
                 return false;
         bool same_epoch = g->epoch_term == epoch.term && g->epoch_n == epoch.n;
         if (state == SHARED_ENTRY_HELD)
@@ -185,7 +186,7 @@ bool shared_group_mark_held(struct shared_state *l, struct shared_group *g, stru
         return true;
 }
 
-void shared_group_seal_epoch(struct shared_group *g, struct epoch epoch)
+void shared_group_mark_epoch_ended(struct shared_group *g, struct epoch epoch)
 {
         if (!is_epoch_newer(epoch, (struct epoch){g->sealed_term, g->sealed_n}))
                 return;
@@ -193,7 +194,7 @@ void shared_group_seal_epoch(struct shared_group *g, struct epoch epoch)
         g->sealed_n = epoch.n;
 }
 
-struct epoch shared_group_sealed_epoch(struct shared_group *g)
+struct epoch shared_group_last_ended_epoch(struct shared_group *g)
 {
         struct epoch sealed = {g->sealed_term, g->sealed_n};
         struct epoch held = {g->epoch_term, g->epoch_n};
@@ -223,7 +224,7 @@ bool shared_group_begin_release(struct shared_group *g)
         if (!compare_and_swap_state(&g->state, SHARED_ENTRY_HELD, SHARED_ENTRY_RELEASING) &&
             !compare_and_swap_state(&g->state, SHARED_ENTRY_FROZEN, SHARED_ENTRY_RELEASING))
                 return false;
-        shared_group_seal_epoch(g, (struct epoch){g->epoch_term, g->epoch_n});
+        shared_group_mark_epoch_ended(g, (struct epoch){g->epoch_term, g->epoch_n});
         return true;
 }
 
@@ -231,7 +232,7 @@ bool shared_group_mark_free(struct shared_group *g)
 {
         if (shared_entry_get_state(&g->state) != SHARED_ENTRY_RELEASING)
                 return false;
-        shared_group_seal_epoch(g, (struct epoch){g->epoch_term, g->epoch_n});
+        shared_group_mark_epoch_ended(g, (struct epoch){g->epoch_term, g->epoch_n});
         return compare_and_swap_state(&g->state, SHARED_ENTRY_RELEASING, SHARED_ENTRY_FREE);
 }
 

@@ -33,8 +33,8 @@
 #define WATCHDOG_STATE_ARMED       1
 #define RESET_REASON_STOP_FAILED   1 /* reason for resetting the machine: a group has failed to stop */
 /* reason for resetting the machine: this node has received a poison pill */
-#define RESET_REASON_PILL      2
-#define SHARED_STATE_PATH_SIZE 512
+#define RESET_REASON_POISON_PILL 2
+#define SHARED_STATE_PATH_SIZE   512
 
 /* The state of a group or address entry. It is changed only by compare-and-swap:
  *
@@ -70,7 +70,7 @@ struct shared_group {
  * confirmation of writes it waits for. This is the shared memory form of struct sync_set_request
  * (cluster/cluster.h). It is valid only for the epoch in which this node holds the group. */
 /* Here and below, _Alignas(8) gives 32-bit x86 the layout of the other architectures. */
-struct shared_sync_request {
+struct shared_sync_set_request {
         _Alignas(8) uint64_t requested, wait;
         uint32_t serial;
 };
@@ -127,7 +127,7 @@ struct shared_state {
         _Atomic int64_t next_wakeup_us;
         /* The following field was added in layout version 4. */
         /* the synchronous replica request of group[i], which must survive a restart of haven-core */
-        struct shared_sync_request sync_request[GROUPS_MAX];
+        struct shared_sync_set_request sync_request[GROUPS_MAX];
         /* The following field was added in layout version 5. */
         /* This node knows that its replicated state is the newest in the cluster. Kept here so that it
          * survives a restart of haven-core. */
@@ -191,7 +191,8 @@ static inline enum shared_entry_state shared_entry_get_state(_Atomic uint32_t *s
  * a group that is not held is reused. Returns NULL if all entries are in use. Only haven-core calls this. */
 struct shared_group *shared_group_find_or_add(struct shared_state *l, uint32_t group);
 /* Returns the stored request for synchronous replicas that belongs to the group entry `g`. */
-struct shared_sync_request *shared_group_sync_request(struct shared_state *l, const struct shared_group *g);
+struct shared_sync_set_request *shared_group_sync_set_request(struct shared_state *l,
+                                                              const struct shared_group *g);
 /* Records that this node runs the group in `epoch` (FREE or FROZEN becomes HELD), and wakes the supervisor.
  * Call it before any exclusive resource is started. Also returns true if the group is already held in this
  * epoch. Returns false if the group is being released or is held in another epoch, or if the epoch has
@@ -211,10 +212,10 @@ bool shared_group_begin_release(struct shared_group *g);
 bool shared_group_mark_free(struct shared_group *g);
 /* Records that this node must never start the group in `epoch` or an earlier one. The node need not have run
  * the group in that epoch (rule 17). The recorded epoch never decreases. */
-void shared_group_seal_epoch(struct shared_group *g, struct epoch epoch);
+void shared_group_mark_epoch_ended(struct shared_group *g, struct epoch epoch);
 /* Returns the highest epoch in which this node must never start the group again. If the group is being
  * stopped, its current epoch counts too. */
-struct epoch shared_group_sealed_epoch(struct shared_group *g);
+struct epoch shared_group_last_ended_epoch(struct shared_group *g);
 
 /* Returns the number of address entries that may be used. The number is lower under a supervisor from an
  * older version of haven, which would not remove the additional addresses when the lease expires.

@@ -61,7 +61,7 @@ static void compute_hash(const uint8_t *bytes, size_t n, uint8_t out[static STAT
         crypto_generichash(out, STATE_HASH_SIZE, bytes, n, NULL, 0);
 }
 
-static int put_document(struct writer *w, const struct document *d)
+static int put_replicated_state(struct writer *w, const struct document *d)
 {
         uint8_t *content = writer_begin_field(w, STATE_FIELD_DOCUMENT);
         int n = w->failed ? -EMSGSIZE : document_encode(d, w->at, (size_t)(w->end - w->at));
@@ -111,7 +111,7 @@ static int state_encode(const struct persistent_state *s, uint8_t bytes[static S
                 version_put(&body, s->arbiter_watermark.version);
                 writer_end_part(&body, content);
         }
-        int error = put_document(&body, &s->document);
+        int error = put_replicated_state(&body, &s->document);
         if (error || body.failed)
                 return error ? error : -EMSGSIZE;
         put_padding(&body, bytes);
@@ -244,7 +244,7 @@ int state_save(const char *dir, const struct persistent_state *state)
 /* Returns whether `dir` has a state that `haven init` must not overwrite without --force. That is the state
  * of a voting node, or a state that cannot be read. The state of a node that is waiting to get its vote back
  * may be overwritten, because the cluster does not rely on it. */
-static bool state_exists(const char *dir)
+static bool has_state_to_preserve(const char *dir)
 {
         char text[STATE_ERROR_SIZE];
         struct persistent_state s = {.valid = true};
@@ -336,14 +336,14 @@ int state_init(const char *dir, const char *node, bool force, char text[static S
                         dir, strerror(-error));
                 return error;
         }
-        if (state_exists(dir) && !force) {
+        if (has_state_to_preserve(dir) && !force) {
                 snprintf(
                         text, STATE_ERROR_SIZE,
                         "%s: this node is already initialized; --force would erase its saved state. Use --force only if havend is stopped here and the other nodes have a quorum without this node",
                         dir);
                 return -EEXIST;
         }
-        int lock = state_exists(dir) ? state_lock(dir) : -1;
+        int lock = has_state_to_preserve(dir) ? state_lock(dir) : -1;
         if (lock == -EWOULDBLOCK) {
                 snprintf(
                         text, STATE_ERROR_SIZE,

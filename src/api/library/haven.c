@@ -24,8 +24,9 @@
 #define SOCKET_DEFAULT "/run/haven/haven.sock"
 /* Interval between attempts to read the status file while havend is not running. */
 #define RETRY_INTERVAL_US 500000
-#define POLL_US           100000 /* Polling interval if no inotify instance or watch is available. */
-#define DEFAULT_GRACE_MS  10000
+#define STATUS_FILE_POLL_INTERVAL_US                                                                         \
+        100000 /* Polling interval if no inotify instance or watch is available. */
+#define DEFAULT_LOCK_GRACE_MS 10000
 /* Maximum number of attempts to read a consistent snapshot of the status file. Retries are rare, because the
  * file changes only a few times a minute. */
 #define SNAPSHOT_ATTEMPTS_MAX 100
@@ -229,7 +230,9 @@ static void set_wakeup_timer(struct haven *h, int64_t us)
  * The failure can be detected only when the expiry times in the status file pass. */
 static void schedule_next_wakeup(struct haven *h, const struct status_snapshot *c)
 {
-        int64_t due = !c->valid ? c->now_us + RETRY_INTERVAL_US : h->watch == -1 ? c->now_us + POLL_US : 0;
+        int64_t due = !c->valid        ? c->now_us + RETRY_INTERVAL_US
+                      : h->watch == -1 ? c->now_us + STATUS_FILE_POLL_INTERVAL_US
+                                       : 0;
 
         for (uint32_t i = 0; i < c->count; i++)
                 if (c->group[i].state != HAVEN_AWAY && (due == 0 || group_expiry_us(c, &c->group[i]) < due))
@@ -332,7 +335,7 @@ int haven_lock(struct haven *h, const char *name, uint32_t grace_ms, struct have
 
         *ret_role = (struct haven_role){0};
         if (!l) {
-                l = lock_connection_new(name, grace_ms ? grace_ms : DEFAULT_GRACE_MS);
+                l = lock_connection_new(name, grace_ms ? grace_ms : DEFAULT_LOCK_GRACE_MS);
                 if (!l)
                         return -EINVAL;
                 l->next = h->locks;

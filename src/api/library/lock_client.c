@@ -14,8 +14,8 @@
 #define SOCKET_NAME "locks.sock"
 /* Interval between connection attempts. It is short, because a restarted haven-core is ready within tens of
  * milliseconds. */
-#define RETRY_US        100000
-#define NAME_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-"
+#define RECONNECT_INTERVAL_US 100000
+#define NAME_CHARACTERS       "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-"
 
 struct lock_connection *lock_connection_new(const char *name, uint32_t grace_ms)
 {
@@ -137,7 +137,7 @@ void lock_connection_poll(struct lock_connection *l, const char *directory, int 
         }
         if (l->fd == -1 && now_us >= l->retry_us) {
                 connect_and_request(l, directory, epoll);
-                l->retry_us = now_us + RETRY_US;
+                l->retry_us = now_us + RECONNECT_INTERVAL_US;
         }
         if (l->fd != -1 && !read_messages(l)) {
                 close_connection(l);

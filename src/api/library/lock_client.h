@@ -7,7 +7,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#define LOCK_TEXT_SIZE 256
+#define LOCK_REFUSAL_TEXT_SIZE 256
 
 struct lock_connection {
         struct lock_connection *next;
@@ -20,9 +20,9 @@ struct lock_connection {
         bool refused;
         /* While this program waits for the lock: the node on which the lock is held. Otherwise "". */
         char node[HAVEN_NAME_SIZE];
-        char text[LOCK_TEXT_SIZE]; /* havend's reason for a refusal. */
+        char text[LOCK_REFUSAL_TEXT_SIZE]; /* havend's reason for a refusal. */
         size_t used;
-        char line[2 * LOCK_TEXT_SIZE];
+        char line[2 * LOCK_REFUSAL_TEXT_SIZE];
 };
 
 /* Returns a new lock request, or NULL if the name is invalid or memory is exhausted. */

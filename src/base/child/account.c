@@ -11,11 +11,11 @@
 #include <string.h>
 #include <unistd.h>
 
-#define ENTRY_SIZE_MIN ((size_t)4096)
+#define LOOKUP_BUFFER_SIZE_MIN ((size_t)4096)
 /* The largest buffer for getpwnam_r() and getgrnam_r(). It is large because a group's entry lists all of its
  * members. */
-#define ENTRY_SIZE_MAX ((size_t)16 * 1024 * 1024)
-#define NOT_FOUND      (-1)
+#define LOOKUP_BUFFER_SIZE_MAX ((size_t)16 * 1024 * 1024)
+#define NOT_FOUND              (-1)
 
 /* Looks up a user or a group, and stores the result in `a`. Returns 0, NOT_FOUND or a positive errno. */
 typedef int lookup_fn(const char *name, struct named_account *a, char *buffer, size_t size);
@@ -44,12 +44,13 @@ static int look_up_group(const char *name, struct named_account *a, char *buffer
         return 0;
 }
 
-static bool run_lookup(lookup_fn *look_up, const char *what, const char *name, struct named_account *a,
-                       char error[static ACCOUNT_ERROR_SIZE])
+static bool look_up_with_growing_buffer(lookup_fn *look_up, const char *what, const char *name,
+                                        struct named_account *a, char error[static ACCOUNT_ERROR_SIZE])
 {
         int status = ERANGE;
 
-        for (size_t size = ENTRY_SIZE_MIN; status == ERANGE && size <= ENTRY_SIZE_MAX; size *= 4) {
+        for (size_t size = LOOKUP_BUFFER_SIZE_MIN; status == ERANGE && size <= LOOKUP_BUFFER_SIZE_MAX;
+             size *= 4) {
                 char *buffer = malloc(size);
                 status = buffer ? look_up(name, a, buffer, size) : ENOMEM;
                 free(buffer);
@@ -67,9 +68,9 @@ bool account_find(const char *name, struct named_account *ret_account, char erro
         size_t length = strcspn(name, ":");
 
         text_format(ret_account->user, sizeof(ret_account->user), "%.*s", (int)length, name);
-        return run_lookup(look_up_user, "user", ret_account->user, ret_account, error) &&
-               (!name[length] ||
-                run_lookup(look_up_group, "user group", name + length + 1, ret_account, error));
+        return look_up_with_growing_buffer(look_up_user, "user", ret_account->user, ret_account, error) &&
+               (!name[length] || look_up_with_growing_buffer(look_up_group, "user group", name + length + 1,
+                                                             ret_account, error));
 }
 
 int account_switch_to(const struct named_account *a)

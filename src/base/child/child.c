@@ -20,7 +20,7 @@
 #define P_PIDFD 3 /* See waitid(2); available since Linux 5.4. */
 #endif
 
-#define ERROR_SHIFT 16 /* The errno of a failed start is stored above the bits of the wait status. */
+#define STATUS_ERRNO_SHIFT 16 /* The errno of a failed start is stored above the bits of the wait status. */
 
 struct child {
         /* The state of the thread that creates the process. NULL if the process was created by
@@ -119,11 +119,11 @@ static void on_exited(uv_poll_t *handle, int status, int events)
                 return;
         else
                 wait_status = info.si_code == CLD_EXITED ? W_EXITCODE(info.si_status, 0) : info.si_status;
-        report_exit(child, child->spawn ? wait_status | child_spawn_error(child->spawn) << ERROR_SHIFT
+        report_exit(child, child->spawn ? wait_status | child_spawn_error(child->spawn) << STATUS_ERRNO_SHIFT
                                         : wait_status);
 }
 
-static void on_grace_expired(uv_timer_t *timer)
+static void on_kill_timer_expired(uv_timer_t *timer)
 {
         child_signal(timer->data, SIGKILL);
 }
@@ -169,7 +169,7 @@ static void on_spawned(uv_poll_t *handle, int status, int events)
                 child_signal(child, SIGKILL);
                 waitpid(child->pid, NULL, WNOHANG);
         }
-        report_exit(child, W_EXITCODE(EXIT_EXEC_FAILED, 0) | -error << ERROR_SHIFT);
+        report_exit(child, W_EXITCODE(EXIT_EXEC_FAILED, 0) | -error << STATUS_ERRNO_SHIFT);
 }
 
 static struct child *child_new(uv_loop_t *loop, child_exit_fn *on_exit, void *user)
@@ -295,7 +295,7 @@ void child_abandon_and_kill(struct child *child, uint64_t grace_ms)
         if (grace_ms == 0)
                 child_signal(child, SIGKILL);
         else
-                uv_timer_start(&child->kill_timer, on_grace_expired, grace_ms, 0);
+                uv_timer_start(&child->kill_timer, on_kill_timer_expired, grace_ms, 0);
 }
 
 void child_detach(struct child *child)
@@ -307,16 +307,16 @@ void child_detach(struct child *child)
                 child_close(child);
 }
 
-int child_status_error(int status)
+int child_status_exec_errno(int status)
 {
-        return status >> ERROR_SHIFT;
+        return status >> STATUS_ERRNO_SHIFT;
 }
 
 const char *child_status_format(int status, char text[static CHILD_STATUS_TEXT_SIZE])
 {
-        if (child_status_error(status))
+        if (child_status_exec_errno(status))
                 snprintf(text, CHILD_STATUS_TEXT_SIZE, "cannot execute: %s",
-                         strerror(child_status_error(status)));
+                         strerror(child_status_exec_errno(status)));
         else if (WIFSIGNALED(status))
                 snprintf(text, CHILD_STATUS_TEXT_SIZE, "killed by signal %d (%s)", WTERMSIG(status),
                          strsignal(WTERMSIG(status)));

@@ -14,7 +14,7 @@
 struct child;
 
 /* Called when the child has exited. `status` is a wait status as from waitpid(2). If the program could not be
- * started, the upper bits of `status` also hold the errno, which child_status_error() extracts. The `struct
+ * started, the upper bits of `status` also hold the errno, which child_status_exec_errno() extracts. The `struct
  * child` is freed automatically after the call. */
 typedef void child_exit_fn(void *user, int status);
 
@@ -72,7 +72,7 @@ void child_abandon_and_kill(struct child *child, uint64_t grace_ms);
 void child_detach(struct child *child);
 
 /* Returns the errno with which the program failed to start, or 0 if it started. */
-int child_status_error(int status);
+int child_status_exec_errno(int status);
 
 #define CHILD_STATUS_TEXT_SIZE 64
 /* Describes a status, for example as "exit status 3", "killed by signal 9 (Killed)" or "cannot execute: No

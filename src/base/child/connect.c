@@ -29,7 +29,7 @@ static _Noreturn void exec_command(const char *program, char *const *argv, int s
         _exit(EXIT_EXEC_FAILED);
 }
 
-int child_connect(const char *program, char *const *argv, int type, int extra_fd, pid_t *ret_pid)
+int child_spawn_with_socket(const char *program, char *const *argv, int type, int extra_fd, pid_t *ret_pid)
 {
         int pair[2];
 

@@ -15,7 +15,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define POLL_MAX span_s(3600) /* Keeps the timeout of poll() within the range of an int. */
+#define POLL_TIMEOUT_MAX span_s(3600) /* Keeps the timeout of poll() within the range of an int. */
 
 /* --- The child --- */
 
@@ -69,7 +69,7 @@ static _Noreturn void exec_command(const struct child_run *run, int output, int 
 
 /* --- The parent --- */
 
-static bool deliver(struct child_run *run, const char *bytes, size_t n)
+static bool deliver_output(struct child_run *run, const char *bytes, size_t n)
 {
         if (run->output) {
                 size_t space = run->size - 1 - run->used, kept = n < space ? n : space;
@@ -83,7 +83,7 @@ static bool deliver(struct child_run *run, const char *bytes, size_t n)
 
 /* Reads only the output that is already in the pipe, so that a process that prints continuously cannot delay
  * the caller. Returns false if the output cannot be read or `on_output` rejects it. */
-static bool read_available(struct child_run *run, int fd)
+static bool read_available_output(struct child_run *run, int fd)
 {
         char bytes[4096];
         int left;
@@ -92,7 +92,7 @@ static bool read_available(struct child_run *run, int fd)
                 return false;
         while (left > 0) {
                 ssize_t n = read(fd, bytes, sizeof(bytes));
-                if (n <= 0 || !deliver(run, bytes, (size_t)n))
+                if (n <= 0 || !deliver_output(run, bytes, (size_t)n))
                         return false;
                 left -= (int)n;
         }
@@ -109,9 +109,9 @@ static bool wait_for_exit(struct child_run *run, int pidfd, int output)
                 span left = span_between(instant_now(), end);
                 if (left.us <= 0)
                         return false;
-                if (poll(p, 2, (int)span_to_ms(span_min(left, POLL_MAX))) == -1 && errno != EINTR)
+                if (poll(p, 2, (int)span_to_ms(span_min(left, POLL_TIMEOUT_MAX))) == -1 && errno != EINTR)
                         return false;
-                if (output != -1 && !read_available(run, output))
+                if (output != -1 && !read_available_output(run, output))
                         return false;
                 if (p[0].revents)
                         return true;
@@ -121,7 +121,7 @@ static bool wait_for_exit(struct child_run *run, int pidfd, int output)
 }
 
 /* Waits for the program or kills it, and sets `status`. Returns 0 or a negative errno. */
-static int collect(struct child_run *run, pid_t pid, int output)
+static int wait_and_reap_child(struct child_run *run, pid_t pid, int output)
 {
         int pidfd = (int)syscall(SYS_pidfd_open, pid, 0);
         int error = pidfd == -1 ? -errno : 0, status = -1;
@@ -163,7 +163,7 @@ int child_run(struct child_run *run)
         close(output[1]);
         close(failure[1]);
         if (pid != -1)
-                error = collect(run, pid, output[0]);
+                error = wait_and_reap_child(run, pid, output[0]);
         /* Read the errno of a failed execve() only after the child has exited. Waiting for it earlier would
          * exempt a hanging execve() from the time limit. */
         (void)!read(failure[0], &run->exec_error, sizeof(run->exec_error));

@@ -146,12 +146,12 @@ static void on_restart_due(uv_timer_t *timer)
         s->setup.on_restart(s->setup.user);
 }
 
-span supervised_next_delay(const struct supervised *s)
+span supervised_next_restart_delay(const struct supervised *s)
 {
         return span_min(span_max(span_multiply(s->delay, 2), s->setup.backoff.first), s->setup.backoff.max);
 }
 
-void supervised_set_delay(struct supervised *s, span delay)
+void supervised_set_restart_delay(struct supervised *s, span delay)
 {
         s->delay = delay;
 }
@@ -164,7 +164,7 @@ span supervised_restart_later(struct supervised *s)
         if (backoff->reset_after.us > 0 &&
             instant_reached(now, instant_add(s->started, backoff->reset_after)))
                 s->delay = SPAN_ZERO;
-        s->delay = supervised_next_delay(s);
+        s->delay = supervised_next_restart_delay(s);
         instant due = instant_add(backoff->from_start ? s->started : now, s->delay);
         /* If there is a restart timer, let only that timer end the delay. libuv's clock differs from that of
          * instant_now(), so a separate deadline could disagree with the timer. */
@@ -203,7 +203,7 @@ int supervised_init(struct supervised *s, const struct supervised_setup *setup)
         return 0;
 }
 
-void supervised_done(struct supervised *s)
+void supervised_destroy(struct supervised *s)
 {
         if (!s->setup.loop)
                 return;

@@ -55,7 +55,7 @@ int supervised_init(struct supervised *s, const struct supervised_setup *setup);
 /* Closes the socket and releases all resources. `s` may be all zeros, and supervised_init() may have failed.
  * A process that has not been stopped is left running. The event loop must run once more to release the
  * handles. */
-void supervised_done(struct supervised *s);
+void supervised_destroy(struct supervised *s);
 
 /* Starts the process, which must not be running, and cancels a pending restart. This module supplies the
  * fields `loop`, `extra_fd`, `on_exit` and `user` of `program`. Returns 0 or a negative errno, like
@@ -86,6 +86,6 @@ void supervised_cancel_restart(struct supervised *s);
 /* Returns true if no process is running and no restart delay is pending. */
 bool supervised_may_start(const struct supervised *s);
 /* Returns the restart delay that would apply if the process failed again right after its start. */
-span supervised_next_delay(const struct supervised *s);
+span supervised_next_restart_delay(const struct supervised *s);
 /* Continues the backoff as if `delay` had been the latest delay. SPAN_ZERO resets the backoff. */
-void supervised_set_delay(struct supervised *s, span delay);
+void supervised_set_restart_delay(struct supervised *s, span delay);

@@ -9,8 +9,8 @@
 #define FRAGMENT_SIZE_MAX 512
 /* An unacknowledged fragment of the problem report is repeated only in every fourth heartbeat. If the network
  * drops large packets, the smaller heartbeats in between thus still arrive. */
-#define RETRANSMIT_HEARTBEATS 4
-#define CONFIRM_INTERVAL      span_s(5)
+#define RETRANSMIT_EVERY_N_HEARTBEATS 4
+#define REPORT_KEEPALIVE_INTERVAL     span_s(5)
 /* Interval at which this node sends the header of its problem report to a peer that has not responded yet.
  * Such a peer might run an earlier release that does not exchange reports. */
 #define ANNOUNCE_INTERVAL span_s(1)
@@ -86,15 +86,15 @@ void problem_exchange_free(struct problem_exchange *x)
         free(x);
 }
 
-static bool is_delivered(const struct problem_exchange *x, const struct peer *p)
+static bool has_peer_acked_report(const struct problem_exchange *x, const struct peer *p)
 {
         return p->acked.version == x->version && p->acked.bytes >= x->size;
 }
 
-static bool is_being_delivered(const struct problem_exchange *x, instant now)
+static bool is_report_delivery_pending(const struct problem_exchange *x, instant now)
 {
         for (int i = 0; i < PROBLEM_PEERS_MAX; i++)
-                if (x->peer[i].has_responded && !is_delivered(x, &x->peer[i]))
+                if (x->peer[i].has_responded && !has_peer_acked_report(x, &x->peer[i]))
                         return instant_before(now, instant_add(x->published_at, DELIVERY_TIMEOUT));
         return false;
 }
@@ -120,12 +120,13 @@ static enum report_difference compare_reports(const struct problem_list *before,
         return result;
 }
 
-static bool must_publish(const struct problem_exchange *x, const struct problem_list *report, instant now)
+static bool should_send_new_report(const struct problem_exchange *x, const struct problem_list *report,
+                                   instant now)
 {
         if (!x->published)
                 return true;
         enum report_difference difference = compare_reports(&x->report, report);
-        if (difference == REPORTS_EQUAL || is_being_delivered(x, now))
+        if (difference == REPORTS_EQUAL || is_report_delivery_pending(x, now))
                 return false;
         return difference == PROBLEMS_DIFFER ||
                instant_reached(now, instant_add(x->published_at, TEXT_UPDATE_INTERVAL));
@@ -138,8 +139,8 @@ int problem_exchange_publish(struct problem_exchange *x, const struct problem_li
         size_t size = 0;
         int error = 0;
 
-        assert(report->count <= PROBLEM_REPORT_MAX);
-        if (!must_publish(x, report, now))
+        assert(report->count <= PROBLEM_REPORT_ENTRIES_MAX);
+        if (!should_send_new_report(x, report, now))
                 return 0;
         for (size_t i = 0; !error && i < report->count; i++)
                 error = problem_list_append(&copy, &report->item[i]);
@@ -164,9 +165,10 @@ int problem_exchange_publish(struct problem_exchange *x, const struct problem_li
  * so, records the fragment as sent. */
 static bool schedule_fragment(const struct problem_exchange *x, struct peer *p, uint32_t offset)
 {
-        if (!p->has_responded || is_delivered(x, p))
+        if (!p->has_responded || has_peer_acked_report(x, p))
                 return false;
-        if (p->sent.version == x->version && p->sent.bytes == offset && ++p->skipped < RETRANSMIT_HEARTBEATS)
+        if (p->sent.version == x->version && p->sent.bytes == offset &&
+            ++p->skipped < RETRANSMIT_EVERY_N_HEARTBEATS)
                 return false;
         p->sent = (struct report_position){x->version, offset};
         p->skipped = 0;
@@ -182,8 +184,8 @@ bool problem_exchange_write(struct problem_exchange *x, int peer, instant now, s
                 return false;
         bool piece = schedule_fragment(x, p, offset);
         if (!piece && !p->ack_due &&
-            instant_before(
-                    now, instant_add(p->written_at, p->has_responded ? CONFIRM_INTERVAL : ANNOUNCE_INTERVAL)))
+            instant_before(now, instant_add(p->written_at, p->has_responded ? REPORT_KEEPALIVE_INTERVAL
+                                                                            : ANNOUNCE_INTERVAL)))
                 return false;
         writer_put_u8(w, piece || !p->has_responded ? FLAG_ACK_REQUESTED : 0);
         writer_put_u64(w, x->version);
@@ -199,7 +201,7 @@ bool problem_exchange_write(struct problem_exchange *x, int peer, instant now, s
         return true;
 }
 
-static bool begin_report(struct peer *p, uint64_t version, uint32_t size)
+static bool begin_receiving_report(struct peer *p, uint64_t version, uint32_t size)
 {
         uint8_t *incoming = malloc(size + 1);
 
@@ -244,9 +246,9 @@ bool problem_exchange_read(struct problem_exchange *x, int peer, instant now, st
         acked.bytes = reader_get_u32(r);
         uint32_t offset = reader_get_u32(r);
         bool outdated = version >> 32 == p->received.version >> 32 && version < p->received.version;
-        if (r->failed || outdated || version == 0 || size > PROBLEM_REPORT_BYTES)
+        if (r->failed || outdated || version == 0 || size > PROBLEM_REPORT_BYTES_MAX)
                 return false;
-        if (version != p->received.version && !begin_report(p, version, size))
+        if (version != p->received.version && !begin_receiving_report(p, version, size))
                 return false;
         p->has_responded = true;
         p->acked = acked;

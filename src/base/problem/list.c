@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { FLAG_CONFIRMED = 1, FLAG_DISQUALIFIES = 2 };
+enum { FLAG_CONFIRMED = 1, FLAG_DISQUALIFIES_NODE = 2 };
 
 void problem_list_free(struct problem_list *list)
 {
@@ -119,7 +119,7 @@ int problem_list_encode(const struct problem_list *list, uint8_t **ret_bytes, si
                 uint8_t *part = writer_begin_part(&w);
                 writer_put_u8(&w, (uint8_t)p->severity);
                 writer_put_u8(&w, (p->confirmed ? FLAG_CONFIRMED : 0) |
-                                          (p->disqualifies ? FLAG_DISQUALIFIES : 0));
+                                          (p->disqualifies ? FLAG_DISQUALIFIES_NODE : 0));
                 writer_put_u64(&w, (uint64_t)p->since_us);
                 writer_put_text(&w, p->code);
                 writer_put_text(&w, p->group);
@@ -142,7 +142,7 @@ static bool decode_problem(struct reader *r, struct problem *p)
 
         *p = (struct problem){.severity = severity < SEVERITY_SERVICE_DOWN ? severity : SEVERITY_SERVICE_DOWN,
                               .confirmed = flags & FLAG_CONFIRMED,
-                              .disqualifies = flags & FLAG_DISQUALIFIES,
+                              .disqualifies = flags & FLAG_DISQUALIFIES_NODE,
                               .since_us = (int64_t)(reader_get_u64(r) & INT64_MAX)};
         reader_get_text(r, p->code, sizeof(p->code));
         reader_get_text(r, p->group, sizeof(p->group));
@@ -163,7 +163,8 @@ int problem_list_decode(struct problem_list *list, const uint8_t *bytes, size_t 
         reader_init(&r, bytes, n);
         while (!error && reader_remaining(&r) > 0) {
                 reader_get_part(&r, &part);
-                bool valid = !r.failed && list->count < PROBLEM_REPORT_MAX && decode_problem(&part, &p);
+                bool valid =
+                        !r.failed && list->count < PROBLEM_REPORT_ENTRIES_MAX && decode_problem(&part, &p);
                 error = valid ? problem_list_append(list, &p) : -EBADMSG;
         }
         if (error)

@@ -5,14 +5,14 @@
 
 #include <stdarg.h>
 
-#define FAILURES_TO_CONFIRM 2
-#define CONFIRM_AFTER       span_s(2)
-#define DEFAULT_RETRY       span_s(5)
+#define FAILURES_TO_CONFIRM      2
+#define CONFIRMATION_PROBE_DELAY span_s(2)
+#define DEFAULT_RETRY_INTERVAL   span_s(5)
 /* If a probe's result is overdue by this much, an earlier success no longer counts and the state is
  * unknown. */
-#define OVERDUE_AFTER span_s(10)
+#define RESULT_OVERDUE_AFTER span_s(10)
 /* If a probe's result is overdue by this much, the missing result is reported as a confirmed problem. */
-#define UNKNOWN_AFTER span_s(30)
+#define PROBE_HANG_TIMEOUT span_s(30)
 
 static const struct problem_type readiness_unknown = {
         .code = "readiness-unknown",
@@ -26,8 +26,8 @@ static span next_probe_delay(const struct readiness_check *c)
         if (c->failures == 0)
                 return c->interval;
         if (c->failures < FAILURES_TO_CONFIRM)
-                return CONFIRM_AFTER;
-        return c->retry_interval.us ? c->retry_interval : DEFAULT_RETRY;
+                return CONFIRMATION_PROBE_DELAY;
+        return c->retry_interval.us ? c->retry_interval : DEFAULT_RETRY_INTERVAL;
 }
 
 bool readiness_begin_if_due(struct readiness_check *c, const struct problem_sink *to)
@@ -86,14 +86,14 @@ struct problem *readiness_report(const struct readiness_check *c, const struct p
         instant expected = c->running      ? instant_add(c->started, c->expected_duration)
                            : c->has_result ? instant_add(c->result_at, next_probe_delay(c))
                                            : to->now;
-        bool hangs = instant_reached(to->now, instant_add(expected, UNKNOWN_AFTER));
+        bool hangs = instant_reached(to->now, instant_add(expected, PROBE_HANG_TIMEOUT));
 
         if (c->failures > 0 && (c->failures >= FAILURES_TO_CONFIRM || !hangs)) {
                 struct problem *p = problem_raise(to, c->type, "%s", c->cause);
                 p->confirmed &= c->failures >= FAILURES_TO_CONFIRM;
                 return p;
         }
-        if (!c->has_result || instant_reached(to->now, instant_add(expected, OVERDUE_AFTER))) {
+        if (!c->has_result || instant_reached(to->now, instant_add(expected, RESULT_OVERDUE_AFTER))) {
                 struct problem *p = problem_raise(
                         to, &readiness_unknown, "the self-test of %s has %s", c->subject,
                         hangs ? "returned no result for more than 30 s" : "not returned a result yet");

@@ -17,7 +17,7 @@ struct entry {
 
 struct problem_table {
         size_t count;
-        struct entry *entry[PROBLEM_REPORT_MAX];
+        struct entry *entry[PROBLEM_REPORT_ENTRIES_MAX];
         /* Number of currently raised problems that did not fit into the table. The last slot of `entry` is
          * reserved for the problem that reports this number. */
         size_t omitted;
@@ -45,7 +45,7 @@ void problem_table_free(struct problem_table *t)
         free(t);
 }
 
-static void count_omitted(struct problem_table *t, enum problem_severity severity)
+static void record_omitted_problem(struct problem_table *t, enum problem_severity severity)
 {
         t->omitted++;
         if (severity > t->omitted_severity)
@@ -56,7 +56,7 @@ static void count_omitted(struct problem_table *t, enum problem_severity severit
  * less severe problem is reused. */
 static struct entry *new_entry(struct problem_table *t, const struct problem_type *type)
 {
-        if (t->count < PROBLEM_REPORT_MAX - (type != &problems_omitted)) {
+        if (t->count < PROBLEM_REPORT_ENTRIES_MAX - (type != &problems_omitted)) {
                 struct entry *e = malloc(sizeof(*e));
                 if (e)
                         t->entry[t->count++] = e;
@@ -67,7 +67,7 @@ static struct entry *new_entry(struct problem_table *t, const struct problem_typ
                 if (e->type == &problems_omitted || e->type->severity >= type->severity)
                         continue;
                 if (e->raised)
-                        count_omitted(t, e->problem.severity);
+                        record_omitted_problem(t, e->problem.severity);
                 return e;
         }
         return NULL;
@@ -90,7 +90,7 @@ static struct entry *find_or_add_entry(const struct problem_sink *to, const stru
         if (e)
                 *e = (struct entry){.problem = key, .type = type, .since = to->now};
         else
-                count_omitted(t, type->severity);
+                record_omitted_problem(t, type->severity);
         return e;
 }
 
@@ -117,7 +117,7 @@ struct problem *problem_raise(const struct problem_sink *to, const struct proble
         return p;
 }
 
-static bool is_reported(const struct entry *e)
+static bool should_include_in_report(const struct entry *e)
 {
         return e->problem.confirmed || e->problem.severity > SEVERITY_WARNING || e->type->unknown;
 }
@@ -143,7 +143,7 @@ int problem_table_end_pass(const struct problem_sink *to, struct problem_list *r
                 }
                 e->raised = false;
                 t->entry[kept++] = e;
-                if (is_reported(e) && problem_list_append(report, &e->problem) < 0)
+                if (should_include_in_report(e) && problem_list_append(report, &e->problem) < 0)
                         error = -ENOMEM;
         }
         t->count = kept;

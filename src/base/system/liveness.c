@@ -8,12 +8,12 @@
 #include <stdio.h>
 #include <string.h>
 
-#define STAT_SIZE   1024
-#define EVENTS_SIZE 256
+#define PROC_STAT_BUFFER_SIZE     1024
+#define CGROUP_EVENTS_BUFFER_SIZE 256
 
 unsigned long long liveness_process_start_time(pid_t pid)
 {
-        char path[64], text[STAT_SIZE];
+        char path[64], text[PROC_STAT_BUFFER_SIZE];
         unsigned long long ticks = 0;
 
         snprintf(path, sizeof(path), "/proc/%d/stat", (int)pid);
@@ -29,7 +29,7 @@ unsigned long long liveness_process_start_time(pid_t pid)
 
 bool liveness_cgroup_is_populated(const char *path)
 {
-        char events[PATH_MAX], text[EVENTS_SIZE];
+        char events[PATH_MAX], text[CGROUP_EVENTS_BUFFER_SIZE];
 
         if (!path[0])
                 return false;

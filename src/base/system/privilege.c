@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 /* The inode number of the initial user namespace (PROC_USER_INIT_INO in include/linux/proc_ns.h). */
-#define INITIAL_USER_NAMESPACE 0xEFFFFFFDU
+#define INITIAL_USER_NAMESPACE_INODE 0xEFFFFFFDU
 
 /* Capability names without the CAP_ prefix, as container runtimes spell them. */
 static const char *const capability_names[] = {
@@ -46,7 +46,7 @@ bool privilege_in_user_namespace(void)
 {
         struct stat st;
 
-        return stat("/proc/self/ns/user", &st) == 0 && st.st_ino != INITIAL_USER_NAMESPACE;
+        return stat("/proc/self/ns/user", &st) == 0 && st.st_ino != INITIAL_USER_NAMESPACE_INODE;
 }
 
 static void format_missing_capability(int capability, char text[static PRIVILEGE_TEXT_SIZE])

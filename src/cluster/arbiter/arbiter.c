@@ -100,7 +100,7 @@ void arbiter_postpone_request(struct cluster *c, instant asked)
         c->arbiter_due = instant_max(c->arbiter_due, instant_add(asked, c->timing.peer_interval));
 }
 
-void arbiter_listen(struct cluster *c)
+void arbiter_wait_for_peer_heartbeats(struct cluster *c)
 {
         if (arbiter_active_type(c) != CLUSTER_ARBITER_WEAK || !freeze_is_supported(c))
                 return;
@@ -108,7 +108,7 @@ void arbiter_listen(struct cluster *c)
         c->campaign_end = instant_max(c->campaign_end, instant_add(c->listen_until, c->timing.peer_interval));
 }
 
-bool arbiter_may_be_split(const struct cluster *c)
+bool arbiter_is_split_brain_possible(const struct cluster *c)
 {
         for (uint8_t i = 0; arbiter_active_type(c) == CLUSTER_ARBITER_WEAK && i < c->settings->node_count;
              i++)
@@ -120,12 +120,12 @@ bool arbiter_may_be_split(const struct cluster *c)
 /* A node whose network has just returned can reach its ping targets before the next heartbeat of its peer
  * arrives. An election at that moment would depose a working leader, so the node first waits for heartbeats
  * (rule 47). */
-static void listen_after_isolation(struct cluster *c)
+static void wait_for_peers_after_isolation(struct cluster *c)
 {
         bool heard_since = weak_arbiter_vote_age(c).us < span_between(c->arbiter_denied, c->now).us;
 
         if (c->arbiter_refused && !heard_since && !cluster_has_lease(c, c->now))
-                arbiter_listen(c);
+                arbiter_wait_for_peer_heartbeats(c);
 }
 
 void arbiter_on_reply(struct cluster *c, const struct cluster_event *event)
@@ -138,7 +138,7 @@ void arbiter_on_reply(struct cluster *c, const struct cluster_event *event)
                 arbiter_postpone_request(c, event->requested_at);
                 c->arbiter_granted = instant_max(c->arbiter_granted, event->requested_at);
                 c->arbiter_age = weak_arbiter_vote_age(c);
-                listen_after_isolation(c);
+                wait_for_peers_after_isolation(c);
         } else {
                 c->arbiter_denied = c->now;
         }

@@ -18,9 +18,9 @@
 /* Minimum interval at which a candidate moves the value back to the first key, to force the leader to write
  * its lease renewals. A leader that is still running moves the value to the second ("quiet") key again at
  * once. */
-#define WAKE_INTERVAL_MIN span_s(2)
+#define FORCED_RENEWAL_WRITE_INTERVAL span_s(2)
 
-static size_t encode_value(const struct cas_arbiter *r, uint8_t *bytes)
+static size_t encode_arbiter_state(const struct cas_arbiter *r, uint8_t *bytes)
 {
         const struct witness_state *k = &r->witness.state;
         struct writer w;
@@ -43,7 +43,7 @@ static size_t encode_value(const struct cas_arbiter *r, uint8_t *bytes)
         return (size_t)(w.at - bytes);
 }
 
-static bool decode_value(struct cas_arbiter *r, const uint8_t *bytes, size_t n, uint64_t *ret_renewal)
+static bool decode_arbiter_state(struct cas_arbiter *r, const uint8_t *bytes, size_t n, uint64_t *ret_renewal)
 {
         struct witness_state *k = &r->state;
         struct reader in;
@@ -77,7 +77,7 @@ bool cas_arbiter_on_read(struct cas_arbiter *r, instant now, int64_t revision, b
 
         /* Decode even if the revision is unchanged: a restored backup may have reached the same revision
          * again. */
-        if (there && !decode_value(r, bytes, n, &renewal)) {
+        if (there && !decode_arbiter_state(r, bytes, n, &renewal)) {
                 r->seen = false;
                 return false;
         }
@@ -113,13 +113,14 @@ static uint64_t new_renewal_token(const struct cas_arbiter *r, const struct witn
  * renewal is a write that other nodes can see. A candidate must do so, because it otherwise cannot tell when
  * the leader last renewed. A node that no longer needs the arbiter's vote also does so if it made the last
  * renewal or is the leader, so that the next candidate is not delayed by the move. */
-static bool must_leave_quiet_mode(const struct cas_arbiter *r, instant now, const struct witness_request *q)
+static bool must_make_renewals_visible(const struct cas_arbiter *r, instant now,
+                                       const struct witness_request *q)
 {
         if (!r->quiet)
                 return false;
         if (q->type == ARBITER_PROBE)
                 return r->lease_holder == q->from || q->may_readmit;
-        return q->type != ARBITER_RENEW && span_between(r->woken, now).us >= WAKE_INTERVAL_MIN.us;
+        return q->type != ARBITER_RENEW && span_between(r->woken, now).us >= FORCED_RENEWAL_WRITE_INTERVAL.us;
 }
 
 /* Returns whether a read renews this node's lease. If the value is still as this node wrote it, no other node
@@ -134,9 +135,9 @@ static bool can_renew_by_reading(const struct cas_arbiter *r, instant now, const
                span_between(r->confirmed, now).us < q->dead.us;
 }
 
-enum cas_action cas_arbiter_evaluate_request(struct cas_arbiter *r, instant now, instant asked_at,
-                                             const struct witness_request *q,
-                                             struct witness_reply *ret_answer, uint8_t *bytes, size_t *ret_n)
+enum cas_action cas_arbiter_grant_or_deny(struct cas_arbiter *r, instant now, instant asked_at,
+                                          const struct witness_request *q, struct witness_reply *ret_answer,
+                                          uint8_t *bytes, size_t *ret_n)
 {
         struct witness_request asked = *q;
         struct witness *w = &r->witness;
@@ -152,7 +153,7 @@ enum cas_action cas_arbiter_evaluate_request(struct cas_arbiter *r, instant now,
          * `run_id`. Here the time of the request is known, and is checked directly. */
         w->waited = true;
         asked.may_readmit &= span_between(r->first_seen, asked_at).us >= timing_add_drift(q->dead).us;
-        (void)witness_evaluate_request(w, now, &asked, ret_answer);
+        (void)witness_grant_or_deny(w, now, &asked, ret_answer);
         bool renewed = ret_answer->granted && q->type == ARBITER_RENEW;
         if (!renewed)
                 r->consecutive_renewals = 0;
@@ -160,14 +161,14 @@ enum cas_action cas_arbiter_evaluate_request(struct cas_arbiter *r, instant now,
                 r->confirmed = asked_at;
                 return CAS_ACTION_REPLY;
         }
-        if (!w->dirty && !renewed && !must_leave_quiet_mode(r, now, q))
+        if (!w->dirty && !renewed && !must_make_renewals_visible(r, now, q))
                 return CAS_ACTION_REPLY;
         r->next.lease_holder = w->lease_holder;
         r->next.renewal = renewed || r->quiet ? new_renewal_token(r, q, now) : r->renewal;
         r->next.quiet = renewed && r->quiet_after && r->consecutive_renewals >= r->quiet_after;
         r->next.ours = renewed;
         r->next.requested_at = asked_at;
-        *ret_n = encode_value(r, bytes);
+        *ret_n = encode_arbiter_state(r, bytes);
         return r->next.quiet ? CAS_ACTION_SWAP_QUIET : CAS_ACTION_SWAP;
 }
 

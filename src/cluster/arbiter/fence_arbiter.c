@@ -3,9 +3,10 @@
 
 #include "cluster/arbiter/fence_limit.h"
 
-#define TRIES_MAX    3 /* automatic attempts per TRIES_WINDOW, so that futile fencing ends */
-#define TRIES_WINDOW span_s(600)
-#define RETRY_AFTER  span_s(10)
+#define POWER_OFF_ATTEMPTS_MAX                                                                               \
+        3 /* automatic attempts per POWER_OFF_ATTEMPTS_WINDOW, so that futile fencing ends */
+#define POWER_OFF_ATTEMPTS_WINDOW span_s(600)
+#define POWER_OFF_RETRY_DELAY     span_s(10)
 
 static bool is_peer_off(const struct arbiter_fence *f, instant heard)
 {
@@ -14,16 +15,17 @@ static bool is_peer_off(const struct arbiter_fence *f, instant heard)
 
 bool arbiter_fence_limit_reached(const struct arbiter_fence *f, instant now)
 {
-        return f->tries >= TRIES_MAX && span_between(f->first_try, now).us <= TRIES_WINDOW.us;
+        return f->tries >= POWER_OFF_ATTEMPTS_MAX &&
+               span_between(f->first_try, now).us <= POWER_OFF_ATTEMPTS_WINDOW.us;
 }
 
-static bool check_attempt_limit(struct arbiter_fence *f, instant now)
+static bool has_fence_attempts_left(struct arbiter_fence *f, instant now)
 {
-        if (f->tries == 0 || span_between(f->first_try, now).us > TRIES_WINDOW.us) {
+        if (f->tries == 0 || span_between(f->first_try, now).us > POWER_OFF_ATTEMPTS_WINDOW.us) {
                 f->tries = 0;
                 f->first_try = now;
         }
-        return f->tries < TRIES_MAX;
+        return f->tries < POWER_OFF_ATTEMPTS_MAX;
 }
 
 /* Returns whether the peer must be powered off now. If not, *ret_why gives the reason. */
@@ -49,7 +51,7 @@ static bool should_fence_peer(struct arbiter_fence *f, const struct peer_livenes
                 return false;
         *ret_why = "could not be powered off; power it off manually, then run 'haven "
                    "confirm-off' for it";
-        return check_attempt_limit(f, now);
+        return has_fence_attempts_left(f, now);
 }
 
 bool arbiter_fence_handle_request(struct arbiter_fence *f, const struct arbiter_request *q,
@@ -85,7 +87,7 @@ bool arbiter_fence_handle_request(struct arbiter_fence *f, const struct arbiter_
 void arbiter_fence_record_result(struct arbiter_fence *f, bool off, instant asked, instant now)
 {
         f->running = false;
-        f->due = off ? INSTANT_LONG_AGO : instant_add(now, RETRY_AFTER);
+        f->due = off ? INSTANT_LONG_AGO : instant_add(now, POWER_OFF_RETRY_DELAY);
         if (off)
                 f->off_at = asked;
 }

@@ -43,7 +43,7 @@ static enum arbiter_request_type choose_request_type(const struct cluster *c)
         return c->role == ROLE_LEADER ? ARBITER_RENEW : ARBITER_PROBE;
 }
 
-static bool is_already_granted(const struct cluster *c, enum arbiter_request_type ask)
+static bool has_arbiter_already_voted(const struct cluster *c, enum arbiter_request_type ask)
 {
         return (ask == ARBITER_PREVOTE && c->arbiter.prevoted) || (ask == ARBITER_VOTE && c->arbiter.voted);
 }
@@ -67,7 +67,7 @@ void arbiter_prepare_request(struct cluster *c)
                 ask != ARBITER_PROBE && (ask != c->arbiter.request_type || term != c->arbiter.request_term ||
                                          (keep && !version_equal(to_keep, c->arbiter.request_version)));
 
-        if ((!changed && !instant_reached(c->now, c->arbiter_due)) || is_already_granted(c, ask))
+        if ((!changed && !instant_reached(c->now, c->arbiter_due)) || has_arbiter_already_voted(c, ask))
                 return;
         *q = (struct arbiter_request){.type = ask,
                                       .term = term,
@@ -137,7 +137,7 @@ static void log_arbiter_reply(struct cluster *c, const struct arbiter_reply *a, 
 /* Saves the highest term and version that the arbiter has reported, so that a restore of the arbiter from an
  * old copy can be detected (rule 6). The record is reset when the arbiter itself reports that it has no
  * state. */
-static void update_watermark(struct cluster *c, const struct arbiter_reply *a)
+static void record_highest_arbiter_state(struct cluster *c, const struct arbiter_reply *a)
 {
         struct arbiter_watermark *told = &c->state.arbiter_watermark, was = *told;
 
@@ -180,7 +180,7 @@ void arbiter_strong_on_reply(struct cluster *c, const struct cluster_event *even
         tuning_on_arbiter_reply(c, event->requested_at);
         c->arbiter.answered = c->now;
         log_arbiter_reply(c, a, event->text);
-        update_watermark(c, a);
+        record_highest_arbiter_state(c, a);
         c->arbiter.stored = a->stored;
         if (a->state_lost)
                 c->arbiter.stored = (struct version){0};

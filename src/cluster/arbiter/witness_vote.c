@@ -7,9 +7,9 @@
 #include <assert.h>
 #include <string.h>
 
-struct witness_request witness_convert_request(const struct arbiter_request *q, const char *name,
-                                               struct incarnation self,
-                                               uint8_t bytes[static DOCUMENT_BYTES_MAX])
+struct witness_request witness_from_arbiter_request(const struct arbiter_request *q, const char *name,
+                                                    struct incarnation self,
+                                                    uint8_t bytes[static DOCUMENT_BYTES_MAX])
 {
         struct witness_request w = {.from = text_hash(name),
                                     .incarnation = self,
@@ -31,7 +31,7 @@ struct witness_request witness_convert_request(const struct arbiter_request *q, 
         return w;
 }
 
-struct arbiter_reply witness_convert_reply(const struct witness_reply *a, struct document *document)
+struct arbiter_reply witness_to_arbiter_reply(const struct witness_reply *a, struct document *document)
 {
         struct arbiter_reply reply = {.type = a->type,
                                       .term = a->term,
@@ -126,7 +126,7 @@ static void discard_outdated_state(struct witness *w, instant now, const struct 
  * leader can remain valid for up to one failure timeout after that vote, and that leader must not readmit the
  * witness. Only requests that were sent after the wait therefore count. The witness changes `run_id` here, so
  * that it can recognize those requests. */
-static void finish_readmission_wait(struct witness *w, instant now, const struct witness_request *q)
+static void finish_wait_after_state_loss(struct witness *w, instant now, const struct witness_request *q)
 {
         span silence = span_us(q->dead.us + q->dead.us * 2 * DRIFT_PERCENT / 100);
 
@@ -140,7 +140,7 @@ static void finish_readmission_wait(struct witness *w, instant now, const struct
 /* Lets a witness that has lost its state vote again. The request must come from a leader whose lease does not
  * depend on the witness. This is safe because the quorum behind that lease knows everything that the witness
  * had voted for or stored. */
-static void accept_readmission(struct witness *w, const struct witness_request *q)
+static void regain_vote_after_state_loss(struct witness *w, const struct witness_request *q)
 {
         if (w->state.voter || !w->waited || !q->may_readmit || q->version.n == 0)
                 return;
@@ -189,7 +189,7 @@ static bool try_renew_lease(struct witness *w, instant now, const struct witness
         return true;
 }
 
-static bool decide_request(struct witness *w, instant now, const struct witness_request *q)
+static bool try_grant_request(struct witness *w, instant now, const struct witness_request *q)
 {
         switch (q->type) {
         case ARBITER_NO_REQUEST: return false;
@@ -201,8 +201,8 @@ static bool decide_request(struct witness *w, instant now, const struct witness_
         return false;
 }
 
-enum witness_action witness_evaluate_request(struct witness *w, instant now, const struct witness_request *q,
-                                             struct witness_reply *ret_answer)
+enum witness_action witness_grant_or_deny(struct witness *w, instant now, const struct witness_request *q,
+                                          struct witness_reply *ret_answer)
 {
         struct witness_reply *a = ret_answer;
 
@@ -213,7 +213,7 @@ enum witness_action witness_evaluate_request(struct witness *w, instant now, con
         asker->incarnation = q->incarnation;
         asker->seq = q->seq;
         asker->at = now;
-        finish_readmission_wait(w, now, q);
+        finish_wait_after_state_loss(w, now, q);
         *a = (struct witness_reply){.to = q->from,
                                     .incarnation = q->incarnation,
                                     .seq = q->seq,
@@ -225,8 +225,8 @@ enum witness_action witness_evaluate_request(struct witness *w, instant now, con
          * current `run_id`, so that the node can repeat the request with it. */
         if (!a->retry) {
                 discard_outdated_state(w, now, q);
-                accept_readmission(w, q);
-                a->granted = w->state.voter && decide_request(w, now, q);
+                regain_vote_after_state_loss(w, q);
+                a->granted = w->state.voter && try_grant_request(w, now, q);
                 /* For a vote, `age` is the time since the witness last renewed a lease, or since it started.
                  * For a granted renewal, `age` is zero. */
                 a->age = span_between(instant_max(w->started, w->renewed), now);

@@ -11,7 +11,7 @@
 
 /* By how much a node raises the term if it has the newest replicated state and holds an election without its
  * peer. next_term() explains why. */
-#define TERMS_TO_SKIP 16
+#define SOLO_ELECTION_TERM_INCREMENT 16
 
 /* Returns whether another node is the leader and was heard within the election timeout. */
 static bool has_active_leader(const struct cluster *c)
@@ -258,7 +258,7 @@ static uint32_t next_term(const struct cluster *c)
         bool alone = c->settings->arbiter_stateless && c->has_newest_state &&
                      !has_quorum_without_arbiter(c, false);
 
-        return c->state.term + (alone ? TERMS_TO_SKIP : 1);
+        return c->state.term + (alone ? SOLO_ELECTION_TERM_INCREMENT : 1);
 }
 
 static void campaign_request_votes(struct cluster *c)
@@ -289,7 +289,7 @@ static bool has_election_quorum(struct cluster *c, bool own, bool real)
         if (instant_before(c->now, c->listen_until))
                 return false;
         return !instant_before(c->arbiter_granted, c->campaign_began) &&
-               voters_have_weak_quorum(c, nodes, c->timing.election);
+               voters_have_weak_arbiter_quorum(c, nodes, c->timing.election);
 }
 
 static void campaign_count_votes(struct cluster *c)
@@ -300,7 +300,7 @@ static void campaign_count_votes(struct cluster *c)
                 return;
         if (c->saved_term == c->state.term && c->saved_vote == c->settings->self)
                 c->voted = true;
-        if (!c->voted || !cluster_numbering_matches(c) || !has_election_quorum(c, true, true))
+        if (!c->voted || !cluster_node_indices_match(c) || !has_election_quorum(c, true, true))
                 return;
         election_wait_for_old_leases(c, time_since_last_ack(c));
         c->weakly_elected =
@@ -331,7 +331,7 @@ instant election_deadline(const struct cluster *c)
 {
         if (c->role == ROLE_FOLLOWER)
                 return c->valid && !c->leaving && !c->persistence.error && is_voter(c, c->settings->self) &&
-                                       cluster_numbering_matches(c)
+                                       cluster_node_indices_match(c)
                                ? instant_min(c->campaign_due, persistence_reelection_deadline(c))
                                : INSTANT_NEVER;
         return c->role == ROLE_CANDIDATE ? campaign_deadline(c) : INSTANT_NEVER;

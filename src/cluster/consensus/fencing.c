@@ -17,12 +17,12 @@
  * packet */
 #define FENCE_FIRST_RETRY_DELAY span_s(1)
 #define FENCE_RETRY_DELAY       span_s(10) /* delay after each further failure */
-#define FENCE_TRIES_MAX         3          /* automatic attempts per node within FENCE_WINDOW */
+#define FENCE_TRIES_MAX         3          /* automatic attempts per node within FENCE_TRIES_WINDOW */
 /* the period in which attempts are counted; a node that keeps failing needs an operator */
-#define FENCE_WINDOW span_s(600)
+#define FENCE_TRIES_WINDOW span_s(600)
 
 /* Returns the highest boot counter that is known for the node's havend, or 0 if none is known. */
-static uint64_t highest_known_boot(const struct cluster *c, uint8_t node)
+static uint64_t highest_known_boot_count(const struct cluster *c, uint8_t node)
 {
         const struct document *d = &c->state.document;
         uint64_t boot = d->member[node].boot;
@@ -38,9 +38,9 @@ static uint64_t highest_known_boot(const struct cluster *c, uint8_t node)
 
 /* Returns the boot counter that is recorded in `fenced` when the node is confirmed to be off. The result is
  * at least 1, because 0 means "not fenced", and a node that has never been heard can still be powered off. */
-static uint64_t boot_to_mark_fenced(const struct cluster *c, uint8_t node)
+static uint64_t boot_count_for_fence_record(const struct cluster *c, uint8_t node)
 {
-        uint64_t boot = highest_known_boot(c, node);
+        uint64_t boot = highest_known_boot_count(c, node);
 
         return boot ? boot : 1;
 }
@@ -49,7 +49,7 @@ bool fencing_is_node_off(const struct cluster *c, uint8_t node)
 {
         const struct member *m = &c->state.document.member[node];
 
-        return m->fenced != 0 && m->fenced >= highest_known_boot(c, node);
+        return m->fenced != 0 && m->fenced >= highest_known_boot_count(c, node);
 }
 
 /* Returns whether the cluster may assume that the node's watchdog resets the node after its lease has
@@ -159,14 +159,14 @@ static void add_unconfirmed_stop(const struct cluster *c, uint8_t g, struct assi
                 return;
         if (a->owner == node && !peer_has_released(c, node, g, a->owner_boot, a->epoch))
                 epoch = a->epoch;
-        a->unconfirmed[a->unconfirmed_count++] =
-                (struct unconfirmed_stop){.node = node, .boot = highest_known_boot(c, node), .epoch = epoch};
+        a->unconfirmed[a->unconfirmed_count++] = (struct unconfirmed_stop){
+                .node = node, .boot = highest_known_boot_count(c, node), .epoch = epoch};
 }
 
 /* Returns whether the group is configured to begin in maintenance, but the cluster has not reached the
  * feature level FEATURE_MAINTENANCE yet. Such a group is added to the replicated state only when all nodes
  * are online (leader_find_or_add_group()), and cannot start before that. */
-static bool awaits_feature_level(const struct cluster *c, uint8_t g)
+static bool group_awaits_maintenance_support(const struct cluster *c, uint8_t g)
 {
         return !group_assignment(c, g) && c->settings->group[g].initial == CLUSTER_INITIAL_MAINTENANCE &&
                c->state.document.feature_level < FEATURE_MAINTENANCE;
@@ -182,7 +182,7 @@ static void assume_node_runs_groups(struct cluster *c, uint8_t node)
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
                 const struct cluster_group *group = &c->settings->group[g];
                 if (!has_exclusive_data(c, group) || !is_in_node_list(group, node) ||
-                    c->ownership[g].state >= OWNERSHIP_STARTING || awaits_feature_level(c, g))
+                    c->ownership[g].state >= OWNERSHIP_STARTING || group_awaits_maintenance_support(c, g))
                         continue;
                 struct assignment *a = maintenance_add_group(d, group);
                 if (a && !has_unconfirmed_stop(c, group, node))
@@ -194,7 +194,7 @@ static void assume_node_runs_groups(struct cluster *c, uint8_t node)
  * a weak arbiter replaced their votes. This node's replicated state may be long outdated, and a newer version
  * may assign exclusive data to a silent node. This node's records of which nodes are off are equally
  * unreliable, and are discarded. */
-void fencing_suspect_silent_nodes(struct cluster *c)
+void fencing_assume_silent_nodes_active(struct cluster *c)
 {
         for (uint8_t i = 0; i < c->settings->node_count; i++)
                 if (!is_self(c, i) && !peer_is_online(c, i))
@@ -205,7 +205,7 @@ void fencing_suspect_silent_nodes(struct cluster *c)
  * Called after a membership change was committed with a weak arbiter's vote in place of theirs. These nodes
  * may continue with the old membership and their own weak arbiter, even if the new membership has no arbiter.
  * They would keep feeding their watchdogs, so the records of those watchdogs are removed. */
-void fencing_suspect_former_voters(struct cluster *c, uint64_t nodes)
+void fencing_assume_former_voters_active(struct cluster *c, uint64_t nodes)
 {
         for (uint8_t i = 0; i < c->settings->node_count; i++)
                 if (nodes & 1ULL << i && !is_self(c, i) && !peer_is_online(c, i)) {
@@ -218,7 +218,7 @@ void fencing_suspect_former_voters(struct cluster *c, uint64_t nodes)
  * leader with its own weak arbiter. A node that has left cleanly cannot: if it returns alone, it assumes that
  * this node still runs the group, which blocks the start. The result is also false if the node is fenced, or
  * if an unconfirmed stop is already recorded for it. */
-static bool may_start_unnoticed(const struct cluster *c, uint8_t g, uint8_t node)
+static bool peer_may_start_group_unnoticed(const struct cluster *c, uint8_t g, uint8_t node)
 {
         const struct cluster_group *group = &c->settings->group[g];
 
@@ -230,14 +230,15 @@ static bool may_start_unnoticed(const struct cluster *c, uint8_t g, uint8_t node
 /* Records that silent nodes may be running groups with exclusive data. Called after this leader has committed
  * a version with a weak arbiter's vote. Such a node may not know the committed version. Like this node, it
  * may therefore assign to itself any group that it has seen released. */
-void fencing_suspect_after_commit(struct cluster *c)
+void fencing_assume_active_after_commit(struct cluster *c)
 {
         if (c->weak_commit.n == 0 || arbiter_active_type(c) != CLUSTER_ARBITER_WEAK)
                 return;
         for (uint8_t g = 0; g < c->settings->group_count; g++)
                 for (uint8_t i = 0; i < c->settings->node_count; i++) {
                         if (peer_is_online(c, i) || c->ownership[g].state >= OWNERSHIP_STARTING ||
-                            !may_start_unnoticed(c, g, i) || awaits_feature_level(c, g))
+                            !peer_may_start_group_unnoticed(c, g, i) ||
+                            group_awaits_maintenance_support(c, g))
                                 continue;
                         struct assignment *a =
                                 maintenance_add_group(document_edit(c), &c->settings->group[g]);
@@ -251,7 +252,7 @@ bool fencing_has_split_brain_risk(const struct cluster *c, uint8_t g)
         if (c->weak_commit.n == 0 || !version_equal(c->weak_commit, c->committed.version))
                 return false;
         for (uint8_t i = 0; i < c->settings->node_count; i++)
-                if (may_start_unnoticed(c, g, i))
+                if (peer_may_start_group_unnoticed(c, g, i))
                         return true;
         return false;
 }
@@ -315,7 +316,7 @@ static bool maintenance_forbids_fencing(const struct cluster *c, uint8_t node)
 static bool should_fence(const struct cluster *c, uint8_t node)
 {
         return !maintenance_forbids_fencing(c, node) && is_unreachable(c, node) &&
-               !c->peer[node].status.left && highest_known_boot(c, node) != 0 &&
+               !c->peer[node].status.left && highest_known_boot_count(c, node) != 0 &&
                !fencing_is_node_off(c, node) && c->settings->fenceable & 1ULL << node &&
                is_start_wait_over(c, node) && may_use_exclusive_data(c, node);
 }
@@ -342,14 +343,14 @@ bool cluster_fence_limit_reached(const struct cluster *c, uint8_t node, instant 
 {
         const struct peer_fencing_state *f = &c->peer[node].fencing;
 
-        return f->tries >= FENCE_TRIES_MAX && span_between(f->first_try, now).us <= FENCE_WINDOW.us;
+        return f->tries >= FENCE_TRIES_MAX && span_between(f->first_try, now).us <= FENCE_TRIES_WINDOW.us;
 }
 
-static bool check_attempt_limit(struct cluster *c, uint8_t node)
+static bool has_fence_attempts_left(struct cluster *c, uint8_t node)
 {
         struct peer_fencing_state *f = &c->peer[node].fencing;
 
-        if (f->tries == 0 || span_between(f->first_try, c->now).us > FENCE_WINDOW.us) {
+        if (f->tries == 0 || span_between(f->first_try, c->now).us > FENCE_TRIES_WINDOW.us) {
                 f->tries = 0;
                 f->first_try = c->now;
                 f->limit_logged = false;
@@ -360,13 +361,13 @@ static bool check_attempt_limit(struct cluster *c, uint8_t node)
                 cluster_log(c, EVENT_GROUP_BLOCKED, CODE_FENCE_LIMIT, cluster_node_name(c, node),
                             "fencing was attempted %u times within %u minutes and is no longer retried "
                             "automatically; run 'haven fence %s' to try again",
-                            FENCE_TRIES_MAX, (unsigned)(FENCE_WINDOW.us / 60000000),
+                            FENCE_TRIES_MAX, (unsigned)(FENCE_TRIES_WINDOW.us / 60000000),
                             cluster_node_name(c, node));
         f->limit_logged = true;
         return false;
 }
 
-static void set_fencing(struct cluster *c, uint8_t node, bool on)
+static void set_fencing_in_progress(struct cluster *c, uint8_t node, bool on)
 {
         if (c->state.document.member[node].fencing != on)
                 document_edit(c)->member[node].fencing = on;
@@ -387,8 +388,8 @@ static void start_fencing(struct cluster *c, uint8_t node)
         /* The first retry counts as part of the first attempt. */
         f->tries += !f->manual && f->failures != 1;
         f->manual = false;
-        f->boot = boot_to_mark_fenced(c, node);
-        set_fencing(c, node, true);
+        f->boot = boot_count_for_fence_record(c, node);
+        set_fencing_in_progress(c, node, true);
         cluster_add_node_action(c, ACTION_FENCE, node);
 }
 
@@ -418,7 +419,7 @@ static void clear_own_fencing_record(struct cluster *c)
                 return;
         if (fencing_is_node_off(c, self))
                 document_edit(c)->member[self].fenced = 0;
-        set_fencing(c, self, false);
+        set_fencing_in_progress(c, self, false);
 }
 
 static void record_fencing_result(struct cluster *c, uint8_t node)
@@ -447,17 +448,17 @@ void fencing_update(struct cluster *c)
                     (fencing_is_node_off(c, i) || !failure_policy_fence_reason(c, i))) {
                         /* Clear the flag, which the previous leader may have set when it began to fence the
                          * node. */
-                        set_fencing(c, i, false);
+                        set_fencing_in_progress(c, i, false);
                         f->due = INSTANT_LONG_AGO;
                         f->failures = 0;
                         continue;
                 }
                 if (!f->manual && f->due.us == 0)
                         f->due = instant_add(c->now, fence_race_delay(c, i));
-                if (f->manual || (instant_reached(c->now, f->due) && check_attempt_limit(c, i)))
+                if (f->manual || (instant_reached(c->now, f->due) && has_fence_attempts_left(c, i)))
                         start_fencing(c, i);
                 else
-                        set_fencing(c, i, false);
+                        set_fencing_in_progress(c, i, false);
         }
 }
 
@@ -471,7 +472,7 @@ void fencing_on_result(struct cluster *c, const struct cluster_event *event)
         if (!f->running) { /* This fencing was begun by the fence arbiter, not by the leader. */
                 if (!event->yes || !instant_before(c->peer[event->node].last_received, event->requested_at))
                         return;
-                f->boot = boot_to_mark_fenced(c, event->node);
+                f->boot = boot_count_for_fence_record(c, event->node);
         }
         f->running = false;
         if (event->yes) {
@@ -501,7 +502,7 @@ enum command_error fencing_apply_command(struct cluster *c, const struct cluster
                 if (peer_is_online(c, o->node))
                         return COMMAND_ERR_NODE_ALIVE;
                 f->off_at = c->now;
-                document_edit(c)->member[o->node].fenced = boot_to_mark_fenced(c, o->node);
+                document_edit(c)->member[o->node].fenced = boot_count_for_fence_record(c, o->node);
                 cluster_log(
                         c, EVENT_FENCE, CODE_CONFIRMED_OFF, cluster_node_name(c, o->node),
                         "an operator confirmed that the node is off; its groups can now start on other nodes");

@@ -29,7 +29,7 @@ static void mark_committed(struct cluster *c)
 /* --- The follower --- */
 
 /* Restores the vote of a node that has lost its state, if the leader allows it (rule 6). */
-static void accept_readmission(struct cluster *c, uint8_t from, const struct message *m)
+static void regain_vote_after_state_loss(struct cluster *c, uint8_t from, const struct message *m)
 {
         const struct sent_message *heard = peer_find_sent_message(&c->peer[from], m->echo.seq);
 
@@ -59,7 +59,7 @@ static bool accept_lease_grant(struct cluster *c, struct peer *leader, const str
 {
         const struct sent_message *s = peer_find_sent_message(leader, g->seq);
 
-        if (!g->present || !s || !c->valid || unconfigured_any_running(c) ||
+        if (!g->present || !s || !c->valid || unconfigured_is_any_group_running(c) ||
             !membership_own_index_matches(c, &c->state.document))
                 return false;
         /* Reject the grant until this node has the version of the replicated state that the grant names. That
@@ -118,7 +118,7 @@ void follower_on_leader_message(struct cluster *c, uint8_t from, const struct me
         c->tries = 0;
         if (m->has_document && version_compare(m->document.version, c->state.document.version) > 0)
                 document_adopt(c, &m->document, from);
-        accept_readmission(c, from, m);
+        regain_vote_after_state_loss(c, from, m);
         if (m->committed.n != 0 && version_equal(m->committed, c->state.document.version) &&
             !version_equal(c->committed.version, m->committed))
                 mark_committed(c);
@@ -138,13 +138,13 @@ void follower_on_leader_message(struct cluster *c, uint8_t from, const struct me
  * the version, and therefore accepts no further leases. */
 static bool check_feature_level(struct cluster *c, const struct document *d, uint8_t from)
 {
-        if (d->feature_level <= cluster_supported_level(c))
+        if (d->feature_level <= cluster_supported_feature_level(c))
                 return true;
         if (c->unsupported_level != d->feature_level)
                 cluster_log(
                         c, EVENT_MEMBER, CODE_UPGRADE_REQUIRED, cluster_node_name(c, from),
                         "the cluster uses feature level %u, but this node supports only level %u of the cluster protocol and cannot take part; upgrade haven on this node",
-                        d->feature_level, cluster_supported_level(c));
+                        d->feature_level, cluster_supported_feature_level(c));
         c->unsupported_level = d->feature_level;
         return false;
 }
@@ -229,7 +229,7 @@ void leader_start_term(struct cluster *c)
         d->version = (struct version){.term = c->state.term, .author = c->settings->self, .n = 1};
         membership_init_timing(c);
         if (c->weakly_elected)
-                fencing_suspect_silent_nodes(c);
+                fencing_assume_silent_nodes_active(c);
         if (!c->has_newest_state)
                 replication_clear_sync_sets(c);
         /* The state now counts as the newest. If it might have been outdated, replication_clear_sync_sets()
@@ -248,8 +248,8 @@ void leader_start_term(struct cluster *c)
                 c->peer[i].fencing.off_at = c->now;
         }
         for (uint8_t g = 0; g < c->settings->group_count; g++)
-                c->tracking[g] = (struct group_tracking){.refused_node = NODE_NONE,
-                                                         .handback = freeze_inherited_handback(c, g)};
+                c->tracking[g] = (struct group_bookkeeping){.refused_node = NODE_NONE,
+                                                            .handback = freeze_inherited_handback(c, g)};
         c->maintenance_since = c->now;
         cluster_log(c, EVENT_LEADER, CODE_LEADER_ELECTED, cluster_node_name(c, c->settings->self),
                     "elected cluster leader (election %u)", c->state.term);
@@ -320,7 +320,7 @@ static void renew_lease(struct cluster *c)
         /* Extend the leader's own permission to run groups by at most the normal lease duration, even if a
          * slow arbiter supports the leader for longer. A successor that is elected by nodes, perhaps
          * including this one, waits only for the normal duration before it takes over (rule 22). */
-        if (!unconfigured_any_running(c))
+        if (!unconfigured_is_any_group_running(c))
                 c->shared.lease_end =
                         instant_max(c->shared.lease_end,
                                     instant_min(c->leader_lease_end, instant_add(c->now, c->timing.lease)));
@@ -368,7 +368,7 @@ static void commit_if_quorum_stored(struct cluster *c)
                 c->weak_commit = (struct version){0};
                 if (!done)
                         mark_committed(c);
-        } else if (!done && voters_have_weak_quorum(c, votes, c->timing.arbiter_after)) {
+        } else if (!done && voters_have_weak_arbiter_quorum(c, votes, c->timing.arbiter_after)) {
                 c->weak_commit = v;
                 mark_committed(c);
         }
@@ -385,7 +385,7 @@ void leader_update(struct cluster *c)
         commit_if_quorum_stored(c);
 }
 
-span leader_grant_duration(const struct cluster *c, instant now)
+span leader_grantable_lease_duration(const struct cluster *c, instant now)
 {
         /* rule 9: a grant never outlasts the leader's own lease */
         return span_min(c->timing.lease, span_between(now, c->leader_lease_end));

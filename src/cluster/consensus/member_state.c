@@ -25,7 +25,7 @@ static uint8_t required_feature_level(const struct cluster *c, uint8_t known)
  * only when all voters are online, so that no node is left behind (rule 27). */
 static uint8_t common_feature_level(const struct cluster *c)
 {
-        uint8_t level = cluster_supported_level(c);
+        uint8_t level = cluster_supported_feature_level(c);
 
         for (uint8_t i = 0; i < c->settings->node_count; i++) {
                 if (!is_voter(c, i))
@@ -124,7 +124,7 @@ static void expire_all_maintenance(struct cluster *c)
         }
 }
 
-static bool may_have_left_running(const struct assignment *a, uint8_t node, uint64_t boot)
+static bool may_have_left_group_running(const struct assignment *a, uint8_t node, uint64_t boot)
 {
         for (uint8_t i = 0; i < a->unconfirmed_count; i++)
                 if (a->unconfirmed[i].node == node && a->unconfirmed[i].boot == boot)
@@ -135,7 +135,7 @@ static bool may_have_left_running(const struct assignment *a, uint8_t node, uint
 /* Returns whether the node may have left a group with exclusive data running, but no longer has the group in
  * its configuration. The node's watchdog then cannot be relied on to stop the group (rule 15), because havend
  * keeps sending keepalives although the data is still in use. */
-static bool ignores_leftover_data(const struct cluster *c, uint8_t node)
+static bool may_run_unconfigured_data_group(const struct cluster *c, uint8_t node)
 {
         if (is_self(c, node) || c->peer[node].heard.us == 0)
                 return false;
@@ -143,20 +143,20 @@ static bool ignores_leftover_data(const struct cluster *c, uint8_t node)
                 if (c->facts[g][node].configured || !c->settings->group[g].exclusive_data || is_lock(c, g))
                         continue;
                 const struct assignment *a = group_assignment(c, g);
-                if (a && may_have_left_running(a, node, cluster_node_boot_count(c, node)))
+                if (a && may_have_left_group_running(a, node, cluster_node_boot_count(c, node)))
                         return true;
         }
         return false;
 }
 
-static void record_watchdog(struct cluster *c, uint8_t node)
+static void record_watchdog_timeout(struct cluster *c, uint8_t node)
 {
         const struct member *m = &c->state.document.member[node];
         span watchdog = is_self(c, node) ? c->watchdog : c->peer[node].status.watchdog;
 
         if (cluster_node_boot_count(c, node) != m->boot || (watchdog.us == 0 && m->watchdog.us == 0))
                 return;
-        if (ignores_leftover_data(c, node))
+        if (may_run_unconfigured_data_group(c, node))
                 watchdog = SPAN_ZERO;
         else if (!peer_is_online(c, node))
                 return;
@@ -177,7 +177,7 @@ void leader_update_members(struct cluster *c)
                         document_edit(c)->member[i].boot = cluster_node_boot_count(c, i);
                         document_edit(c)->member[i].fenced = 0; /* The node has restarted. */
                 }
-                record_watchdog(c, i);
+                record_watchdog_timeout(c, i);
                 if (!m->standby || m->standby_left.us == 0 ||
                     !instant_reached(c->now, instant_add(c->standby_since[i], m->standby_left)))
                         continue;

@@ -25,7 +25,7 @@ void membership_apply_timing(struct cluster *c)
                                     : c->settings->timing;
 }
 
-static void begin_timing_step(struct cluster *c)
+static void reset_timing_change_acks(struct cluster *c)
 {
         c->timing_version = c->state.document.version;
         c->timing_known = 0;
@@ -42,10 +42,10 @@ void membership_init_timing(struct cluster *c)
         membership_apply_timing(c);
         c->deferred_since = INSTANT_LONG_AGO;
         tuning_start(c);
-        begin_timing_step(c);
+        reset_timing_change_acks(c);
 }
 
-static bool has_timing_version(const struct cluster *c, uint8_t node)
+static bool peer_has_saved_timing_change(const struct cluster *c, uint8_t node)
 {
         const struct peer_status *is = &c->peer[node].status;
 
@@ -56,11 +56,11 @@ static bool has_timing_version(const struct cluster *c, uint8_t node)
 
 /* Returns whether all voters have saved the latest step of the timing change, and know that it is committed.
  * A node's version only gets newer, so a node that was once seen to have the step still counts. */
-static bool all_have_timing_version(struct cluster *c)
+static bool all_voters_saved_timing_change(struct cluster *c)
 {
         for (uint8_t i = 0; i < c->settings->node_count; i++)
                 if (is_self(c, i) ? version_compare(c->saved_version, c->timing_version) >= 0
-                                  : has_timing_version(c, i))
+                                  : peer_has_saved_timing_change(c, i))
                         c->timing_known |= 1ULL << i;
         if (voters_all(c) & ~c->timing_known)
                 return false;
@@ -70,7 +70,7 @@ static bool all_have_timing_version(struct cluster *c)
 
 /* Returns why one of `nodes` prevents the leader from applying its configuration, and that node in *ret_node.
  * Returns NULL if none does. */
-static const char *find_deferral_reason(const struct cluster *c, uint64_t nodes, uint8_t *ret_node)
+static const char *find_config_change_blocker(const struct cluster *c, uint64_t nodes, uint8_t *ret_node)
 {
         for (uint8_t i = 0; i < c->settings->node_count; i++) {
                 *ret_node = i;
@@ -101,7 +101,7 @@ static void log_timing_change(struct cluster *c, const struct document_timing *f
 static bool next_timing_step(struct cluster *c, const struct document_timing *now, const struct timing *file,
                              struct document_timing *ret_next)
 {
-        bool common = all_have_timing_version(c);
+        bool common = all_voters_saved_timing_change(c);
 
         *ret_next = *now;
         if (file->dead.us > now->dead.us) {
@@ -166,7 +166,7 @@ static void advance_timing_change(struct cluster *c)
                 c->deferred_since = INSTANT_LONG_AGO;
                 return;
         }
-        const char *why = find_deferral_reason(c, voters_all(c), &node);
+        const char *why = find_config_change_blocker(c, voters_all(c), &node);
         if (why && !only_shortens_heartbeat(c, file)) {
                 log_deferred_change(c, why, node, "the heartbeat timing (settings 'heartbeat' and 'dead')");
                 return;
@@ -175,7 +175,7 @@ static void advance_timing_change(struct cluster *c)
                 return;
         document_edit(c)->timing = next;
         membership_apply_timing(c);
-        begin_timing_step(c);
+        reset_timing_change_acks(c);
         bool last = next.dead.us == file->dead.us && next.lease_dead.us == file->dead.us;
         if (!tuning_is_active(c)) /* tuning_update_as_leader() logs a tuned change itself. */
                 log_timing_change(
@@ -287,7 +287,7 @@ static void finish_voter_change(struct cluster *c)
         log_voter_changes(c, d->old_voters & ~d->voters, CODE_VOTER_REMOVED,
                           "was removed from the cluster and no longer votes");
         if (c->weak_commit.n != 0)
-                fencing_suspect_former_voters(c, d->old_voters);
+                fencing_assume_former_voters_active(c, d->old_voters);
         d->old_voters = 0;
         leader_on_voters_changed(c);
 }
@@ -319,7 +319,7 @@ static bool advance_voter_change(struct cluster *c)
         }
         if (!gone && !coming)
                 return false;
-        why = find_deferral_reason(c, voters & file, &node);
+        why = find_config_change_blocker(c, voters & file, &node);
         coming = nodes_ready_to_vote(c, coming);
         uint64_t after = (voters & ~gone) | coming;
         if (!why && __builtin_popcountll(after) < 2) {
@@ -350,7 +350,7 @@ void membership_update_as_leader(struct cluster *c)
  * of a new node at the same time, so they restart one after another to preserve the leader's quorum. */
 void membership_check_renumbering(struct cluster *c)
 {
-        if (cluster_numbering_matches(c)) {
+        if (cluster_node_indices_match(c)) {
                 c->renumber_due = INSTANT_LONG_AGO;
                 return;
         }

@@ -3,7 +3,7 @@
 
 #include "cluster/cluster.h"
 
-#define FLAPS_MAX 6 /* cap on peer.flaps, which limits the failback delay to about 30 s */
+#define PEER_FLAP_COUNT_MAX 6 /* cap on peer.flaps, which limits the failback delay to about 30 s */
 /* Number of sent messages that are remembered per peer. This normally covers more than five failure
  * timeouts. */
 #define SENT_HISTORY_SIZE 256

@@ -26,7 +26,7 @@ const struct sent_message *peer_find_sent_message(const struct peer *p, uint32_t
         return seq != 0 && s->seq == seq ? s : NULL;
 }
 
-static bool has_valid_echo(const struct cluster *c, const struct peer *p, const struct message *m)
+static bool echoes_recent_own_message(const struct cluster *c, const struct peer *p, const struct message *m)
 {
         if (incarnation_compare(m->echo.incarnation, c->self) != 0)
                 return false;
@@ -69,7 +69,7 @@ static void handle_peer_restart(struct cluster *c, uint8_t from, struct incarnat
 static void announce_addresses(struct cluster *c, uint8_t group)
 {
         if (c->ownership[group].state == OWNERSHIP_STARTED && !c->settings->group[group].everywhere)
-                cluster_add_action(c, ACTION_ANNOUNCE, group, c->ownership[group].epoch, false);
+                cluster_add_action(c, ACTION_ANNOUNCE_ADDRESSES, group, c->ownership[group].epoch, false);
 }
 
 static void store_peer_status(struct cluster *c, struct peer *p, const struct message *m)
@@ -114,7 +114,8 @@ static void store_group_reports(struct cluster *c, const struct message *m)
                 is->configured = true;
                 is->not_ready = m->not_ready >> i & 1;
                 is->report = m->group[i];
-                flapping_track(c, (uint8_t)g, m->from, is->not_ready, is->report.state >= OWNERSHIP_STARTING);
+                flapping_record_node_state(c, (uint8_t)g, m->from, is->not_ready,
+                                           is->report.state >= OWNERSHIP_STARTING);
         }
         for (uint8_t i = 0; i < m->replica_count; i++) {
                 int g = cluster_group_index(c, m->replica[i].group);
@@ -137,7 +138,7 @@ void cluster_receive_duplicate(struct cluster *c, uint8_t from, uint8_t link)
         record_link_activity(c, from, link);
 }
 
-static void process_proven_message(struct cluster *c, uint8_t from, const struct message *m)
+static void process_two_way_peer_message(struct cluster *c, uint8_t from, const struct message *m)
 {
         struct peer *p = &c->peer[from];
 
@@ -201,8 +202,8 @@ void cluster_receive_message(struct cluster *c, const struct message *m, uint8_t
         p->last_received = p->silent_from = c->now;
         c->shared.heard |= 1ULL << from;
         record_link_activity(c, from, link);
-        if (has_valid_echo(c, p, m))
-                process_proven_message(c, from, m);
+        if (echoes_recent_own_message(c, p, m))
+                process_two_way_peer_message(c, from, m);
         else if (instant_reached(instant_add(c->now, span_us(c->timing.heartbeat.us / 2)),
                                  p->heartbeat_due) &&
                  !has_just_sent(c, p))
@@ -240,7 +241,7 @@ static void mark_peer_down(struct cluster *c, uint8_t node)
         if (span_between(p->flapped, c->now).us > span_s(600).us)
                 p->flaps = 0;
         p->flapped = c->now;
-        if (!p->status.left && p->flaps < FLAPS_MAX)
+        if (!p->status.left && p->flaps < PEER_FLAP_COUNT_MAX)
                 p->flaps++;
         if (p->status.left && p->status.detached)
                 cluster_log(

@@ -140,7 +140,7 @@ static void fill_ballot(struct cluster *c, instant now, uint8_t to, struct ballo
 static void fill_lease_grant(struct cluster *c, instant now, uint8_t to, struct lease_grant *g)
 {
         struct peer *p = &c->peer[to];
-        span length = leader_grant_duration(c, now);
+        span length = leader_grantable_lease_duration(c, now);
 
         /* rule 9: a grant never outlasts the leader's own lease */
         assert(length.us <= span_between(now, c->leader_lease_end).us);
@@ -166,7 +166,7 @@ static void fill_lease_grant(struct cluster *c, instant now, uint8_t to, struct 
  * arbiter, the node may still run a group that the leader has taken from it. resolve_split_brain() in
  * placement/assignment.c is about to return that group to the node, and the current version would make the
  * node stop it. */
-static bool must_withhold_document(const struct cluster *c, uint8_t to)
+static bool must_withhold_replicated_state(const struct cluster *c, uint8_t to)
 {
         if (arbiter_active_type(c) != CLUSTER_ARBITER_WEAK)
                 return false;
@@ -181,7 +181,7 @@ static bool must_withhold_document(const struct cluster *c, uint8_t to)
         return false;
 }
 
-static void fill_document(struct cluster *c, instant now, uint8_t to, struct message *m)
+static void attach_replicated_state(struct cluster *c, instant now, uint8_t to, struct message *m)
 {
         struct peer *p = &c->peer[to];
         bool led = c->leader != NODE_NONE && span_between(c->leader_heard, now).us < c->timing.election.us;
@@ -192,7 +192,7 @@ static void fill_document(struct cluster *c, instant now, uint8_t to, struct mes
         if (!peer_heard_within(c, to, c->timing.dead) || c->state.document.version.n == 0 ||
             version_compare(p->status.newest, c->state.document.version) >= 0)
                 return;
-        if (instant_before(now, p->document_due) || must_withhold_document(c, to))
+        if (instant_before(now, p->document_due) || must_withhold_replicated_state(c, to))
                 return;
         m->has_document = true;
         document_copy(&m->document, &c->state.document);
@@ -200,7 +200,7 @@ static void fill_document(struct cluster *c, instant now, uint8_t to, struct mes
                 instant_add(now, span_min(span_us(c->timing.heartbeat.us / 2), c->timing.retransmit));
 }
 
-static void fill_command(struct cluster *c, uint8_t to, struct message *m)
+static void attach_command_or_result(struct cluster *c, uint8_t to, struct message *m)
 {
         struct peer *p = &c->peer[to];
 
@@ -209,7 +209,7 @@ static void fill_command(struct cluster *c, uint8_t to, struct message *m)
 
         if (known && command_is_scoped_maintenance(c->command[0].type))
                 known = p->status.feature_level >= FEATURE_MAINTENANCE;
-        if (known && is_follower_of(c, to) && cluster_numbering_matches(c))
+        if (known && is_follower_of(c, to) && cluster_node_indices_match(c))
                 m->command = c->command[0];
         if (c->role == ROLE_LEADER && p->result.id &&
             version_compare(c->committed.version, p->result_due) >= 0)
@@ -227,7 +227,7 @@ static void fill_sender_status(const struct cluster *c, instant now, uint8_t to,
         m->incarnation = c->self;
         m->members = cluster_membership_digest(c);
         m->config = c->settings->config;
-        m->feature_level = cluster_supported_level(c);
+        m->feature_level = cluster_supported_feature_level(c);
         m->invalid_voter = !c->valid;
         m->leaving = c->leaving;
         m->resigned = c->resigned;
@@ -301,7 +301,7 @@ void cluster_build_message(struct cluster *c, instant now, uint8_t to, struct me
         m->readmits = m->is_leader && !peer_is_valid_voter(c, to) && instant_before(now, c->leader_lease_end);
         tuning_fill_report(c, now, to, &m->delays);
         restart_cost_fill_report(c, now, to, &m->restart);
-        fill_command(c, to, m);
-        fill_document(c, now, to, m);
+        attach_command_or_result(c, to, m);
+        attach_replicated_state(c, now, to, m);
         schedule_next_heartbeat(c, now, to);
 }

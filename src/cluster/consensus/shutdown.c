@@ -2,7 +2,7 @@
  * finally tells its peers that it has left. */
 #include "cluster/cluster_internal.h"
 
-static bool holds_no_groups(const struct cluster *c)
+static bool all_local_groups_stopped(const struct cluster *c)
 {
         for (uint8_t g = 0; g < c->settings->group_count; g++)
                 if (c->ownership[g].state != OWNERSHIP_NONE)
@@ -10,7 +10,7 @@ static bool holds_no_groups(const struct cluster *c)
         return true;
 }
 
-static bool owns_no_groups(const struct cluster *c)
+static bool has_no_groups_to_hand_over(const struct cluster *c)
 {
         if (c->state.document.member[c->settings->self].detached)
                 /* Unless the node is detaching, wait until the leader has cleared its `detached` flag in the
@@ -44,7 +44,7 @@ void cluster_advance_shutdown(struct cluster *c)
         bool detaches = c->detach.state == DETACH_EXITING;
         bool marked = c->state.document.member[c->settings->self].detached;
 
-        if (!c->leaving || c->left || (!detaches && !holds_no_groups(c)))
+        if (!c->leaving || c->left || (!detaches && !all_local_groups_stopped(c)))
                 return;
         /* The groups cannot fail over before the leader has cleared this node's `detached` flag in the
          * replicated state. Wait for that, because a node whose havend has just restarted may not have heard
@@ -52,7 +52,7 @@ void cluster_advance_shutdown(struct cluster *c)
         if (marked && !detaches && !instant_reached(c->now, c->detach.deadline))
                 return;
         if (c->role == ROLE_LEADER && has_remaining_voter(c)) {
-                if (!owns_no_groups(c) && cluster_is_leader_with_lease(c))
+                if (!has_no_groups_to_hand_over(c) && cluster_is_leader_with_lease(c))
                         return;
                 election_step_down(c, "havend is stopping");
                 c->resigned = true;
@@ -65,7 +65,7 @@ void cluster_advance_shutdown(struct cluster *c)
                 bool waited = c->resigned_at.us
                                       ? instant_reached(c->now, instant_add(c->resigned_at, c->timing.dead))
                                       : !led_by_other;
-                if (!(led_by_other && owns_no_groups(c)) && !waited)
+                if (!(led_by_other && has_no_groups_to_hand_over(c)) && !waited)
                         return;
         }
         c->left = c->changed = true;

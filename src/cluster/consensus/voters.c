@@ -76,7 +76,7 @@ bool voters_have_quorum(const struct cluster *c, uint64_t nodes, bool strong)
         return true;
 }
 
-bool voters_have_weak_quorum(const struct cluster *c, uint64_t nodes, span silence)
+bool voters_have_weak_arbiter_quorum(const struct cluster *c, uint64_t nodes, span silence)
 {
         struct voter_sets v = voters_current_sets(c);
 

@@ -6,17 +6,17 @@
 
 /* Time limit for freezing a group, after which the group is stopped instead. No other node can start the
  * group while the freezing is in progress. */
-#define PENDING_TIMEOUT span_s(2)
+#define FREEZE_COMPLETION_TIMEOUT span_s(2)
 /* How long a node that is ready to resume a group waits for the leader to allow it. */
-#define DECISION_TIMEOUT span_s(3)
+#define RESUME_PERMISSION_TIMEOUT span_s(3)
 /* The shortest time between two resumptions. A lease that is always renewed slightly too late would otherwise
  * freeze and resume the group at every heartbeat. */
-#define RESUME_INTERVAL span_ms(250)
+#define RESUME_INTERVAL_MIN span_ms(250)
 
 bool freeze_is_supported(const struct cluster *c)
 {
         for (uint8_t i = 0; i < c->settings->node_count; i++)
-                if (is_voter(c, i) && (is_self(c, i) ? cluster_supported_level(c)
+                if (is_voter(c, i) && (is_self(c, i) ? cluster_supported_feature_level(c)
                                                      : c->peer[i].status.feature_level) < FEATURE_FREEZE)
                         return false;
         return true;
@@ -87,8 +87,9 @@ void freeze_handle_event(struct cluster *c, uint8_t g, const struct cluster_even
 {
         struct group_ownership *t = &c->ownership[g];
 
-        if (is_parked(c, g) ? event->yes
-                            : t->freezing.phase == FREEZE_NONE || !epoch_equal(t->epoch, event->epoch))
+        if (is_frozen_for_failback(c, g)
+                    ? event->yes
+                    : t->freezing.phase == FREEZE_NONE || !epoch_equal(t->epoch, event->epoch))
                 return;
         if (event->yes) {
                 t->freezing.phase = FREEZE_DONE;
@@ -98,13 +99,14 @@ void freeze_handle_event(struct cluster *c, uint8_t g, const struct cluster_even
         cluster_log(c, EVENT_GROUP_STOPPED, CODE_FREEZE_FAILED, c->settings->group[g].name,
                     "cannot keep the group frozen: %s; stopping the group instead",
                     event->text ? event->text : "");
-        (is_parked(c, g) ? park_stop : ownership_stop_group)(c, g, "the group could not be kept frozen");
+        (is_frozen_for_failback(c, g) ? park_stop
+                                      : ownership_stop_group)(c, g, "the group could not be kept frozen");
 }
 
 /* Returns whether this node lacks the network for the group, or for one that runs with it. */
-static bool is_disconnected(const struct cluster *c, uint8_t g)
+static bool group_lacks_network(const struct cluster *c, uint8_t g)
 {
-        for (uint64_t unit = freeze_colocated_groups(c, g); unit; unit &= unit - 1) {
+        for (uint64_t unit = freeze_colocation_mask(c, g); unit; unit &= unit - 1) {
                 const struct group_ownership *t = &c->ownership[__builtin_ctzll(unit)];
                 if (t->not_ready && !t->files_missing)
                         return true;
@@ -119,7 +121,7 @@ void freeze_track_group(struct cluster *c, uint8_t g, const struct assignment *a
         /* Remember the network loss for as long as the group is moving away, because a move that was caused
          * by the loss can begin and end after the network is back. */
         bool moves = a && is_self(c, a->from) && instant_before(c->now, t->freezing.disconnected_until);
-        if (t->state == OWNERSHIP_STARTED && (moves || is_disconnected(c, g)))
+        if (t->state == OWNERSHIP_STARTED && (moves || group_lacks_network(c, g)))
                 t->freezing.disconnected_until = instant_add(c->now, span_multiply(c->timing.dead, 2));
         if (t->state == OWNERSHIP_STARTED)
                 t->freezing.unserved = (struct epoch){0};
@@ -137,14 +139,14 @@ enum freeze_phase freeze_reported_phase(const struct cluster *c, uint8_t g)
 {
         const struct group_freeze_state *f = &c->ownership[g].freezing;
 
-        if (is_parked(c, g))
+        if (is_frozen_for_failback(c, g))
                 return FREEZE_DONE;
         if (epoch_is_none(f->unserved) || c->settings->group[g].freeze_timeout.us == 0)
                 return f->phase;
         const struct assignment *a = group_assignment(c, g);
         bool yields = a && freeze_is_handback(a) && is_self(c, a->from) && has_never_served(c, g, a) &&
                       epoch_equal(c->ownership[g].sealed, a->from_epoch);
-        return yields ? FREEZE_YIELDED : FREEZE_NONE;
+        return yields ? FREEZE_SUCCESSOR_YIELDED : FREEZE_NONE;
 }
 
 bool freeze_refuses_handback(const struct cluster *c, uint8_t g, const struct assignment *a)
@@ -157,7 +159,7 @@ bool freeze_refuses_handback(const struct cluster *c, uint8_t g, const struct as
         return freeze_is_reported(&owner) || owner.state == OWNERSHIP_STOPPING;
 }
 
-bool freeze_releases_early(const struct cluster *c, uint8_t g, const struct assignment *a)
+bool freeze_may_release_before_stop(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
         const struct cluster_group *group = &c->settings->group[g];
 
@@ -171,7 +173,7 @@ bool freeze_releases_early(const struct cluster *c, uint8_t g, const struct assi
                cluster_group_report(c, a->owner, g).freeze == FREEZE_DONE;
 }
 
-bool freeze_covers_unconfirmed_stops(const struct cluster *c, uint8_t g, const struct assignment *a)
+bool freeze_only_old_owner_is_frozen(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
         return a->unconfirmed_count == 1 &&
                peer_holds_epoch(c, a->unconfirmed[0].node, g, a->unconfirmed[0].epoch) &&
@@ -213,13 +215,13 @@ static bool is_dependency_stopping(const struct cluster *c, uint8_t g)
                  * the frozen group has not used it. */
                 bool canceled = !epoch_is_none(t->epoch) && epoch_equal(t->freezing.unserved, t->epoch);
                 if ((t->state == OWNERSHIP_STOPPING || t->state == OWNERSHIP_STOP_FAILED) &&
-                    !is_parked(c, other) && !canceled)
+                    !is_frozen_for_failback(c, other) && !canceled)
                         return true;
         }
         return false;
 }
 
-const char *freeze_end_reason(struct cluster *c, uint8_t g)
+const char *freeze_forced_stop_reason(struct cluster *c, uint8_t g)
 {
         const struct group_freeze_state *f = &c->ownership[g].freezing;
 
@@ -229,27 +231,29 @@ const char *freeze_end_reason(struct cluster *c, uint8_t g)
                 return "a group that it depends on is being stopped on this node";
         if (instant_reached(c->now, instant_add(f->since, c->settings->group[g].freeze_timeout)))
                 return "the group has been frozen for too long (setting 'freeze-timeout')";
-        if (f->phase == FREEZE_PENDING && instant_reached(c->now, instant_add(f->since, PENDING_TIMEOUT)))
+        if (f->phase == FREEZE_PENDING &&
+            instant_reached(c->now, instant_add(f->since, FREEZE_COMPLETION_TIMEOUT)))
                 return "the group could not be frozen in time";
-        return restart_with_frozen_reason(c, g);
+        return restart_with_frozen_stop_reason(c, g);
 }
 
 /* Returns whether this node has led one side of a partition, and still assigns the group to itself. The other
  * side then stops the group (rule 25), so stopping it here too would leave no node to serve it. */
-static bool keeps_after_split(const struct cluster *c, uint8_t g, const struct assignment *a)
+static bool keeps_group_after_partition(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
         return arbiter_active_type(c) == CLUSTER_ARBITER_WEAK && c->role == ROLE_LEADER && a &&
                is_self(c, a->owner) && a->from == NODE_NONE && !c->settings->group[g].mirrors;
 }
 
 /* Returns why the frozen group cannot be resumed under its epoch, or NULL. */
-static const char *epoch_end_reason(const struct cluster *c, uint8_t g, const struct assignment *a)
+static const char *cannot_resume_reason(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
-        if (is_taken_over(c, g) && !keeps_after_split(c, g, a))
+        if (is_taken_over(c, g) && !keeps_group_after_partition(c, g, a))
                 return "another node has taken over the group";
         if (!a || !may_regain_group(c, g, a))
                 return "the group is no longer assigned to this node";
-        if (instant_reached(c->now, instant_add(c->ownership[g].freezing.ready_since, DECISION_TIMEOUT)))
+        if (instant_reached(c->now,
+                            instant_add(c->ownership[g].freezing.ready_since, RESUME_PERMISSION_TIMEOUT)))
                 return "the cluster leader has not allowed this node to resume the frozen group";
         return NULL;
 }
@@ -258,11 +262,11 @@ static const char *epoch_end_reason(const struct cluster *c, uint8_t g, const st
  * frozen), and returns true. Returns false if the group may still be resumed. */
 static bool end_epoch_if_unresumable(struct cluster *c, uint8_t g, const struct assignment *a)
 {
-        const char *ended = epoch_end_reason(c, g, a), *must_stop = freeze_end_reason(c, g);
+        const char *ended = cannot_resume_reason(c, g, a), *must_stop = freeze_forced_stop_reason(c, g);
 
         if (!ended && !must_stop)
                 return false;
-        if (must_stop || !park_is_useful(c, g))
+        if (must_stop || !park_should_keep_frozen(c, g))
                 ownership_stop_group(c, g, ended ? ended : must_stop);
         else if (c->ownership[g].freezing.phase == FREEZE_DONE)
                 park_begin(c, g);
@@ -273,7 +277,7 @@ static bool end_epoch_if_unresumable(struct cluster *c, uint8_t g, const struct 
 static bool is_ready_to_resume(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
         bool successor_stops = a && freeze_is_handback(a) && peer_holds_epoch(c, a->from, g, a->from_epoch) &&
-                               cluster_group_report(c, a->from, g).freeze == FREEZE_YIELDED;
+                               cluster_group_report(c, a->from, g).freeze == FREEZE_SUCCESSOR_YIELDED;
         /* Require a lease that will still be valid when the group has resumed. A group cannot be frozen while
          * it is resuming, so it would have to be stopped if the lease ended in that time. */
         instant resumed = instant_add(c->now, span_us(c->timing.lease.us / 8));
@@ -284,7 +288,7 @@ static bool is_ready_to_resume(const struct cluster *c, uint8_t g, const struct 
 
 /* Returns whether all other voters have saved this leader's newest replicated state, which proves that none
  * of them is a second leader. */
-static bool all_voters_follow(const struct cluster *c)
+static bool all_voters_have_newest_state(const struct cluster *c)
 {
         for (uint8_t i = 0; i < c->settings->node_count; i++)
                 if (is_voter(c, i) && !is_self(c, i) &&
@@ -303,7 +307,7 @@ static bool may_resume(const struct cluster *c, const struct assignment *a)
         if (!version_equal(c->committed.version, c->state.document.version))
                 return false;
         if (c->role == ROLE_LEADER && c->weakly_elected && instant_before(c->now, c->failover_after) &&
-            !all_voters_follow(c))
+            !all_voters_have_newest_state(c))
                 return false;
         return is_self(c, a->owner) && a->from == NODE_NONE;
 }
@@ -318,12 +322,12 @@ void freeze_update_group(struct cluster *c, uint8_t g, const struct assignment *
         if (end_epoch_if_unresumable(c, g, a))
                 return;
         if (!ready || t->freezing.phase != FREEZE_DONE || !may_resume(c, a) ||
-            ownership_start_obstacle(c, g, a))
+            ownership_start_blocked_reason(c, g, a))
                 return;
-        if (instant_before(c->now, instant_add(t->freezing.resumed, RESUME_INTERVAL)))
+        if (instant_before(c->now, instant_add(t->freezing.resumed, RESUME_INTERVAL_MIN)))
                 return;
         t->freezing.resumed = c->now;
         t->freezing.phase = FREEZE_NONE;
         t->freezing.resuming = c->changed = true;
-        cluster_add_action(c, ACTION_START, g, t->epoch, arbiter_may_be_split(c));
+        cluster_add_action(c, ACTION_START, g, t->epoch, arbiter_is_split_brain_possible(c));
 }

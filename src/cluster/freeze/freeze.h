@@ -24,7 +24,7 @@ static inline bool freeze_is_handback(const struct assignment *a)
 }
 
 /* Returns a bit mask of group `g` and of the groups that must run on the same node as `g`. */
-static inline uint64_t freeze_colocated_groups(const struct cluster *c, uint8_t g)
+static inline uint64_t freeze_colocation_mask(const struct cluster *c, uint8_t g)
 {
         return c->settings->group[g].with | 1ULL << g;
 }
@@ -37,7 +37,7 @@ static inline bool freeze_allows_handback(const struct cluster *c, uint8_t g)
 {
         const struct cluster_group *group = &c->settings->group[g];
 
-        if (freeze_colocated_groups(c, g) != 1ULL << g)
+        if (freeze_colocation_mask(c, g) != 1ULL << g)
                 return park_is_possible(c, g);
         return group->freeze_timeout.us && !group->replicated && !group->mirrors;
 }
@@ -57,11 +57,11 @@ bool freeze_begin_for_move(struct cluster *c, uint8_t g);
 void freeze_update_group(struct cluster *c, uint8_t g, const struct assignment *a);
 /* Returns why a group that is frozen on this node must be stopped, regardless of which node it is assigned
  * to. Returns NULL if the group may stay frozen. */
-const char *freeze_end_reason(struct cluster *c, uint8_t g);
+const char *freeze_forced_stop_reason(struct cluster *c, uint8_t g);
 /* Returns whether this node may report a departing group as released as soon as its virtual IPs are removed,
  * before its services have stopped. This applies if the group is frozen on the target node, which only has to
  * resume it (rule 45). */
-bool freeze_releases_early(const struct cluster *c, uint8_t g, const struct assignment *a);
+bool freeze_may_release_before_stop(const struct cluster *c, uint8_t g, const struct assignment *a);
 /* Updates the group's `struct group_freeze_state`. Called in every step, before the group is started. `a` may
  * be NULL. */
 void freeze_track_group(struct cluster *c, uint8_t g, const struct assignment *a);
@@ -72,7 +72,7 @@ enum freeze_phase freeze_reported_phase(const struct cluster *c, uint8_t g);
 bool freeze_refuses_handback(const struct cluster *c, uint8_t g, const struct assignment *a);
 /* Returns whether exactly one former owner has not confirmed its stop of the group, and that node is online
  * and reports the group as frozen. */
-bool freeze_covers_unconfirmed_stops(const struct cluster *c, uint8_t g, const struct assignment *a);
+bool freeze_only_old_owner_is_frozen(const struct cluster *c, uint8_t g, const struct assignment *a);
 /* Handles CLUSTER_EV_FROZEN. */
 void freeze_handle_event(struct cluster *c, uint8_t g, const struct cluster_event *event);
 
@@ -90,14 +90,14 @@ bool freeze_source_is_frozen(const struct cluster *c, uint8_t g, const struct as
 /* Returns whether the leader cannot decide yet whether to return the group to the node `frozen`, where it is
  * frozen. This is the case if the new owner is online but has not reported since the latest change of the
  * replicated state. */
-bool freeze_awaits_successor(const struct cluster *c, uint8_t g, uint8_t frozen);
+bool freeze_awaits_new_owner_report(const struct cluster *c, uint8_t g, uint8_t frozen);
 /* Returns whether the group is going back to the node on which it is frozen, but the node that was taking
  * over (a->from) has not confirmed that it never served the group. The leader must then keep a->from set,
  * which prevents the frozen group from resuming. */
-bool freeze_handback_is_unproven(const struct cluster *c, uint8_t g, const struct assignment *a);
+bool freeze_handback_is_unconfirmed(const struct cluster *c, uint8_t g, const struct assignment *a);
 /* Cancels a failover, and returns the group to the former owner on which it is frozen, if the new owner has
  * not served it yet (rule 42). Returns whether the group was returned. */
-bool freeze_hand_back(struct cluster *c, uint8_t g, const struct assignment *a);
+bool freeze_try_return_to_old_owner(struct cluster *c, uint8_t g, const struct assignment *a);
 
 /* --- placement/failover_delay.c: waiting for an unreachable owner --- */
 

@@ -34,13 +34,13 @@ bool freeze_source_is_frozen(const struct cluster *c, uint8_t g, const struct as
                cluster_group_report(c, a->from, g).freeze == FREEZE_DONE;
 }
 
-bool freeze_handback_is_unproven(const struct cluster *c, uint8_t g, const struct assignment *a)
+bool freeze_handback_is_unconfirmed(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
         if (!c->settings->group[g].freeze_timeout.us || !freeze_is_handback(a))
                 return false;
         struct group_report owner = cluster_group_report(c, a->owner, g),
                             successor = cluster_group_report(c, a->from, g);
-        if (successor.freeze == FREEZE_YIELDED && epoch_equal(successor.sealed, a->from_epoch))
+        if (successor.freeze == FREEZE_SUCCESSOR_YIELDED && epoch_equal(successor.sealed, a->from_epoch))
                 return false;
         return !report_is_current(c, a->owner) || freeze_is_reported(&owner);
 }
@@ -59,7 +59,7 @@ struct handback_state freeze_inherited_handback(const struct cluster *c, uint8_t
 /* Returns whether the reports prove that, since this node froze the group, no node has held it under any
  * epoch but the present one. A node that had held and released the group in that time would have raised
  * `sealed` in its report. Only a restart of the node could hide that, so restarts are checked too. */
-static bool reports_prove_succession(const struct cluster *c, uint8_t g, const struct assignment *a)
+static bool reports_rule_out_interim_owner(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
         instant frozen = c->ownership[g].freezing.since;
 
@@ -77,8 +77,8 @@ static bool reports_prove_succession(const struct cluster *c, uint8_t g, const s
 
 /* Finds the former owner that immediately precedes the present assignment. Returns false if there is none, or
  * if this leader cannot tell. */
-static bool find_predecessor(const struct cluster *c, uint8_t g, const struct assignment *a,
-                             struct unconfirmed_stop *ret_former)
+static bool find_directly_preceding_owner(const struct cluster *c, uint8_t g, const struct assignment *a,
+                                          struct unconfirmed_stop *ret_former)
 {
         const struct handback_state *h = &c->tracking[g].handback;
 
@@ -90,14 +90,14 @@ static bool find_predecessor(const struct cluster *c, uint8_t g, const struct as
                 *ret_former = a->unconfirmed[i];
                 if (epoch_equal(h->former, ret_former->epoch) && epoch_equal(h->successor, a->epoch))
                         return true;
-                if (is_self(c, ret_former->node) && reports_prove_succession(c, g, a))
+                if (is_self(c, ret_former->node) && reports_rule_out_interim_owner(c, g, a))
                         return true;
         }
         return false;
 }
 
 /* Returns whether the present owner, if there is one, has not finished its start. */
-static bool successor_can_yield(const struct cluster *c, uint8_t g, const struct assignment *a)
+static bool can_cancel_new_owner_start(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
         if (a->owner == NODE_NONE)
                 return true;
@@ -106,7 +106,7 @@ static bool successor_can_yield(const struct cluster *c, uint8_t g, const struct
                epoch_compare(h.sealed, a->epoch) < 0;
 }
 
-bool freeze_awaits_successor(const struct cluster *c, uint8_t g, uint8_t frozen)
+bool freeze_awaits_new_owner_report(const struct cluster *c, uint8_t g, uint8_t frozen)
 {
         uint8_t successor = group_assignment(c, g)->owner;
 
@@ -115,22 +115,23 @@ bool freeze_awaits_successor(const struct cluster *c, uint8_t g, uint8_t frozen)
 }
 
 /* Returns whether placement would leave the group on the node. */
-static bool may_stay_on(const struct cluster *c, uint8_t g, const struct assignment *a, uint8_t node)
+static bool group_may_stay_on_node(const struct cluster *c, uint8_t g, const struct assignment *a,
+                                   uint8_t node)
 {
         struct placement_query q;
-        uint64_t unit = freeze_colocated_groups(c, g);
+        uint64_t unit = freeze_colocation_mask(c, g);
 
         placement_build_query(c, &q);
-        enum eligibility place = placement_unit_eligibility(&q, unit, node);
+        enum eligibility place = placement_eligibility_for_groups(&q, unit, node);
         /* If the successor has lost its network too, a shared switch has probably failed. */
         bool both_wait = place == ELIGIBILITY_NOT_READY && a->owner != NODE_NONE &&
-                         placement_unit_eligibility(&q, unit, a->owner) == ELIGIBILITY_NOT_READY;
+                         placement_eligibility_for_groups(&q, unit, a->owner) == ELIGIBILITY_NOT_READY;
 
         if ((place != ELIGIBILITY_OK && !both_wait) ||
             (a->move_target != NODE_NONE && a->move_target != node) ||
             placement_stopped_groups(c->settings, &c->state.document) & unit)
                 return false;
-        return placement_unit_fits(&q, unit, leader_groups_on_node(c, node) & ~unit, node, NULL);
+        return placement_groups_fit_on_node(&q, unit, leader_groups_on_node(c, node) & ~unit, node, NULL);
 }
 
 /* Counts one handback. Returns false if the limit has been reached. */
@@ -148,9 +149,9 @@ static bool count_handback(struct handback_state *h, instant now)
 /* Returns whether a group that `g` names in `restart-with` has failed over too, and has not returned to its
  * former node. The frozen group `g` would then have to restart anyway, so canceling its failover would gain
  * nothing. */
-static bool provider_has_moved(const struct cluster *c, uint8_t g, const struct assignment *a)
+static bool restart_dependency_has_moved(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
-        for (uint64_t left = c->settings->group[g].restart_with & ~freeze_colocated_groups(c, g); left;
+        for (uint64_t left = c->settings->group[g].restart_with & ~freeze_colocation_mask(c, g); left;
              left &= left - 1) {
                 uint8_t provider = (uint8_t)__builtin_ctzll(left);
                 const struct assignment *p = group_assignment(c, provider);
@@ -163,9 +164,9 @@ static bool provider_has_moved(const struct cluster *c, uint8_t g, const struct 
 
 /* Returns whether the node can resume `g` and all groups that are colocated with it, and none of them is in a
  * switchover. */
-static bool unit_can_return(const struct cluster *c, uint8_t g, uint8_t node)
+static bool can_resume_colocated_groups(const struct cluster *c, uint8_t g, uint8_t node)
 {
-        for (uint64_t unit = freeze_colocated_groups(c, g); unit; unit &= unit - 1) {
+        for (uint64_t unit = freeze_colocation_mask(c, g); unit; unit &= unit - 1) {
                 uint8_t member = (uint8_t)__builtin_ctzll(unit);
                 const struct assignment *a = group_assignment(c, member);
                 if (!a || a->owner == NODE_NONE || a->owner == node || a->from != NODE_NONE ||
@@ -178,8 +179,8 @@ static bool unit_can_return(const struct cluster *c, uint8_t g, uint8_t node)
 
 /* Assigns the group again to the former owner on which it is frozen, under the epoch in which it ran there
  * (rule 42). */
-static void restore_epoch(struct cluster *c, uint8_t g, const struct assignment *a,
-                          struct unconfirmed_stop former)
+static void reassign_to_frozen_owner(struct cluster *c, uint8_t g, const struct assignment *a,
+                                     struct unconfirmed_stop former)
 {
         struct assignment *edit = document_find_group(document_edit(c), a->group);
         for (uint8_t i = edit->unconfirmed_count; i-- > 0;)
@@ -201,26 +202,27 @@ static bool is_data_unchanged(const struct assignment *a)
         return a->owner == NODE_NONE && a->from == NODE_NONE && a->initial_data == INITIAL_DATA_MARKED;
 }
 
-bool freeze_hand_back(struct cluster *c, uint8_t g, const struct assignment *a)
+bool freeze_try_return_to_old_owner(struct cluster *c, uint8_t g, const struct assignment *a)
 {
         struct unconfirmed_stop former;
-        bool together = freeze_colocated_groups(c, g) != 1ULL << g && a->owner != NODE_NONE;
+        bool together = freeze_colocation_mask(c, g) != 1ULL << g && a->owner != NODE_NONE;
 
-        if (!c->settings->group[g].freeze_timeout.us || !find_predecessor(c, g, a, &former) ||
+        if (!c->settings->group[g].freeze_timeout.us || !find_directly_preceding_owner(c, g, a, &former) ||
             former.node == a->owner || !peer_holds_epoch(c, former.node, g, former.epoch) ||
             cluster_group_report(c, former.node, g).freeze != FREEZE_DONE)
                 return false;
-        if (!is_data_unchanged(a) && (!freeze_allows_handback(c, g) || provider_has_moved(c, g, a)))
+        if (!is_data_unchanged(a) && (!freeze_allows_handback(c, g) || restart_dependency_has_moved(c, g, a)))
                 return false;
-        if (!successor_can_yield(c, g, a) || !may_stay_on(c, g, a, former.node) ||
-            (together && !unit_can_return(c, g, former.node)))
+        if (!can_cancel_new_owner_start(c, g, a) || !group_may_stay_on_node(c, g, a, former.node) ||
+            (together && !can_resume_colocated_groups(c, g, former.node)))
                 return false;
         if (a->owner != NODE_NONE && !count_handback(&c->tracking[g].handback, c->now))
                 return false;
-        for (uint64_t unit = together ? freeze_colocated_groups(c, g) : 0; unit; unit &= unit - 1)
-                leader_begin_switchover(c, (uint8_t)__builtin_ctzll(unit), former.node, PLACEMENT_RESUMES);
+        for (uint64_t unit = together ? freeze_colocation_mask(c, g) : 0; unit; unit &= unit - 1)
+                leader_begin_switchover(c, (uint8_t)__builtin_ctzll(unit), former.node,
+                                        PLACEMENT_RESUME_FROZEN);
         if (!together)
-                restore_epoch(c, g, a, former);
+                reassign_to_frozen_owner(c, g, a, former);
         cluster_log(
                 c, EVENT_GROUP_MOVED, CODE_FAILOVER_CANCELED, c->settings->group[g].name,
                 "the failover is canceled, because %s can resume the frozen group sooner than another node can start it",

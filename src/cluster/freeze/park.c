@@ -9,7 +9,7 @@
 
 bool park_is_possible(const struct cluster *c, uint8_t g)
 {
-        for (uint64_t unit = freeze_colocated_groups(c, g); unit; unit &= unit - 1) {
+        for (uint64_t unit = freeze_colocation_mask(c, g); unit; unit &= unit - 1) {
                 const struct cluster_group *group = &c->settings->group[__builtin_ctzll(unit)];
                 if (!group->freeze_timeout.us || group->uses_epoch || group->replicated || group->mirrors)
                         return false;
@@ -19,7 +19,7 @@ bool park_is_possible(const struct cluster *c, uint8_t g)
 
 /* Returns the group's placement as it will be when this node has recovered and has been stable long
  * enough. */
-static struct placement place_after_recovery(const struct cluster *c, uint8_t g)
+static struct placement predict_placement_after_recovery(const struct cluster *c, uint8_t g)
 {
         struct placement_query q;
         struct placement p[CLUSTER_GROUPS_MAX];
@@ -27,7 +27,7 @@ static struct placement place_after_recovery(const struct cluster *c, uint8_t g)
 
         placement_build_query(c, &q);
         q.penalty[self] = 0;
-        for (uint64_t unit = freeze_colocated_groups(c, g); unit; unit &= unit - 1) {
+        for (uint64_t unit = freeze_colocation_mask(c, g); unit; unit &= unit - 1) {
                 int member = __builtin_ctzll(unit);
                 if (q.eligibility[member][self] == ELIGIBILITY_NOT_READY ||
                     q.eligibility[member][self] == ELIGIBILITY_DEGRADED)
@@ -40,21 +40,21 @@ static struct placement place_after_recovery(const struct cluster *c, uint8_t g)
 
 /* Returns whether the leader may still cancel the failover of the groups that are colocated with `g` (rule
  * 44). */
-static bool unit_may_return(const struct cluster *c, uint8_t g)
+static bool colocated_groups_may_resume(const struct cluster *c, uint8_t g)
 {
-        for (uint64_t others = freeze_colocated_groups(c, g) & ~(1ULL << g); others; others &= others - 1)
+        for (uint64_t others = freeze_colocation_mask(c, g) & ~(1ULL << g); others; others &= others - 1)
                 if (c->ownership[__builtin_ctzll(others)].freezing.phase != FREEZE_NONE)
                         return true;
         return false;
 }
 
-bool park_is_useful(const struct cluster *c, uint8_t g)
+bool park_should_keep_frozen(const struct cluster *c, uint8_t g)
 {
         if (!park_is_possible(c, g) || !freeze_is_supported(c))
                 return false;
-        if (unit_may_return(c, g))
+        if (colocated_groups_may_resume(c, g))
                 return true;
-        struct placement p = place_after_recovery(c, g);
+        struct placement p = predict_placement_after_recovery(c, g);
         const struct cluster_group *lead = &c->settings->group[p.main_group];
         if (!is_self(c, p.to))
                 return false;
@@ -89,9 +89,9 @@ void park_stop(struct cluster *c, uint8_t g, const char *why)
 
 void park_update_group(struct cluster *c, uint8_t g)
 {
-        const char *why = freeze_end_reason(c, g);
+        const char *why = freeze_forced_stop_reason(c, g);
 
-        if (!why && !park_is_useful(c, g))
+        if (!why && !park_should_keep_frozen(c, g))
                 why = "the group is not going to move back to this node";
         if (why)
                 park_stop(c, g, why);

@@ -20,7 +20,7 @@ static inline bool park_is_reported(const struct group_report *h)
 bool park_is_possible(const struct cluster *c, uint8_t g);
 /* Returns whether this node should keep the group frozen after releasing it (park it), because the group is
  * likely to move back here. */
-bool park_is_useful(const struct cluster *c, uint8_t g);
+bool park_should_keep_frozen(const struct cluster *c, uint8_t g);
 /* Parks a group that is completely frozen (FREEZE_DONE): releases the group to the other nodes and ends its
  * epoch, but keeps its frozen processes. */
 void park_begin(struct cluster *c, uint8_t g);

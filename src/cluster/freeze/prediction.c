@@ -56,8 +56,8 @@ struct freeze_prediction cluster_predict_freeze(const struct cluster *c, uint8_t
         if (other >= 0)
                 return (struct freeze_prediction){FREEZE_OBSTACLE_DEPENDENCY, (uint8_t)other};
         for (uint8_t i = 0; i < c->settings->node_count; i++)
-                if (is_voter(c, i) && (is_self(c, i) ? cluster_supported_level(c)
+                if (is_voter(c, i) && (is_self(c, i) ? cluster_supported_feature_level(c)
                                                      : c->peer[i].status.feature_level) < FEATURE_FREEZE)
-                        return (struct freeze_prediction){FREEZE_OBSTACLE_RELEASE, i};
+                        return (struct freeze_prediction){FREEZE_OBSTACLE_OLD_VERSION, i};
         return (struct freeze_prediction){.obstacle = FREEZE_OBSTACLE_NONE};
 }

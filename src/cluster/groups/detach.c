@@ -77,7 +77,7 @@ static bool has_reported_its_groups(const struct cluster *c, uint8_t node)
 /* Returns whether the leader may clear the node's `detached` flag. The flag stays set while the node may run
  * a group that is missing from the configuration, so that detach_blocking_node() keeps other groups from
  * starting with the same resources. */
-static bool may_attach(const struct cluster *c, uint8_t node)
+static bool may_clear_detached_flag(const struct cluster *c, uint8_t node)
 {
         if (!has_withdrawn_request(c, node))
                 return false;
@@ -90,7 +90,8 @@ static bool may_attach(const struct cluster *c, uint8_t node)
 void detach_update_as_leader(struct cluster *c)
 {
         for (uint8_t i = 0; i < c->settings->node_count; i++) {
-                if (is_marked_detached(c, i) && (fencing_is_node_off(c, i) || may_attach(c, i))) {
+                if (is_marked_detached(c, i) &&
+                    (fencing_is_node_off(c, i) || may_clear_detached_flag(c, i))) {
                         document_edit(c)->member[i].detached = false;
                         cluster_log(c, EVENT_MEMBER, CODE_NODE_ATTACHED, cluster_node_name(c, i),
                                     "no longer detached; haven manages the node's groups again");
@@ -201,7 +202,7 @@ static bool is_group_stable(const struct cluster *c, uint8_t g)
 
 static bool is_blocked_by_groups(struct cluster *c)
 {
-        if (unconfigured_any_running(c))
+        if (unconfigured_is_any_group_running(c))
                 return refuse_detach(
                         c, COMMAND_ERR_BUSY, "", "",
                         "a group that is no longer in the configuration is still running here; see 'haven events'");
@@ -242,7 +243,7 @@ void detach_request(struct cluster *c)
         set_state(c, DETACH_REQUESTED);
 }
 
-static bool is_stored_by_all(const struct cluster *c)
+static bool is_state_saved_by_all_voters(const struct cluster *c)
 {
         struct version v = c->state.document.version;
 
@@ -253,11 +254,11 @@ static bool is_stored_by_all(const struct cluster *c)
         return version_equal(c->committed.version, v);
 }
 
-static void advance_request(struct cluster *c)
+static void advance_detach_request(struct cluster *c)
 {
         if (is_detach_blocked(c)) {
                 set_state(c, DETACH_NONE);
-        } else if (is_marked_detached(c, c->settings->self) && is_stored_by_all(c)) {
+        } else if (is_marked_detached(c, c->settings->self) && is_state_saved_by_all_voters(c)) {
                 set_state(c, DETACH_EXITING);
                 c->leaving = true;
         } else if (instant_reached(c->now, c->detach.deadline)) {
@@ -273,7 +274,7 @@ static bool has_stopped_everything(const struct cluster *c)
         for (uint8_t g = 0; g < c->settings->group_count; g++)
                 if (c->ownership[g].state != OWNERSHIP_NONE)
                         return false;
-        return c->leaving && !unconfigured_any_running(c);
+        return c->leaving && !unconfigured_is_any_group_running(c);
 }
 
 /* Ends the detached state when this node has a lease again. A lease that ends before the next heartbeat is
@@ -295,14 +296,14 @@ static void advance_rejoin(struct cluster *c)
 void detach_update(struct cluster *c)
 {
         if (c->detach.state == DETACH_REQUESTED)
-                advance_request(c);
+                advance_detach_request(c);
         else if (c->detach.state == DETACH_RETURNING)
                 advance_rejoin(c);
 }
 
 /* Forgets which peers were heard before the node detached. Like any node that starts, this node then neither
  * fences nor outvotes a peer that it has not heard yet (rule 23). */
-void detach_resume(struct cluster *c)
+void detach_begin_rejoin(struct cluster *c)
 {
         if (!c->shared.detached)
                 return;

@@ -29,7 +29,7 @@ const struct detach_progress *cluster_detach_progress(const struct cluster *c);
 
 /* Enters RETURNING if the shared memory state says that the node is detached. Must be called before
  * ownership_adopt_groups(). */
-void detach_resume(struct cluster *c);
+void detach_begin_rejoin(struct cluster *c);
 /* Handles CLUSTER_EV_DETACH. */
 void detach_request(struct cluster *c);
 /* Advances this node's pending request to detach, or its rejoining of the cluster after it was detached. */

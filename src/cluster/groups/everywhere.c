@@ -26,7 +26,7 @@ static bool needs_new_epoch(const struct group_report *h, const struct assignmen
         return h->state == OWNERSHIP_NONE && !h->start_failed && epoch_compare(h->sealed, a->epoch) >= 0;
 }
 
-bool everywhere_may_begin(const struct assignment *a)
+bool everywhere_may_run_on_all_nodes(const struct assignment *a)
 {
         return a->run_mode != GROUP_SINGLE_OWNER ||
                (a->owner == NODE_NONE && a->from == NODE_NONE && a->unconfirmed_count == 0);
@@ -102,7 +102,7 @@ void everywhere_switch_to_one_owner(struct cluster *c, uint8_t g)
         const char *name = c->settings->group[g].name;
 
         if (group_assignment(c, g)->run_mode == GROUP_EVERYWHERE) {
-                set_run_mode(c, g, GROUP_LEAVING_EVERYWHERE);
+                set_run_mode(c, g, GROUP_CHANGING_TO_SINGLE_OWNER);
                 cluster_log(
                         c, EVENT_GROUP_BLOCKED, CODE_LEAVING_EVERYWHERE, name,
                         "no longer configured to run on all its nodes (setting 'everywhere'); the group will start on a single node after all nodes have confirmed that they stopped it");
@@ -157,7 +157,7 @@ void everywhere_update_local_state(struct cluster *c, uint8_t g)
                         ownership_start_group(c, g, a->epoch);
                 if (!a || a->run_mode != GROUP_SINGLE_OWNER)
                         return;
-                ownership_seal_unheld_epochs(c, g, a);
+                ownership_mark_unheld_epochs_ended(c, g, a);
                 ownership_decline_assignment(c, g);
                 return;
         case OWNERSHIP_STARTING:

@@ -36,7 +36,7 @@ static uint64_t remaining_voters(const struct cluster *c, uint8_t node)
 }
 
 /* Returns whether another node could keep running groups without `node`. */
-static bool has_other_node(const struct cluster *c, uint8_t node)
+static bool other_node_can_run_groups(const struct cluster *c, uint8_t node)
 {
         for (uint64_t left = remaining_voters(c, node); left; left &= left - 1) {
                 const struct member *m = &c->state.document.member[__builtin_ctzll(left)];
@@ -50,7 +50,7 @@ static bool has_other_node(const struct cluster *c, uint8_t node)
  * vote in place of the fenced node. */
 static bool can_fence(const struct cluster *c, uint8_t node)
 {
-        if (!(c->settings->fenceable & 1ULL << node) || !has_other_node(c, node))
+        if (!(c->settings->fenceable & 1ULL << node) || !other_node_can_run_groups(c, node))
                 return false;
         bool arbiter = arbiter_active_type(c) == CLUSTER_ARBITER_WEAK ||
                        (arbiter_is_strong(c) &&
@@ -123,7 +123,8 @@ void failure_policy_apply(struct cluster *c, uint8_t g, uint8_t node)
         if (group->on_failure == CLUSTER_ON_FAILURE_BLOCK)
                 return;
         leader_record_failure(c, g, node, "failed while running on");
-        if (group->on_failure != CLUSTER_ON_FAILURE_STANDBY || m->standby || !has_other_node(c, node))
+        if (group->on_failure != CLUSTER_ON_FAILURE_STANDBY || m->standby ||
+            !other_node_can_run_groups(c, node))
                 return;
         m->standby = true;
         m->standby_left = SPAN_ZERO;

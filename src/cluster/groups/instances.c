@@ -68,7 +68,7 @@ bool instances_may_run_here(const struct cluster *c, uint8_t g)
                should_start_instance(c, g);
 }
 
-bool cluster_is_spare(const struct cluster *c, uint8_t group, uint8_t node)
+bool cluster_is_spare_node_for_group(const struct cluster *c, uint8_t group, uint8_t node)
 {
         const struct cluster_group *g = &c->settings->group[group];
         uint8_t running = 0;

@@ -15,7 +15,7 @@
 
 /* An unused lock stays in the replicated state for this long, so that taking it again needs fewer changes of
  * that state. */
-#define IDLE_TIMEOUT span_s(1)
+#define UNUSED_LOCK_TIMEOUT span_s(1)
 
 /* Returns whether all members support locks. Until then, no lock is granted. */
 static bool are_locks_supported(const struct cluster *c)
@@ -227,7 +227,7 @@ static void remove_idle_lock(struct cluster *c, uint8_t g, const struct assignme
 
         if (since->us == INSTANT_LONG_AGO.us)
                 *since = c->now;
-        if (instant_reached(c->now, instant_add(*since, IDLE_TIMEOUT)) ||
+        if (instant_reached(c->now, instant_add(*since, UNUSED_LOCK_TIMEOUT)) ||
             (a->owner != NODE_NONE && !eligibility_allows_locks(c, a->owner)))
                 document_remove_group(document_edit(c), document_find_group(&c->state.document, a->group));
 }

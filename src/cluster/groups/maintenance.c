@@ -11,7 +11,7 @@ static bool is_in_maintenance(const struct cluster_group *group, const struct as
                  : group->initial == CLUSTER_INITIAL_MAINTENANCE;
 }
 
-static bool is_on_a_node(const struct assignment *a)
+static bool is_assigned_to_a_node(const struct assignment *a)
 {
         return a && (a->owner != NODE_NONE || a->from != NODE_NONE);
 }
@@ -39,7 +39,7 @@ struct suspension maintenance_suspension_cause(const struct cluster_settings *s,
         for (uint64_t left = s->group[g].with | 1ULL << g; left; left &= left - 1) {
                 uint8_t other = (uint8_t)__builtin_ctzll(left);
                 const struct assignment *a = document_find_group_hinted(d, s->group[other].id, other);
-                if (!is_on_a_node(a))
+                if (!is_assigned_to_a_node(a))
                         continue;
                 if (is_in_maintenance(&s->group[other], a))
                         return (struct suspension){SUSPENSION_GROUP, other};

@@ -17,7 +17,7 @@ static bool is_migration_recorded(const struct cluster *c, uint8_t g)
 
 /* Returns whether the newest replicated state is committed and on this node's disk. Both nodes must find the
  * record of the migration in their state file after a restart. */
-static bool is_document_durable(const struct cluster *c)
+static bool is_state_committed_and_saved(const struct cluster *c)
 {
         return version_equal(c->committed.version, c->state.document.version) &&
                version_equal(c->saved_version, c->state.document.version);
@@ -58,7 +58,7 @@ bool migration_source_is_done(const struct cluster *c, uint8_t g, const struct m
         enum migration_phase phase = migration_phase_on(c, m->source, g, m);
 
         return phase == MIGRATION_SENT || phase == MIGRATION_FAILED || phase == MIGRATION_CANCELED ||
-               peer_has_released(c, m->source, g, BOOT_ANY, m->source_epoch);
+               peer_has_released(c, m->source, g, BOOT_COUNT_UNKNOWN, m->source_epoch);
 }
 
 /* --- The source --- */
@@ -75,7 +75,7 @@ static bool target_has_given_up(const struct cluster *c, uint8_t g, const struct
 {
         const struct assignment *a = group_assignment(c, g);
 
-        return !is_migration_recorded(c, g) || !migration_is_current(a, m) ||
+        return !is_migration_recorded(c, g) || !migration_target_is_still_owner(a, m) ||
                cluster_node_boot_count(c, m->target) > a->owner_boot ||
                epoch_compare(peer_group_report(c, m->target, g)->sealed, m->epoch) >= 0;
 }
@@ -97,7 +97,7 @@ static void begin_sending(struct cluster *c, uint8_t g, const struct migration *
         } else if (target == MIGRATION_REFUSED) {
                 set_phase(c, g, MIGRATION_FAILED);
         } else if (target == MIGRATION_EXPECTING && c->ownership[g].state == OWNERSHIP_STARTED &&
-                   is_document_durable(c) && !ownership_awaits_dependents(c, g)) {
+                   is_state_committed_and_saved(c) && !ownership_awaits_dependents(c, g)) {
                 cluster_log(c, EVENT_GROUP_MOVED, CODE_MIGRATING, c->settings->group[g].name,
                             "live migration from %s to %s has begun", cluster_node_name(c, m->source),
                             cluster_node_name(c, m->target));
@@ -106,7 +106,7 @@ static void begin_sending(struct cluster *c, uint8_t g, const struct migration *
         }
 }
 
-static void update_source(struct cluster *c, uint8_t g)
+static void update_migration_source(struct cluster *c, uint8_t g)
 {
         struct group_ownership *t = &c->ownership[g];
         struct migration_progress *own = &t->migration;
@@ -130,13 +130,13 @@ bool migration_keeps_source_running(const struct cluster *c, uint8_t g)
 {
         const struct migration_progress *own = &c->ownership[g].migration;
 
-        if (!is_source(c, g) || !migration_is_current(group_assignment(c, g), &own->record))
+        if (!is_source(c, g) || !migration_target_is_still_owner(group_assignment(c, g), &own->record))
                 return false;
         return own->phase != MIGRATION_NONE ||
                (!c->persistence.error && migration_is_incoming(target_phase(c, g, &own->record)));
 }
 
-bool cluster_may_run_elsewhere(const struct cluster *c, uint8_t group)
+bool cluster_may_have_migrated_away(const struct cluster *c, uint8_t group)
 {
         enum migration_phase phase = c->ownership[group].migration.phase;
 
@@ -146,7 +146,7 @@ bool cluster_may_run_elsewhere(const struct cluster *c, uint8_t group)
 
 /* --- The target --- */
 
-enum target_readiness { READY_FOR_RESTART, READY_LATER, READY_TO_RECEIVE };
+enum target_readiness { TARGET_USES_NORMAL_START, TARGET_MUST_WAIT, TARGET_READY_TO_RECEIVE };
 
 static bool is_held_by_a_third_node(const struct cluster *c, uint8_t g, const struct migration *m)
 {
@@ -164,22 +164,22 @@ static enum target_readiness get_target_readiness(const struct cluster *c, uint8
         if (!a || !c->settings->group[g].migrates || !is_self(c, a->migration.target) ||
             !epoch_equal(a->migration.epoch, c->ownership[g].epoch) || a->from != a->migration.source ||
             a->unconfirmed_count != 0 || c->persistence.error ||
-            peer_has_released(c, a->from, g, BOOT_ANY, a->migration.source_epoch))
-                return READY_FOR_RESTART;
+            peer_has_released(c, a->from, g, BOOT_COUNT_UNKNOWN, a->migration.source_epoch))
+                return TARGET_USES_NORMAL_START;
         /* Use an ordinary restart if this group waits for a dependency with a single owner. That dependency
          * may itself be waiting for the source to stop this group. */
         const struct cluster_group *provider = start_order_pending_dependency(c, g);
         if (provider && !provider->everywhere)
-                return READY_FOR_RESTART;
-        return provider || !is_document_durable(c) || fencing_has_split_brain_risk(c, g) ||
+                return TARGET_USES_NORMAL_START;
+        return provider || !is_state_committed_and_saved(c) || fencing_has_split_brain_risk(c, g) ||
                                is_held_by_a_third_node(c, g, &a->migration)
-                       ? READY_LATER
-                       : READY_TO_RECEIVE;
+                       ? TARGET_MUST_WAIT
+                       : TARGET_READY_TO_RECEIVE;
 }
 
-bool migration_delays_target(const struct cluster *c, uint8_t g)
+bool migration_delays_ready_report(const struct cluster *c, uint8_t g)
 {
-        return get_target_readiness(c, g) != READY_FOR_RESTART;
+        return get_target_readiness(c, g) != TARGET_USES_NORMAL_START;
 }
 
 static void prepare_target(struct cluster *c, uint8_t g, const struct migration *m)
@@ -191,13 +191,13 @@ static void prepare_target(struct cluster *c, uint8_t g, const struct migration 
 
 bool migration_begin_receiving(struct cluster *c, uint8_t g)
 {
-        if (get_target_readiness(c, g) != READY_TO_RECEIVE)
+        if (get_target_readiness(c, g) != TARGET_READY_TO_RECEIVE)
                 return false;
         prepare_target(c, g, &group_assignment(c, g)->migration);
         return true;
 }
 
-bool migration_awaits_start(const struct cluster *c, uint8_t g)
+bool migration_target_may_finish_start(const struct cluster *c, uint8_t g)
 {
         const struct migration_progress *own = &c->ownership[g].migration;
 
@@ -205,7 +205,7 @@ bool migration_awaits_start(const struct cluster *c, uint8_t g)
                                     own->phase == MIGRATION_RECEIVED);
 }
 
-static void update_target(struct cluster *c, uint8_t g)
+static void update_migration_target(struct cluster *c, uint8_t g)
 {
         struct migration_progress *own = &c->ownership[g].migration;
         enum migration_phase source = migration_phase_on(c, own->record.source, g, &own->record);
@@ -217,7 +217,7 @@ static void update_target(struct cluster *c, uint8_t g)
         if (!migration_is_incoming(own->phase))
                 return;
         if (source == MIGRATION_FAILED || source == MIGRATION_CANCELED ||
-            !migration_is_current(group_assignment(c, g), &own->record)) {
+            !migration_target_is_still_owner(group_assignment(c, g), &own->record)) {
                 ownership_stop_group(c, g, "the live migration to this node was not completed");
         } else if (source == MIGRATION_SENT && own->phase == MIGRATION_EXPECTING) {
                 set_phase(c, g, MIGRATION_RECEIVING);
@@ -256,7 +256,7 @@ void migration_update(struct cluster *c, uint8_t g)
         struct migration_progress *own = &t->migration;
 
         if (own->may_arrive || migration_is_incoming(own->phase)) {
-                update_target(c, g);
+                update_migration_target(c, g);
                 return;
         }
         if (t->state == OWNERSHIP_NONE && (own->phase == MIGRATION_SENDING || own->phase == MIGRATION_SENT))
@@ -266,7 +266,7 @@ void migration_update(struct cluster *c, uint8_t g)
             !is_migration_recorded(c, g) && own->phase != MIGRATION_SENDING && own->phase != MIGRATION_SENT)
                 *own = (struct migration_progress){.record = a->migration};
         if (is_source(c, g))
-                update_source(c, g);
+                update_migration_source(c, g);
 }
 
 void migration_on_group_stopping(struct cluster *c, uint8_t g)

@@ -26,13 +26,13 @@ void migration_on_group_stopping(struct cluster *c, uint8_t g);
 bool migration_keeps_source_running(const struct cluster *c, uint8_t g);
 /* Returns whether this node, as the target, must not yet report that it is ready to take over the group
  * (OWNERSHIP_WARM). That report would make the source stop the group instead of migrating it. */
-bool migration_delays_target(const struct cluster *c, uint8_t g);
+bool migration_delays_ready_report(const struct cluster *c, uint8_t g);
 /* Prepares this node, as the target, to receive the resource. Returns false if that is not possible now.
  * After a result of true, the caller enters OWNERSHIP_STARTING. */
 bool migration_begin_receiving(struct cluster *c, uint8_t g);
 /* Returns whether this node, as the target, expects nothing more from the migration, and can complete the
  * start as soon as the source has released the group. */
-bool migration_awaits_start(const struct cluster *c, uint8_t g);
+bool migration_target_may_finish_start(const struct cluster *c, uint8_t g);
 
 /* migration_leader.c */
 /* Records a live migration, if one is possible, after the leader has assigned the group to a node. `previous`
@@ -45,7 +45,7 @@ bool migration_update_as_leader(struct cluster *c, uint8_t g, const struct assig
 void migration_status(const struct cluster *c, uint8_t g, const struct assignment *a, struct state_reason *r);
 
 /* Returns whether the target of the migration is still the owner. */
-static inline bool migration_is_current(const struct assignment *a, const struct migration *m)
+static inline bool migration_target_is_still_owner(const struct assignment *a, const struct migration *m)
 {
         return a && a->owner == m->target && epoch_equal(a->epoch, m->epoch);
 }

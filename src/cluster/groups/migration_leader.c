@@ -44,7 +44,7 @@ static bool may_still_hold_epoch(const struct cluster *c, uint8_t g, const struc
 
 /* After a failed migration, makes the group prefer the source node, as `haven move` would. A failback then
  * does not repeat the migration. The target stays eligible for a failover. */
-static void prefer_source(struct cluster *c, uint8_t g, uint8_t source)
+static void set_preferred_node_to_source(struct cluster *c, uint8_t g, uint8_t source)
 {
         for (uint64_t unit = c->settings->group[g].with | 1ULL << g; unit; unit &= unit - 1) {
                 struct assignment *a =
@@ -63,12 +63,13 @@ bool migration_update_as_leader(struct cluster *c, uint8_t g, const struct assig
                 bool kept = source == MIGRATION_FAILED || source == MIGRATION_CANCELED;
                 bool target_holds = may_still_hold_epoch(c, g, a, m.target, m.epoch);
                 if (may_still_hold_epoch(c, g, a, m.source, m.source_epoch) && (!kept || target_holds))
-                        return !target_holds && migration_is_current(a, &m);
+                        return !target_holds && migration_target_is_still_owner(a, &m);
                 document_find_group(document_edit(c), a->group)->migration = (struct migration){0};
-                if (source == MIGRATION_FAILED && migration_is_current(a, &m) && a->from == m.source) {
+                if (source == MIGRATION_FAILED && migration_target_is_still_owner(a, &m) &&
+                    a->from == m.source) {
                         c->tracking[g].failed_migration = m.epoch;
                         if (eligibility_of_node(c, g, m.source) == ELIGIBILITY_OK)
-                                prefer_source(c, g, m.source);
+                                set_preferred_node_to_source(c, g, m.source);
                 }
         }
         /* The next move waits until the target has completed this one. */
@@ -80,7 +81,7 @@ void migration_status(const struct cluster *c, uint8_t g, const struct assignmen
 {
         const struct migration *m = &a->migration;
 
-        if (epoch_is_none(m->epoch) || !migration_is_current(a, m) || r->text[0] ||
+        if (epoch_is_none(m->epoch) || !migration_target_is_still_owner(a, m) || r->text[0] ||
             !migration_is_incoming(migration_phase_on(c, m->target, g, m)))
                 return;
         r->code = CODE_MIGRATING;

@@ -45,8 +45,9 @@ static const unsigned allowed_transitions[] = {
 void ownership_set_state(struct cluster *c, uint8_t g, enum ownership_state hold)
 {
         assert(allowed_transitions[c->ownership[g].state] & STATE_BIT(hold));
-        restart_cost_track(c, g, hold);
-        assert(c->ownership[g].state != OWNERSHIP_STOPPING || hold != OWNERSHIP_WARM || is_parked(c, g));
+        restart_cost_time_start_or_stop(c, g, hold);
+        assert(c->ownership[g].state != OWNERSHIP_STOPPING || hold != OWNERSHIP_WARM ||
+               is_frozen_for_failback(c, g));
         if (hold != OWNERSHIP_WARM && (hold != OWNERSHIP_STOPPING || c->ownership[g].state == OWNERSHIP_WARM))
                 c->ownership[g].freezing.parked = (struct epoch){0};
         c->ownership[g].state = hold;
@@ -69,7 +70,7 @@ static uint64_t colocated_databases(const struct cluster *c, uint8_t g)
 
 /* Returns whether this node, as the target of a switchover, is still preparing the group or a database that
  * must run on the same node. */
-static bool is_warming(const struct cluster *c, uint8_t g)
+static bool is_preparing_for_switchover(const struct cluster *c, uint8_t g)
 {
         for (uint64_t left = colocated_databases(c, g) | 1ULL << g; left; left &= left - 1) {
                 uint8_t member = (uint8_t)__builtin_ctzll(left);
@@ -97,7 +98,8 @@ static bool declines_switchover(const struct cluster *c, uint8_t g)
 struct group_report ownership_build_report(const struct cluster *c, uint8_t g)
 {
         const struct group_ownership *t = &c->ownership[g];
-        bool silent = (t->state == OWNERSHIP_WARM && (is_warming(c, g) || migration_delays_target(c, g))) ||
+        bool silent = (t->state == OWNERSHIP_WARM &&
+                       (is_preparing_for_switchover(c, g) || migration_delays_ready_report(c, g))) ||
                       (t->state == OWNERSHIP_STOPPING && t->released);
         enum migration_phase phase = migration_reported_phase(c, g);
 
@@ -136,7 +138,8 @@ static struct cluster_action *begin_stop(struct cluster *c, uint8_t g, const cha
         migration_on_group_stopping(c, g);
         /* The stop is deferred while a migrated resource may still arrive (rule 37). */
         t->stop_pending = t->migration.may_arrive;
-        return cluster_add_action(c, t->stop_pending ? ACTION_STOP_LATER : ACTION_STOP, g, t->epoch, false);
+        return cluster_add_action(c, t->stop_pending ? ACTION_MARK_STOP_PENDING : ACTION_STOP, g, t->epoch,
+                                  false);
 }
 
 void ownership_stop_group(struct cluster *c, uint8_t g, const char *why)
@@ -222,20 +225,21 @@ static bool find_epoch_to_start(const struct cluster *c, uint8_t g, struct epoch
         return epoch_compare(newest.epoch, c->ownership[g].sealed) > 0;
 }
 
-static bool waits_for_release(const struct cluster *c, uint8_t g, const struct assignment *a)
+static bool awaits_release_by_old_owner(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
-        return a && a->from != NODE_NONE && !peer_has_released(c, a->from, g, BOOT_ANY, a->from_epoch);
+        return a && a->from != NODE_NONE &&
+               !peer_has_released(c, a->from, g, BOOT_COUNT_UNKNOWN, a->from_epoch);
 }
 
 /* Returns why the group's exclusive resources, which may run on only one node, must not start here yet, or
  * NULL (rules 11, 14 and 15). The decision to stop waiting for a silent old owner counts only when it is
  * committed. Until then, another node may have become the leader, and may renew the old owner's lease. */
-const char *ownership_start_obstacle(struct cluster *c, uint8_t g, const struct assignment *a)
+const char *ownership_start_blocked_reason(struct cluster *c, uint8_t g, const struct assignment *a)
 {
         const struct cluster_group *group = &c->settings->group[g];
 
-        if (waits_for_release(c, g, a) ||
-            waits_for_release(c, g, document_find_group_const(&c->committed, group->id)))
+        if (awaits_release_by_old_owner(c, g, a) ||
+            awaits_release_by_old_owner(c, g, document_find_group_const(&c->committed, group->id)))
                 return "the previously active node has not stopped the group yet";
         for (uint8_t i = 0; i < c->settings->node_count; i++)
                 if (!is_self(c, i) && peer_heard_within(c, i, c->timing.dead) &&
@@ -282,10 +286,10 @@ static void log_start_blocked(struct cluster *c, uint8_t g, const struct assignm
  * failover. */
 static bool awaits_address_expiry(struct cluster *c, uint8_t g, const struct assignment *a)
 {
-        struct group_tracking *tracking = &c->tracking[g];
+        struct group_bookkeeping *tracking = &c->tracking[g];
 
         if (a->unconfirmed_count == 0 || c->settings->ungated_wait.us == 0 || is_lock(c, g) ||
-            freeze_covers_unconfirmed_stops(c, g, a))
+            freeze_only_old_owner_is_frozen(c, g, a))
                 return false;
         if (!epoch_equal(tracking->ungated_wait_epoch, a->epoch)) {
                 tracking->ungated_wait_epoch = a->epoch;
@@ -301,7 +305,7 @@ static bool awaits_address_expiry(struct cluster *c, uint8_t g, const struct ass
 static void try_start_group(struct cluster *c, uint8_t g, const struct assignment *a)
 {
         struct group_ownership *t = &c->ownership[g];
-        const char *obstacle = ownership_start_obstacle(c, g, a);
+        const char *obstacle = ownership_start_blocked_reason(c, g, a);
 
         /* No operator is needed if the old owner is online and is handing the group over. */
         if (obstacle && (a->from == NODE_NONE || !peer_is_online(c, a->from)))
@@ -315,7 +319,7 @@ static void try_start_group(struct cluster *c, uint8_t g, const struct assignmen
                         t->warm_ready = false;
                         ownership_set_state(c, g, OWNERSHIP_WARM);
                         cluster_add_action(c, ACTION_WARM, g, t->epoch, false);
-                } else if (t->state == OWNERSHIP_WARM && !is_warming(c, g) &&
+                } else if (t->state == OWNERSHIP_WARM && !is_preparing_for_switchover(c, g) &&
                            migration_begin_receiving(c, g)) {
                         t->start_failed = t->refused = t->primary_exited = t->adopted = false;
                         ownership_set_state(c, g, OWNERSHIP_STARTING);
@@ -326,12 +330,12 @@ static void try_start_group(struct cluster *c, uint8_t g, const struct assignmen
         assert(epoch_compare(t->epoch, t->sealed) > 0); /* rule 12: an ended epoch is never started again */
         assert(a->owner_boot == c->self.boot);          /* rule 13: an assignment applies to one boot only */
         bool handed_over = (t->state == OWNERSHIP_WARM || a->from != NODE_NONE) &&
-                           (a->unconfirmed_count == 0 || freeze_covers_unconfirmed_stops(c, g, a));
+                           (a->unconfirmed_count == 0 || freeze_only_old_owner_is_frozen(c, g, a));
         c->tracking[g].blocked_logged = false;
         t->start_failed = t->refused = t->primary_exited = t->adopted = false;
         t->providers = restart_with_provider_digests(c, g);
         t->migration.phase = MIGRATION_NONE;
-        bool parked = is_parked(c, g);
+        bool parked = is_frozen_for_failback(c, g);
         if (parked)
                 park_resume(c, g);
         ownership_set_state(c, g, OWNERSHIP_STARTING);
@@ -386,7 +390,7 @@ static void hand_over_group(struct cluster *c, uint8_t g, const struct assignmen
                                                 : ownership_switchover_reason;
 
         if (!freeze_begin_for_move(c, g))
-                begin_stop(c, g, why)->release_early = freeze_releases_early(c, g, a);
+                begin_stop(c, g, why)->release_early = freeze_may_release_before_stop(c, g, a);
 }
 
 static void update_held_group(struct cluster *c, uint8_t g, const struct assignment *a)
@@ -402,13 +406,13 @@ static void update_held_group(struct cluster *c, uint8_t g, const struct assignm
                         "havend is shutting down, which stops this node's groups even in maintenance mode");
         else if (!is_still_assigned(c, g))
                 begin_stop(c, g, "the group is no longer assigned to this node")->release_early =
-                        a && freeze_releases_early(c, g, a);
+                        a && freeze_may_release_before_stop(c, g, a);
         else if (claim.is_source && version_equal(c->committed.version, c->state.document.version) &&
                  (t->state == OWNERSHIP_FAILED ||
                   (is_new_owner_ready(c, a, g) && !ownership_awaits_dependents(c, g) &&
                    !migration_keeps_source_running(c, g))))
                 hand_over_group(c, g, a);
-        else if (migration_awaits_start(c, g))
+        else if (migration_target_may_finish_start(c, g))
                 try_start_group(c, g, a);
         else if (!migration_is_incoming(t->migration.phase))
                 restart_with_stop_if_needed(c, g);
@@ -418,7 +422,7 @@ static void update_held_group(struct cluster *c, uint8_t g, const struct assignm
                         "the source of the live migration has not confirmed that it stopped the group");
 }
 
-void ownership_seal_unheld_epochs(struct cluster *c, uint8_t g, const struct assignment *a)
+void ownership_mark_unheld_epochs_ended(struct cluster *c, uint8_t g, const struct assignment *a)
 {
         struct group_ownership *t = &c->ownership[g];
 
@@ -479,10 +483,10 @@ static void update_parked_group(struct cluster *c, uint8_t g, const struct assig
         struct epoch epoch;
 
         park_update_group(c, g);
-        if (!is_parked(c, g) || t->state != OWNERSHIP_STOPPING || !a)
+        if (!is_frozen_for_failback(c, g) || t->state != OWNERSHIP_STOPPING || !a)
                 return;
         struct epoch sealed = t->sealed;
-        ownership_seal_unheld_epochs(c, g, a);
+        ownership_mark_unheld_epochs_ended(c, g, a);
         c->changed |= !epoch_equal(sealed, t->sealed);
         if (!has_lease(c) || !find_epoch_to_start(c, g, &epoch) || has_own_unconfirmed_stop(c, a) ||
             is_self(c, a->from))
@@ -501,15 +505,16 @@ static void update_group(struct cluster *c, uint8_t g)
         track_address_conflict(c, g, a);
         maintenance_track_never_managed(c, g);
         freeze_track_group(c, g, a);
-        flapping_track(c, g, c->settings->self, t->not_ready || !has_lease(c),
-                       t->state >= OWNERSHIP_STARTING && !epoch_is_none(t->epoch) && !is_parked(c, g));
-        if (is_parked(c, g))
+        flapping_record_node_state(c, g, c->settings->self, t->not_ready || !has_lease(c),
+                                   t->state >= OWNERSHIP_STARTING && !epoch_is_none(t->epoch) &&
+                                           !is_frozen_for_failback(c, g));
+        if (is_frozen_for_failback(c, g))
                 update_parked_group(c, g, a);
         switch (t->state) {
         case OWNERSHIP_NONE:
                 if (!a)
                         return;
-                ownership_seal_unheld_epochs(c, g, a);
+                ownership_mark_unheld_epochs_ended(c, g, a);
                 if (!has_lease(c) || !find_epoch_to_start(c, g, &epoch))
                         return;
                 t->epoch = epoch;
@@ -591,7 +596,7 @@ void ownership_update(struct cluster *c)
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
                 if (is_lock(c, g))
                         lock_update_local_state(c, g);
-                restart_with_update_announcement(c, g);
+                restart_with_update_restart_flag(c, g);
                 if (c->settings->group[g].everywhere)
                         everywhere_update_local_state(c, g);
                 else

@@ -35,7 +35,7 @@ void ownership_adopt_groups(struct cluster *c)
                 struct group_ownership *t = &c->ownership[g];
                 t->sealed = was->sealed;
                 t->epoch = was->epoch;
-                replication_restore_request(c, (uint8_t)g, &was->sync_request);
+                replication_restore_sync_set_request(c, (uint8_t)g, &was->sync_request);
                 migration_resume(c, (uint8_t)g, was->state);
                 switch (was->state) {
                 case OWNERSHIP_NONE: break;

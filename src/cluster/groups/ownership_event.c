@@ -30,7 +30,8 @@ static void on_stop_failed(struct cluster *c, uint8_t g, const char *text)
         ownership_set_state(c, g, OWNERSHIP_STOP_FAILED);
 }
 
-static void on_not_started(struct cluster *c, uint8_t g, const struct cluster_event *event, const char *text)
+static void on_start_failed_or_refused(struct cluster *c, uint8_t g, const struct cluster_event *event,
+                                       const char *text)
 {
         struct group_ownership *t = &c->ownership[g];
         bool refused = event->type == CLUSTER_EV_ADDRESS_CONFLICT;
@@ -60,7 +61,7 @@ static void on_eligibility_changed(struct cluster *c, uint8_t g, const struct cl
         if (t->degraded == unfit && t->not_ready == unable)
                 return;
         if (t->not_ready && !unable && t->freezing.phase != FREEZE_NONE)
-                arbiter_listen(c);
+                arbiter_wait_for_peer_heartbeats(c);
         t->degraded = unfit;
         t->not_ready = unable;
         c->changed = true;
@@ -160,7 +161,7 @@ void ownership_handle_event(struct cluster *c, const struct cluster_event *event
                 ownership_set_state(c, g, OWNERSHIP_STARTED);
                 break;
         case CLUSTER_EV_START_FAILED:
-        case CLUSTER_EV_ADDRESS_CONFLICT: on_not_started(c, g, event, text); break;
+        case CLUSTER_EV_ADDRESS_CONFLICT: on_start_failed_or_refused(c, g, event, text); break;
         case CLUSTER_EV_FAILED:
                 cluster_log(c, EVENT_GROUP_FAILED, CODE_RUN_FAILED, group_name_at(c, g), "failed on %s: %s",
                             cluster_node_name(c, c->settings->self), text);
@@ -183,7 +184,7 @@ void ownership_handle_event(struct cluster *c, const struct cluster_event *event
         case CLUSTER_EV_STOP_FAILED: on_stop_failed(c, g, text); break;
         case CLUSTER_EV_RESTARTING:
                 t->restarting = event->yes;
-                restart_with_update_announcement(c, g);
+                restart_with_update_restart_flag(c, g);
                 break;
         case CLUSTER_EV_MIGRATED:
         case CLUSTER_EV_MIGRATION_LOST: migration_handle_event(c, g, event); break;

@@ -8,19 +8,19 @@
 /* Returns whether `provider`, a group that another group names in `restart-with`, has started and is not
  * about to stop. */
 bool restart_with_is_provider_ready(const struct cluster *c, uint8_t provider);
-struct provider_digests restart_with_provider_digests(const struct cluster *c, uint8_t g);
+struct restart_dependency_digests restart_with_provider_digests(const struct cluster *c, uint8_t g);
 /* Stops the running group if a group that it names in `restart-with` has stopped, restarted or moved. */
 void restart_with_stop_if_needed(struct cluster *c, uint8_t g);
 /* Returns why the setting `restart-with` requires a frozen group to be stopped instead of resumed, or
  * NULL. */
-const char *restart_with_frozen_reason(struct cluster *c, uint8_t g);
+const char *restart_with_frozen_stop_reason(struct cluster *c, uint8_t g);
 /* Records that the group `provider`, which was frozen in the epoch `was`, resumes in the epoch `is`. A group
  * that was frozen with it, and names only `provider` in `restart-with`, then needs no restart. */
 void restart_with_on_provider_resumed(struct cluster *c, uint8_t provider, struct epoch was, struct epoch is);
 /* Returns whether a planned stop of the group `provider` must wait until the groups that name it in
  * `restart-with` have stopped. */
 bool restart_with_delays_stop(const struct cluster *c, uint8_t provider);
-void restart_with_update_announcement(struct cluster *c, uint8_t provider);
+void restart_with_update_restart_flag(struct cluster *c, uint8_t provider);
 
 /* instances.c */
 /* Returns whether the setting `instances` lets this node keep or start its instance of the group. */

@@ -22,7 +22,7 @@ bool group_report_is_released(const struct group_report *h, struct epoch epoch)
 }
 
 /* Returns whether the node has reported that it has stopped the group that it ran under `epoch`. `boot` is
- * the node's boot counter at the time when it held the group, or BOOT_ANY. */
+ * the node's boot counter at the time when it held the group, or BOOT_COUNT_UNKNOWN. */
 bool peer_has_released(const struct cluster *c, uint8_t node, uint8_t group, uint64_t boot,
                        struct epoch epoch)
 {

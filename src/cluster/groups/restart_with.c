@@ -98,9 +98,9 @@ static uint64_t hash_epoch(uint64_t digest, struct epoch e)
         return hash_value(digest, (uint64_t)e.term << 32 | e.n);
 }
 
-struct provider_digests restart_with_provider_digests(const struct cluster *c, uint8_t g)
+struct restart_dependency_digests restart_with_provider_digests(const struct cluster *c, uint8_t g)
 {
-        struct provider_digests p = {0};
+        struct restart_dependency_digests p = {0};
 
         for (uint64_t left = c->settings->group[g].restart_with; left; left &= left - 1) {
                 uint8_t provider = (uint8_t)__builtin_ctzll(left);
@@ -108,7 +108,7 @@ struct provider_digests restart_with_provider_digests(const struct cluster *c, u
                         continue;
                 struct provider_location s = locate_provider(c, provider);
                 if (s.node == NODE_NONE)
-                        return (struct provider_digests){0};
+                        return (struct restart_dependency_digests){0};
                 p.groups = hash_value(p.groups, c->settings->group[provider].id);
                 p.epochs = hash_epoch(p.epochs, s.epoch);
         }
@@ -125,7 +125,7 @@ static bool is_moving_away(const struct cluster *c, uint8_t g)
 /* Returns why the setting `restart-with` requires this node to stop the running group, or NULL. */
 static const char *restart_reason(struct cluster *c, uint8_t g)
 {
-        struct provider_digests *known = &c->ownership[g].providers;
+        struct restart_dependency_digests *known = &c->ownership[g].providers;
 
         /* Do nothing while no committed version is known, as is the case at first in a new haven-core. */
         if (!c->settings->group[g].restart_with || maintenance_is_unmanaged_on(c, g, c->settings->self) ||
@@ -141,7 +141,7 @@ static const char *restart_reason(struct cluster *c, uint8_t g)
                     !is_moving_away(c, g))
                         return "a group that it depends on is moving to another node (setting 'restart-with')";
         }
-        struct provider_digests now = restart_with_provider_digests(c, g);
+        struct restart_dependency_digests now = restart_with_provider_digests(c, g);
         /* If the set of groups in `restart-with` has changed, the recorded epochs cannot be compared, so
          * record the present ones. This happens if a reload has changed the setting, or if this haven-core
          * has adopted the group. */
@@ -160,7 +160,7 @@ void restart_with_stop_if_needed(struct cluster *c, uint8_t g)
                 ownership_stop_group(c, g, why);
 }
 
-const char *restart_with_frozen_reason(struct cluster *c, uint8_t g)
+const char *restart_with_frozen_stop_reason(struct cluster *c, uint8_t g)
 {
         /* Keep the group frozen while a group in its `restart-with` is frozen here too. That group's failover
          * may still be canceled, and then no restart is needed. This group cannot resume before that one has
@@ -170,7 +170,7 @@ const char *restart_with_frozen_reason(struct cluster *c, uint8_t g)
                 const struct group_ownership *t = &c->ownership[provider];
                 bool freezes_next = t->state == OWNERSHIP_STARTED && is_moving_away(c, provider);
                 if (freezes_next || t->freezing.phase != FREEZE_NONE || t->freezing.resuming ||
-                    is_parked(c, provider))
+                    is_frozen_for_failback(c, provider))
                         return NULL;
         }
         return restart_reason(c, g);
@@ -179,7 +179,7 @@ const char *restart_with_frozen_reason(struct cluster *c, uint8_t g)
 void restart_with_on_provider_resumed(struct cluster *c, uint8_t provider, struct epoch was, struct epoch is)
 {
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
-                struct provider_digests *known = &c->ownership[g].providers;
+                struct restart_dependency_digests *known = &c->ownership[g].providers;
                 if (c->settings->group[g].restart_with == 1ULL << provider &&
                     known->epochs == hash_epoch(0, was))
                         known->epochs = hash_epoch(0, is);
@@ -225,7 +225,7 @@ bool restart_with_delays_stop(const struct cluster *c, uint8_t provider)
 /* Decides whether this node tells its peers that the provider is restarting. A restart can be over before a
  * heartbeat gets through, so the node keeps reporting it until the groups that name the provider in
  * `restart-with` have begun to stop. */
-void restart_with_update_announcement(struct cluster *c, uint8_t provider)
+void restart_with_update_restart_flag(struct cluster *c, uint8_t provider)
 {
         struct group_ownership *t = &c->ownership[provider];
         bool announces = (t->state == OWNERSHIP_STARTED || (t->state == OWNERSHIP_STARTING && t->adopted)) &&

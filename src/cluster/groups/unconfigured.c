@@ -40,7 +40,7 @@ void unconfigured_restore_group(struct cluster *c, uint32_t group, struct group_
         }
 }
 
-bool unconfigured_any_running(const struct cluster *c)
+bool unconfigured_is_any_group_running(const struct cluster *c)
 {
         for (uint8_t i = 0; i < c->unconfigured_count; i++)
                 if (is_running(&c->unconfigured[i]))

@@ -12,7 +12,7 @@
 #include <stdio.h>
 #include <string.h>
 
-static struct assignment *edit_group(struct cluster *c, uint8_t g)
+static struct assignment *edit_group_assignment(struct cluster *c, uint8_t g)
 {
         struct assignment *a = maintenance_add_group(document_edit(c), &c->settings->group[g]);
 
@@ -50,8 +50,8 @@ static void add_unconfirmed_stop(struct cluster *c, struct assignment *a, uint8_
 
 /* Returns a phrase for the log that says why the group's preferred node is not eligible. Returns "" if that
  * node is eligible, or if `node` is that node or NODE_NONE. */
-static const char *explain_preferred_ineligible(const struct cluster *c, uint8_t g, uint8_t node,
-                                                char text[static CLUSTER_TEXT_SIZE])
+static const char *why_preferred_node_is_ineligible(const struct cluster *c, uint8_t g, uint8_t node,
+                                                    char text[static CLUSTER_TEXT_SIZE])
 {
         uint8_t first = c->settings->group[g].node[0];
         enum eligibility p = eligibility_of_node(c, g, first);
@@ -66,7 +66,7 @@ static const char *explain_preferred_ineligible(const struct cluster *c, uint8_t
 void leader_assign_group(struct cluster *c, uint8_t g, uint8_t node, enum placement_reason why)
 {
         char first[CLUSTER_TEXT_SIZE];
-        struct assignment *a = edit_group(c, g);
+        struct assignment *a = edit_group_assignment(c, g);
         struct epoch previous = a->epoch;
         bool is_first_successor =
                 a->owner == NODE_NONE && epoch_equal(c->tracking[g].handback.successor, previous);
@@ -80,7 +80,7 @@ void leader_assign_group(struct cluster *c, uint8_t g, uint8_t node, enum placem
         cluster_log(c, EVENT_GROUP_MOVED, CODE_GROUP_ASSIGNED, c->settings->group[g].name, "%s %s: %s%s",
                     node == NODE_NONE ? "not assigned to" : "assigned to",
                     node == NODE_NONE ? "any node" : cluster_node_name(c, node), placement_reason_text(why),
-                    explain_preferred_ineligible(c, g, node, first));
+                    why_preferred_node_is_ineligible(c, g, node, first));
 }
 
 /* Returns whether the source of a switchover has released the group. If the group was assigned back to the
@@ -88,24 +88,24 @@ void leader_assign_group(struct cluster *c, uint8_t g, uint8_t node, enum placem
  * release, because the source cannot start that epoch before the old one has stopped (rule 12). */
 static bool has_source_released(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
-        return peer_has_released(c, a->from, g, BOOT_ANY, a->from_epoch) ||
+        return peer_has_released(c, a->from, g, BOOT_COUNT_UNKNOWN, a->from_epoch) ||
                (a->from == a->owner && peer_holds_epoch(c, a->owner, g, a->epoch));
 }
 
 /* Clears `from` when the source of a switchover has released the group. If the source has failed instead and
  * its lease has expired, or if it has frozen the group, clears `from` too, but records an unconfirmed stop
  * for the source. */
-static void update_switchover_source(struct cluster *c, uint8_t g, const struct assignment *a)
+static void clear_switchover_source_if_done(struct cluster *c, uint8_t g, const struct assignment *a)
 {
         uint8_t from = a->from;
 
-        if (from == NODE_NONE || freeze_handback_is_unproven(c, g, a))
+        if (from == NODE_NONE || freeze_handback_is_unconfirmed(c, g, a))
                 return;
         bool failed = !peer_is_online(c, from) && instant_reached(c->now, leader_node_lease_expiry(c, from));
         if (has_source_released(c, g, a)) {
-                edit_group(c, g)->from = NODE_NONE;
+                edit_group_assignment(c, g)->from = NODE_NONE;
         } else if ((failed || freeze_source_is_frozen(c, g, a)) && leader_can_add_unconfirmed_stop(a, from)) {
-                struct assignment *edit = edit_group(c, g);
+                struct assignment *edit = edit_group_assignment(c, g);
                 /* The source's boot counter at the time when it held the group is not recorded. Use the
                  * highest known counter, which is an upper bound. */
                 uint64_t boot = cluster_node_boot_count(c, from), known = c->state.document.member[from].boot;
@@ -125,7 +125,7 @@ static void clear_confirmed_stops(struct cluster *c, uint8_t g, const struct ass
                                           : fencing_proof_of_stop(c, &d);
                 if (!how)
                         continue;
-                struct assignment *edit = edit_group(c, g);
+                struct assignment *edit = edit_group_assignment(c, g);
                 edit->unconfirmed[i] = edit->unconfirmed[--edit->unconfirmed_count];
                 cluster_log(c, EVENT_TRACE, CODE_NONE, c->settings->group[g].name,
                             "%s %s, so haven no longer assumes that the group might be running there",
@@ -143,7 +143,7 @@ static bool resolve_split_brain(struct cluster *c, uint8_t g, const struct assig
                 if (!peer_holds_epoch(c, d.node, g, d.epoch) || cluster_node_boot_count(c, d.node) != d.boot)
                         continue;
                 if (cluster_group_report(c, d.node, g).freeze != FREEZE_NONE)
-                        /* The group is frozen on that node, so this is no split brain. freeze_hand_back()
+                        /* The group is frozen on that node, so this is no split brain. freeze_try_return_to_old_owner()
                          * decides whether the group returns there (rule 42). */
                         continue;
                 if (eligibility_of_node(c, g, d.node) != ELIGIBILITY_OK &&
@@ -151,7 +151,7 @@ static bool resolve_split_brain(struct cluster *c, uint8_t g, const struct assig
                         /* The former owner runs the group but is not eligible, so the newer owner keeps
                          * it. */
                         continue;
-                struct assignment *edit = edit_group(c, g);
+                struct assignment *edit = edit_group_assignment(c, g);
                 cluster_log(
                         c, EVENT_SPLIT_BRAIN, CODE_SPLIT_HEALED, c->settings->group[g].name,
                         "a network partition has ended with the group running on two nodes; %s started the group first and keeps running it, and %s stops the group",
@@ -198,7 +198,7 @@ static void clear_move_target(struct cluster *c, uint8_t g, uint8_t node)
  * message. */
 void leader_record_failure(struct cluster *c, uint8_t g, uint8_t node, const char *what)
 {
-        struct assignment *a = edit_group(c, g);
+        struct assignment *a = edit_group_assignment(c, g);
         span forgive = c->settings->group[g].forgive_after;
 
         a->failed |= 1ULL << node;
@@ -224,7 +224,7 @@ void leader_expire_failures(struct cluster *c, uint8_t g, const struct assignmen
                         *due = instant_add(c->now, after);
                 if (!instant_reached(c->now, *due))
                         continue;
-                edit_group(c, g)->failed &= ~(1ULL << i);
+                edit_group_assignment(c, g)->failed &= ~(1ULL << i);
                 if (c->settings->group[g].everywhere)
                         everywhere_renew_epoch(c, g);
                 cluster_log(c, EVENT_TRACE, CODE_NONE, c->settings->group[g].name,
@@ -235,7 +235,7 @@ void leader_expire_failures(struct cluster *c, uint8_t g, const struct assignmen
 
 static void back_off_after_conflict(struct cluster *c, uint8_t g, uint8_t node)
 {
-        struct group_tracking *tracking = &c->tracking[g];
+        struct group_bookkeeping *tracking = &c->tracking[g];
 
         tracking->refusals = tracking->refusals < 5 ? tracking->refusals + 1 : 5;
         tracking->refused_node = node;
@@ -270,7 +270,7 @@ static void check_owner_for_failure(struct cluster *c, uint8_t g, const struct a
 
 bool leader_cancel_switchover(struct cluster *c, uint8_t g, uint8_t to)
 {
-        struct assignment *a = edit_group(c, g);
+        struct assignment *a = edit_group_assignment(c, g);
 
         if (a->from == NODE_NONE || a->from != to || !peer_holds_epoch(c, to, g, a->from_epoch))
                 return false;
@@ -311,7 +311,7 @@ static bool handback_has_failed(const struct cluster *c, uint8_t g, const struct
 
 void leader_fail_over_group(struct cluster *c, uint8_t g, uint8_t to, enum placement_reason why)
 {
-        struct assignment *a = edit_group(c, g);
+        struct assignment *a = edit_group_assignment(c, g);
         struct epoch former = a->from == NODE_NONE ? a->epoch : (struct epoch){0};
 
         add_unconfirmed_stop(c, a, a->owner, a->owner_boot, a->epoch);
@@ -331,7 +331,7 @@ void leader_begin_switchover(struct cluster *c, uint8_t g, uint8_t to, enum plac
         if (!peer_has_released(c, now->owner, g, now->owner_boot, now->epoch)) {
                 if (now->from != NODE_NONE)
                         return; /* rule 16: one switchover at a time */
-                struct assignment *a = edit_group(c, g);
+                struct assignment *a = edit_group_assignment(c, g);
                 a->from = a->owner;
                 a->from_epoch = a->epoch;
         } else if (leader_cancel_switchover(c, g, to)) {
@@ -343,7 +343,7 @@ void leader_begin_switchover(struct cluster *c, uint8_t g, uint8_t to, enum plac
 /* Frees a group entry if the replicated state has no free one, and returns whether an entry is free now.
  * Groups that were removed from the configuration keep their entry, with their last epoch, until the space is
  * needed. */
-static bool ensure_free_entry(struct cluster *c)
+static bool ensure_free_group_entry(struct cluster *c)
 {
         struct document *d = &c->state.document;
 
@@ -370,8 +370,8 @@ const struct assignment *leader_find_or_add_group(struct cluster *c, uint8_t g)
                 return NULL;
         if (detach_blocking_node(c, g) != NODE_NONE)
                 return NULL;
-        if (ensure_free_entry(c))
-                return edit_group(c, g);
+        if (ensure_free_group_entry(c))
+                return edit_group_assignment(c, g);
         cluster_log(
                 c, EVENT_GROUP_BLOCKED, CODE_STATE_FULL, c->settings->group[g].name,
                 "cannot be started, because the maximum number of groups is reached. Groups that were removed from the configuration still count while an offline node might be running them; start the offline nodes, or run 'haven confirm-off NODE' for each node that is off");
@@ -393,17 +393,17 @@ bool leader_reconcile_group(struct cluster *c, uint8_t g, const struct assignmen
                 everywhere_switch_to_one_owner(c, g);
                 return false;
         }
-        if (everywhere && everywhere_may_begin(a)) {
+        if (everywhere && everywhere_may_run_on_all_nodes(a)) {
                 everywhere_update_as_leader(c, g);
                 return false;
         }
         if (a->unconfirmed_count && arbiter_active_type(c) == CLUSTER_ARBITER_WEAK &&
             resolve_split_brain(c, g, a))
                 return false;
-        if (!suspended && freeze_hand_back(c, g, a))
+        if (!suspended && freeze_try_return_to_old_owner(c, g, a))
                 return false;
         leader_expire_failures(c, g, a);
-        update_switchover_source(c, g, a);
+        clear_switchover_source_if_done(c, g, a);
         if (migration_update_as_leader(c, g, a) || suspended)
                 return false;
         if (a->owner != NODE_NONE && peer_is_online(c, a->owner))

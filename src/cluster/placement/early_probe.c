@@ -21,7 +21,7 @@ static bool is_silent(const struct cluster *c, uint8_t node)
 /* Returns the group's entry if the group could fail over to this node: another node owns it, and this node
  * holds no part of it. Otherwise returns NULL. This node need not be the leader, because a follower that
  * probed only after its election would delay the failover. */
-static const struct assignment *failover_candidate(const struct cluster *c, uint8_t g)
+static const struct assignment *assignment_if_may_fail_over_here(const struct cluster *c, uint8_t g)
 {
         const struct assignment *a = group_assignment(c, g);
 
@@ -33,7 +33,7 @@ static const struct assignment *failover_candidate(const struct cluster *c, uint
 
 /* Starts probing for address conflicts of the groups that would fail over to this node if all silent nodes
  * were offline. */
-static void start_probes(struct cluster *c)
+static void start_address_probes(struct cluster *c)
 {
         struct placement_query q;
         struct placement p[CLUSTER_GROUPS_MAX];
@@ -44,7 +44,7 @@ static void start_probes(struct cluster *c)
                         q.eligibility[g][node] = ELIGIBILITY_OFFLINE;
         placement_compute(&q, p);
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
-                const struct assignment *a = failover_candidate(c, g);
+                const struct assignment *a = assignment_if_may_fail_over_here(c, g);
                 if (!a || !is_silent(c, a->owner) || c->tracking[g].probe_started || !is_self(c, p[g].to))
                         continue;
                 c->tracking[g].probe_started = true;
@@ -59,8 +59,8 @@ void early_probe_update(struct cluster *c)
         if (c->state.document.maintenance)
                 return;
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
-                const struct assignment *a = failover_candidate(c, g);
-                struct group_tracking *tracking = &c->tracking[g];
+                const struct assignment *a = assignment_if_may_fail_over_here(c, g);
+                struct group_bookkeeping *tracking = &c->tracking[g];
                 if (a && is_silent(c, a->owner)) {
                         if (!epoch_equal(tracking->early_probe_epoch, a->epoch)) {
                                 tracking->early_probe_epoch = a->epoch;
@@ -76,7 +76,7 @@ void early_probe_update(struct cluster *c)
                 tracking->probe_started = false;
         }
         if (changed)
-                start_probes(c);
+                start_address_probes(c);
 }
 
 instant early_probe_deadline(const struct cluster *c)
@@ -84,7 +84,7 @@ instant early_probe_deadline(const struct cluster *c)
         instant due = INSTANT_NEVER;
 
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
-                const struct assignment *a = failover_candidate(c, g);
+                const struct assignment *a = assignment_if_may_fail_over_here(c, g);
                 if (!a)
                         continue;
                 instant silent = instant_add(c->peer[a->owner].heard, probe_start_delay(c));

@@ -11,7 +11,7 @@
 
 #include <assert.h>
 
-#define READY_GRACE_PERIOD span_ms(500)
+#define PREFERRED_NODE_READY_WAIT span_ms(500)
 
 struct document *document_edit(struct cluster *c)
 {
@@ -103,19 +103,20 @@ static bool should_await_ready_nodes(struct cluster *c, const struct placement_q
         instant *since = &c->tracking[p->main_group].ready_since;
         uint8_t seat = group_assignment(c, p->main_group)->owner;
 
-        if (p->reason == PLACEMENT_WAITS)
+        if (p->reason == PLACEMENT_NO_NODE_READY)
                 *since = INSTANT_NEVER;
         else if (p->to == seat)
                 *since = INSTANT_LONG_AGO;
         if (p->to == seat || p->to == NODE_NONE || since->us == INSTANT_LONG_AGO.us)
                 return false;
         *since = instant_min(*since, c->now);
-        if (instant_reached(c->now, instant_add(*since, span_min(c->timing.dead, READY_GRACE_PERIOD))))
+        if (instant_reached(c->now, instant_add(*since, span_min(c->timing.dead, PREFERRED_NODE_READY_WAIT))))
                 return false;
         for (uint8_t i = 0; i < lead->node_count && lead->node[i] != p->to; i++)
-                if (eligibility_is_not_ready(placement_unit_eligibility(q, p->unit, lead->node[i])))
+                if (eligibility_is_not_ready(placement_eligibility_for_groups(q, p->unit, lead->node[i])))
                         return true;
-        return seat != NODE_NONE && eligibility_is_not_ready(placement_unit_eligibility(q, p->unit, seat));
+        return seat != NODE_NONE &&
+               eligibility_is_not_ready(placement_eligibility_for_groups(q, p->unit, seat));
 }
 
 /* Returns whether the group must leave its node even if it cannot move to its target yet: it cannot stay, or
@@ -125,7 +126,7 @@ static bool must_leave_node(enum placement_reason why)
         return why != PLACEMENT_MANUAL_MOVE && why != PLACEMENT_FAILBACK;
 }
 
-static bool is_unit_on_node(const struct cluster *c, uint64_t unit, uint8_t node)
+static bool node_owns_all_groups(const struct cluster *c, uint64_t unit, uint8_t node)
 {
         for (; unit; unit &= unit - 1)
                 if (group_assignment(c, (uint8_t)__builtin_ctzll(unit))->owner != node)
@@ -169,7 +170,7 @@ static bool may_move_now(const struct cluster *c, const struct placement_query *
 {
         if (p->reason == PLACEMENT_FAILBACK && has_cloud_start_in_progress(c, unit))
                 return false;
-        return placement_unit_fits(q, unit, leader_groups_on_node(c, p->to) & ~unit, p->to, NULL) &&
+        return placement_groups_fit_on_node(q, unit, leader_groups_on_node(c, p->to) & ~unit, p->to, NULL) &&
                (must_leave_node(p->reason) || !has_pending_switchover(c, unit, p->to));
 }
 
@@ -189,7 +190,7 @@ static void place_group(struct cluster *c, const struct placement_query *q, uint
                         return;
                 to = NODE_NONE;
         }
-        if (p->reason == PLACEMENT_WAITS && (idle || released))
+        if (p->reason == PLACEMENT_NO_NODE_READY && (idle || released))
                 /* No node is ready. Leave the group without an owner, so that the first ready node gets
                  * it. */
                 to = NODE_NONE;
@@ -229,7 +230,7 @@ void leader_assign_lock(struct cluster *c, uint8_t g, uint8_t to, enum placement
         place_group(c, NULL, g, &p, true);
 }
 
-static bool is_frozen_on(const struct cluster *c, uint64_t unit, uint8_t node)
+static bool is_any_group_frozen_on(const struct cluster *c, uint64_t unit, uint8_t node)
 {
         for (; unit; unit &= unit - 1) {
                 struct group_report h = cluster_group_report(c, node, (uint8_t)__builtin_ctzll(unit));
@@ -240,10 +241,10 @@ static bool is_frozen_on(const struct cluster *c, uint64_t unit, uint8_t node)
 }
 
 /* Applies the placement `p` to the colocated groups in the mask `unit`, which either all move or all wait. */
-static void place_unit(struct cluster *c, const struct placement_query *q, uint64_t unit,
-                       const struct placement *p)
+static void place_colocated_groups(struct cluster *c, const struct placement_query *q, uint64_t unit,
+                                   const struct placement *p)
 {
-        bool now = p->to != NODE_NONE && !is_unit_on_node(c, unit, p->to) && may_move_now(c, q, unit, p);
+        bool now = p->to != NODE_NONE && !node_owns_all_groups(c, unit, p->to) && may_move_now(c, q, unit, p);
 
         if (should_await_ready_nodes(c, q, p))
                 return;
@@ -251,8 +252,8 @@ static void place_unit(struct cluster *c, const struct placement_query *q, uint6
                 return;
         /* The group is frozen on the target node, and its failover may be about to be canceled (rule 42). Do
          * not begin an ordinary move, which would keep the group from resuming under its old epoch. */
-        if (p->to != NODE_NONE && is_frozen_on(c, unit, p->to) &&
-            (p->reason == PLACEMENT_FAILBACK || freeze_awaits_successor(c, p->main_group, p->to)))
+        if (p->to != NODE_NONE && is_any_group_frozen_on(c, unit, p->to) &&
+            (p->reason == PLACEMENT_FAILBACK || freeze_awaits_new_owner_report(c, p->main_group, p->to)))
                 return;
         for (; unit; unit &= unit - 1)
                 place_group(c, q, (uint8_t)__builtin_ctzll(unit), p, now);
@@ -274,11 +275,11 @@ static void update_assignments(struct cluster *c)
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
                 uint64_t unit = placement[g].unit;
                 if (__builtin_ctzll(unit) == g && !(unit & ~tended) && !maintenance_is_suspended(c, g))
-                        place_unit(c, &q, unit, &placement[g]);
+                        place_colocated_groups(c, &q, unit, &placement[g]);
         }
 }
 
-static bool may_create_version(const struct cluster *c)
+static bool may_change_replicated_state(const struct cluster *c)
 {
         return cluster_is_leader_with_lease(c) &&
                version_equal(c->committed.version, c->state.document.version);
@@ -288,14 +289,14 @@ void leader_make_decisions(struct cluster *c)
 {
         if (!cluster_is_leader_with_lease(c))
                 return;
-        if (!may_create_version(c) && !c->edited) {
+        if (!may_change_replicated_state(c) && !c->edited) {
                 if (arbiter_active_type(c) == CLUSTER_ARBITER_WEAK)
                         leader_resolve_split_before_commit(c);
                 return;
         }
         leader_update_members(c);
         detach_update_as_leader(c);
-        fencing_suspect_after_commit(c);
+        fencing_assume_active_after_commit(c);
         fencing_update(c);
         replication_update_as_leader(c);
         /* After an election with a weak arbiter's vote, place nothing until earlier leases have expired. A
@@ -305,7 +306,7 @@ void leader_make_decisions(struct cluster *c)
                 return;
         /* Rule 47: after a loss of the network, first listen for a leader on the other side of a possible
          * partition. */
-        bool listens = instant_before(c->now, c->listen_until) && arbiter_may_be_split(c);
+        bool listens = instant_before(c->now, c->listen_until) && arbiter_is_split_brain_possible(c);
         if (!c->state.document.maintenance && !listens)
                 update_assignments(c);
         /* Locks are also granted during maintenance, because programs keep running. */

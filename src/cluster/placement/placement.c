@@ -41,14 +41,15 @@ static const char *const reason_texts[] = {
         [PLACEMENT_FAILBACK] = "failback to the preferred node",
         [PLACEMENT_STAYS] = "the group stays on its current node, which is still eligible",
         [PLACEMENT_PREFERRED] = "the first eligible node in order of preference",
-        [PLACEMENT_DISPLACES] =
+        [PLACEMENT_DISPLACES_OTHERS] =
                 "the first eligible node; groups of lower priority are moved off that node to make room",
         [PLACEMENT_DEGRADED_NODE] =
                 "no healthy node can run the group, so a node with a known problem was chosen",
-        [PLACEMENT_WAITS] = "no node is ready yet; the group starts on the first node that becomes ready",
+        [PLACEMENT_NO_NODE_READY] =
+                "no node is ready yet; the group starts on the first node that becomes ready",
         [PLACEMENT_NO_CAPACITY] = "no eligible node has capacity for it",
         [PLACEMENT_NO_ELIGIBLE_NODE] = "no node can run the group",
-        [PLACEMENT_RESUMES] = "that node can resume the frozen group",
+        [PLACEMENT_RESUME_FROZEN] = "that node can resume the frozen group",
         [PLACEMENT_LOCK_REQUESTED] = "a program on that node requested the lock",
 };
 
@@ -139,8 +140,8 @@ uint32_t placement_node_load(const struct placement_query *q, uint64_t groups, u
         return load;
 }
 
-bool placement_unit_fits(const struct placement_query *q, uint64_t unit, uint64_t others, uint8_t node,
-                         uint8_t *ret_stranger)
+bool placement_groups_fit_on_node(const struct placement_query *q, uint64_t unit, uint64_t others,
+                                  uint8_t node, uint8_t *ret_stranger)
 {
         const struct cluster_settings *s = q->settings;
         uint64_t strangers = 0;
@@ -198,7 +199,8 @@ static int eligibility_rank(enum eligibility p)
         }
 }
 
-enum eligibility placement_unit_eligibility(const struct placement_query *q, uint64_t unit, uint8_t node)
+enum eligibility placement_eligibility_for_groups(const struct placement_query *q, uint64_t unit,
+                                                  uint8_t node)
 {
         enum eligibility worst = ELIGIBILITY_OK;
 
@@ -224,7 +226,7 @@ static uint8_t find_main_group(const struct cluster_settings *s, uint64_t groups
         return lead;
 }
 
-static struct colocation_unit make_unit(const struct placement_query *q, uint64_t groups)
+static struct colocation_unit make_colocation_unit(const struct placement_query *q, uint64_t groups)
 {
         const struct cluster_settings *s = q->settings;
         struct colocation_unit u = {
@@ -244,8 +246,9 @@ static struct colocation_unit make_unit(const struct placement_query *q, uint64_
                 if (s->group[g].priority > u.priority)
                         u.priority = s->group[g].priority;
         }
-        u.rank = u.owner == NODE_NONE ? RANK_INELIGIBLE
-                                      : eligibility_rank(placement_unit_eligibility(q, groups, u.owner));
+        u.rank = u.owner == NODE_NONE
+                         ? RANK_INELIGIBLE
+                         : eligibility_rank(placement_eligibility_for_groups(q, groups, u.owner));
         return u;
 }
 
@@ -258,7 +261,7 @@ static bool is_placed_before(const struct colocation_unit *a, const struct coloc
         return a->main_group < b->main_group;
 }
 
-static void add_unit(struct placement_context *s, struct colocation_unit u)
+static void insert_in_placement_order(struct placement_context *s, struct colocation_unit u)
 {
         uint8_t i = s->unit_count++;
 
@@ -275,7 +278,7 @@ static void add_unit(struct placement_context *s, struct colocation_unit u)
 static bool fits_without_displacing(const struct placement_context *s, const struct colocation_unit *u,
                                     uint8_t node)
 {
-        return placement_unit_fits(s->q, u->groups, s->placed[node] | s->resident[node], node, NULL);
+        return placement_groups_fit_on_node(s->q, u->groups, s->placed[node] | s->resident[node], node, NULL);
 }
 
 /* Returns whether the colocated groups `u` fit on the node if they displace the groups that come later in the
@@ -283,7 +286,7 @@ static bool fits_without_displacing(const struct placement_context *s, const str
 static bool fits_by_displacing(const struct placement_context *s, const struct colocation_unit *u,
                                uint8_t node)
 {
-        return placement_unit_fits(s->q, u->groups, s->placed[node], node, NULL);
+        return placement_groups_fit_on_node(s->q, u->groups, s->placed[node], node, NULL);
 }
 
 static bool always_fits(const struct placement_context *s, const struct colocation_unit *u, uint8_t node)
@@ -310,7 +313,7 @@ static uint8_t find_best_node(const struct placement_context *s, const struct co
 
         for (uint8_t i = 0; i < lead->node_count; i++)
                 if ((best == NODE_NONE || preference_score(s, lead, i) > preference_score(s, lead, best)) &&
-                    eligibility_rank(placement_unit_eligibility(s->q, u->groups, lead->node[i])) ==
+                    eligibility_rank(placement_eligibility_for_groups(s->q, u->groups, lead->node[i])) ==
                             eligibility_rank(wanted) &&
                     room(s, u, lead->node[i]))
                         best = i;
@@ -333,7 +336,7 @@ static uint8_t failback_target(const struct placement_context *s, const struct c
                                         ? 1
                                         : preference_score(s, lead, i) - preference_score(s, lead, best);
                 if ((ahead > 0 || (ahead == 0 && i < best)) &&
-                    placement_unit_eligibility(s->q, u->groups, node) == ELIGIBILITY_OK &&
+                    placement_eligibility_for_groups(s->q, u->groups, node) == ELIGIBILITY_OK &&
                     s->q->stable[u->main_group] & BIT(node) && fits_without_displacing(s, u, node))
                         best = i;
         }
@@ -362,7 +365,7 @@ static struct placement choose_node(const struct placement_context *s, const str
         uint8_t node;
 
         if (u->move_target != NODE_NONE && u->move_target != u->owner &&
-            placement_unit_eligibility(s->q, u->groups, u->move_target) == ELIGIBILITY_OK &&
+            placement_eligibility_for_groups(s->q, u->groups, u->move_target) == ELIGIBILITY_OK &&
             fits_without_displacing(s, u, u->move_target))
                 return make_placement(u->move_target, PLACEMENT_MANUAL_MOVE);
         if (u->rank == RANK_ELIGIBLE && fits_by_displacing(s, u, u->owner))
@@ -372,22 +375,23 @@ static struct placement choose_node(const struct placement_context *s, const str
                 return make_placement(node, PLACEMENT_PREFERRED);
         node = find_best_node(s, u, ELIGIBILITY_OK, fits_by_displacing);
         if (node != NODE_NONE)
-                return make_placement(node, PLACEMENT_DISPLACES);
+                return make_placement(node, PLACEMENT_DISPLACES_OTHERS);
         if (u->rank == RANK_DEGRADED && fits_without_displacing(s, u, u->owner))
                 return make_placement(u->owner, PLACEMENT_DEGRADED_NODE);
         node = find_best_node(s, u, ELIGIBILITY_DEGRADED, fits_without_displacing);
         if (node != NODE_NONE)
                 return make_placement(node, PLACEMENT_DEGRADED_NODE);
         if (u->rank == RANK_NOT_READY && fits_without_displacing(s, u, u->owner))
-                return make_placement(u->owner, PLACEMENT_WAITS);
+                return make_placement(u->owner, PLACEMENT_NO_NODE_READY);
         if (find_best_node(s, u, ELIGIBILITY_OK, always_fits) != NODE_NONE)
                 return make_placement(NODE_NONE, PLACEMENT_NO_CAPACITY);
         if (find_best_node(s, u, ELIGIBILITY_NOT_READY, always_fits) != NODE_NONE)
-                return make_placement(NODE_NONE, PLACEMENT_WAITS);
+                return make_placement(NODE_NONE, PLACEMENT_NO_NODE_READY);
         return make_placement(NODE_NONE, PLACEMENT_NO_ELIGIBLE_NODE);
 }
 
-static void place_unit(struct placement_context *s, const struct colocation_unit *u, struct placement *ret)
+static void place_colocated_groups(struct placement_context *s, const struct colocation_unit *u,
+                                   struct placement *ret)
 {
         if (u->rank == RANK_ELIGIBLE)
                 s->resident[u->owner] &= ~u->groups;
@@ -440,8 +444,8 @@ void placement_compute(const struct placement_query *q, struct placement ret[sta
                         continue;
                 uint64_t groups = colocated_groups(settings, stopped | suspended, g);
                 done |= groups;
-                add_unit(&s, make_unit(q, groups));
+                insert_in_placement_order(&s, make_colocation_unit(q, groups));
         }
         for (uint8_t i = 0; i < s.unit_count; i++)
-                place_unit(&s, &s.unit[i], ret);
+                place_colocated_groups(&s, &s.unit[i], ret);
 }

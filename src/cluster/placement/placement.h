@@ -73,12 +73,12 @@ enum placement_reason {
         PLACEMENT_FAILBACK,    /* a preferred node has recovered */
         PLACEMENT_STAYS,       /* the owner is still eligible */
         PLACEMENT_PREFERRED,   /* the first eligible node in order of preference */
-        PLACEMENT_DISPLACES,   /* as PLACEMENT_PREFERRED, but groups of lower priority must leave */
-        PLACEMENT_DEGRADED_NODE, /* no node is healthy, and a degraded node is better than none */
-        PLACEMENT_WAITS,         /* no node is ready yet; the group stays where it is, or has no owner */
-        PLACEMENT_NO_CAPACITY,   /* every eligible node is full, or runs a group that must be kept apart */
+        PLACEMENT_DISPLACES_OTHERS, /* as PLACEMENT_PREFERRED, but groups of lower priority must leave */
+        PLACEMENT_DEGRADED_NODE,    /* no node is healthy, and a degraded node is better than none */
+        PLACEMENT_NO_NODE_READY,    /* no node is ready yet; the group stays where it is, or has no owner */
+        PLACEMENT_NO_CAPACITY,      /* every eligible node is full, or runs a group that must be kept apart */
         PLACEMENT_NO_ELIGIBLE_NODE,
-        PLACEMENT_RESUMES, /* a failover is canceled (freeze/handback.c); never a result of placement */
+        PLACEMENT_RESUME_FROZEN, /* a failover is canceled (freeze/handback.c); never a result of placement */
         PLACEMENT_LOCK_REQUESTED, /* for a lock: a program on that node requests it */
 };
 const char *placement_reason_text(enum placement_reason r);
@@ -101,11 +101,12 @@ uint64_t placement_stopped_groups(const struct cluster_settings *settings, const
  * it by `with` that are neither stopped nor suspended for maintenance. */
 uint64_t placement_colocated_groups(const struct placement_query *q, uint8_t g);
 /* Returns the node's worst eligibility for any of the colocated groups in the bit mask `unit`. */
-enum eligibility placement_unit_eligibility(const struct placement_query *q, uint64_t unit, uint8_t node);
+enum eligibility placement_eligibility_for_groups(const struct placement_query *q, uint64_t unit,
+                                                  uint8_t node);
 /* Returns whether the node's capacity and the setting `apart` allow the groups in the mask `unit` to run on
  * `node` next to the groups in `others`. If not, *ret_stranger is the group that conflicts by `apart`, or
  * CLUSTER_GROUPS_MAX if capacity is lacking. `ret_stranger` may be NULL. */
-bool placement_unit_fits(const struct placement_query *q, uint64_t unit, uint64_t others, uint8_t node,
-                         uint8_t *ret_stranger);
+bool placement_groups_fit_on_node(const struct placement_query *q, uint64_t unit, uint64_t others,
+                                  uint8_t node, uint8_t *ret_stranger);
 /* Returns the capacity that `groups` use on the node, together with the groups that run everywhere. */
 uint32_t placement_node_load(const struct placement_query *q, uint64_t groups, uint8_t node);

@@ -47,8 +47,8 @@ void what_if_simulate(const struct cluster *c, const struct what_if_scenario *wh
         q.document = &d;
         apply_scenario(what, &q, &d);
         if (ret_place && what->group < c->settings->group_count)
-                *ret_place =
-                        placement_unit_eligibility(&q, placement_colocated_groups(&q, what->group), what->to);
+                *ret_place = placement_eligibility_for_groups(&q, placement_colocated_groups(&q, what->group),
+                                                              what->to);
         placement_compute(&q, ret_group);
         bool moved = apply_placements(c->settings, ret_group, &d);
         for (int i = 0; moved && i < ITERATIONS_MAX; i++) {

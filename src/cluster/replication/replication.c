@@ -13,7 +13,7 @@
 /* How long a replica may remain in the synchronous set while its data lacks the marker, the value by which
  * haven recognizes the data (replication rule K7). A replica normally writes the marker as soon as it learns
  * that it has joined the set. */
-#define MARKER_TIMEOUT span_s(5)
+#define UNMARKED_REPLICA_TIMEOUT span_s(5)
 
 static uint64_t node_bit(uint8_t node)
 {
@@ -61,7 +61,8 @@ void replication_init_primary(struct cluster *c, uint8_t g)
  * replicas (replication rule K6). The leader may still accept the old request, so the primary must wait for
  * the replicas in that request, and for those that it was already waiting for. The request gets a new serial
  * number, so that it replaces the old one at whatever point the previous haven-core exited. */
-void replication_restore_request(struct cluster *c, uint8_t g, const struct sync_set_request *promise)
+void replication_restore_sync_set_request(struct cluster *c, uint8_t g,
+                                          const struct sync_set_request *promise)
 {
         struct group_replication *k = &c->replication[g];
 
@@ -130,7 +131,7 @@ static bool is_leaving(const struct cluster *c, uint8_t node)
 
 /* Returns whether the node must be removed from the synchronous set. A replica that does not respond is
  * removed after the failure timeout. A replica whose data lacks the marker by which haven recognizes the
- * group's data (replication rule K7) is removed after the failure timeout or MARKER_TIMEOUT, whichever is
+ * group's data (replication rule K7) is removed after the failure timeout or UNMARKED_REPLICA_TIMEOUT, whichever is
  * longer. */
 static bool is_replica_lost(const struct cluster *c, uint8_t g, uint8_t node)
 {
@@ -143,8 +144,8 @@ static bool is_replica_lost(const struct cluster *c, uint8_t g, uint8_t node)
         if (node == k->former_owner && !(k->report.responsive & node_bit(node)))
                 return true;
         return instant_reached(c->now, instant_add(k->responded_at[node], c->timing.dead)) ||
-               instant_reached(c->now,
-                               instant_add(k->marked_at[node], span_max(c->timing.dead, MARKER_TIMEOUT))) ||
+               instant_reached(c->now, instant_add(k->marked_at[node],
+                                                   span_max(c->timing.dead, UNMARKED_REPLICA_TIMEOUT))) ||
                instant_reached(c->now, instant_add(c->peer[node].silent_from, c->timing.dead));
 }
 
@@ -162,7 +163,7 @@ static uint64_t find_lost_replicas(const struct cluster *c, uint8_t g)
 /* Returns the replicas outside the synchronous set that the primary may begin to wait for, so that they can
  * join the set. The total stays within `sync_replicas_max`. Replicas that have already begun to join take
  * precedence. */
-static uint64_t find_join_candidates(const struct cluster *c, uint8_t g)
+static uint64_t find_sync_replica_candidates(const struct cluster *c, uint8_t g)
 {
         const struct cluster_group *group = &c->settings->group[g];
         const struct group_replication *k = &c->replication[g];
@@ -229,7 +230,7 @@ static void update_sync_set_request(struct cluster *c, uint8_t g)
         uint64_t gone = find_lost_replicas(c, g);
         if (gone)
                 request_sync_set(c, g, k->request.requested & ~gone);
-        k->joining = find_join_candidates(c, g);
+        k->joining = find_sync_replica_candidates(c, g);
         uint64_t found = settled && !gone ? find_caught_up_replicas(c, g) : 0;
         if (found)
                 request_sync_set(c, g, k->request.requested | found);
@@ -330,7 +331,7 @@ static uint8_t choose_upstream_node(const struct cluster *c, uint8_t g, const st
  * while `initial_data` in the replicated state still allows it. This node must also hold the group under the
  * epoch of `a`. Otherwise the node may know the assignment only from its state file, and its data may have
  * been restored from a backup since. */
-static bool may_write_first_marker(const struct cluster *c, uint8_t g, const struct assignment *a)
+static bool may_mark_initial_data(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
         const struct group_replication *k = &c->replication[g];
 
@@ -340,7 +341,7 @@ static bool may_write_first_marker(const struct cluster *c, uint8_t g, const str
                (a->initial_data == INITIAL_DATA_EMPTY && k->state != REPLICA_DATA_STALE);
 }
 
-static struct replication_instructions build_instructions(const struct cluster *c, uint8_t g)
+static struct replication_instructions build_replication_instructions(const struct cluster *c, uint8_t g)
 {
         const struct group_replication *k = &c->replication[g];
         const struct assignment *a = committed_assignment(c, g);
@@ -354,7 +355,7 @@ static struct replication_instructions build_instructions(const struct cluster *
                 s.version = c->committed.version;
                 s.initial_data = ours ? a->initial_data : INITIAL_DATA_MARKED;
                 s.may_mark = in && (k->state == REPLICA_DATA_MARKED || k->was_out_of_sync ||
-                                    may_write_first_marker(c, g, a));
+                                    may_mark_initial_data(c, g, a));
                 s.upstream = choose_upstream_node(c, g, a);
         }
         s.strict = c->settings->group[g].strict;
@@ -391,7 +392,7 @@ void replication_update_instructions(struct cluster *c)
                         k->report = (struct primary_report){0};
                         k->joining = 0;
                 }
-                struct replication_instructions s = build_instructions(c, g);
+                struct replication_instructions s = build_replication_instructions(c, g);
                 if (k->instructions.revision && instructions_equal(&s, &k->instructions))
                         continue;
                 s.revision = k->instructions.revision + 1;

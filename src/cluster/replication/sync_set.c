@@ -2,7 +2,8 @@
  * nodes that may take over the group (docs/rules.md, K1 to K11). */
 #include "cluster/cluster_internal.h"
 
-#define AVOID_NODE_AFTER_EXIT span_s(30) /* how long other nodes are preferred after the primary has exited */
+#define AVOID_NODE_AFTER_PRIMARY_EXIT                                                                        \
+        span_s(30) /* how long other nodes are preferred after the primary has exited */
 #define RESTART_DELAY_INITIAL span_ms(250)
 #define RESTART_DELAY_MAX     span_s(5)
 
@@ -57,7 +58,7 @@ static bool is_promotion_forbidden(const struct cluster *c, uint8_t g, const str
 enum eligibility replication_eligibility(const struct cluster *c, uint8_t g, const struct assignment *a,
                                          uint8_t node)
 {
-        const struct group_tracking *tracking = &c->tracking[g];
+        const struct group_bookkeeping *tracking = &c->tracking[g];
 
         if (!replication_is_supported(c))
                 return ELIGIBILITY_OLD_RELEASE;
@@ -75,7 +76,7 @@ enum eligibility replication_eligibility(const struct cluster *c, uint8_t g, con
              (a->initial_data == INITIAL_DATA_EMPTY && state == REPLICA_DATA_STALE)))
                 return ELIGIBILITY_OUT_OF_SYNC;
         if (tracking->exit_count && tracking->exit_node == node &&
-            !instant_reached(c->now, instant_add(tracking->exited_at, AVOID_NODE_AFTER_EXIT)))
+            !instant_reached(c->now, instant_add(tracking->exited_at, AVOID_NODE_AFTER_PRIMARY_EXIT)))
                 return ELIGIBILITY_PRIMARY_EXITED;
         return ELIGIBILITY_OK;
 }
@@ -84,12 +85,12 @@ enum eligibility replication_eligibility(const struct cluster *c, uint8_t g, con
 
 void replication_record_primary_exit(struct cluster *c, uint8_t g, const struct assignment *a)
 {
-        struct group_tracking *tracking = &c->tracking[g];
+        struct group_bookkeeping *tracking = &c->tracking[g];
 
         if (epoch_equal(tracking->exit_epoch, a->epoch))
                 return;
         if (tracking->exit_node != a->owner ||
-            instant_reached(c->now, instant_add(tracking->exited_at, AVOID_NODE_AFTER_EXIT)))
+            instant_reached(c->now, instant_add(tracking->exited_at, AVOID_NODE_AFTER_PRIMARY_EXIT)))
                 tracking->exit_count = 0;
         tracking->exit_epoch = a->epoch;
         tracking->exit_node = a->owner;
@@ -99,7 +100,7 @@ void replication_record_primary_exit(struct cluster *c, uint8_t g, const struct 
 
 bool replication_is_restart_delayed(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
-        const struct group_tracking *tracking = &c->tracking[g];
+        const struct group_bookkeeping *tracking = &c->tracking[g];
 
         if (!is_replicated(c, g) || tracking->exit_count < 2 || !epoch_equal(tracking->exit_epoch, a->epoch))
                 return false;
@@ -110,7 +111,7 @@ bool replication_is_restart_delayed(const struct cluster *c, uint8_t g, const st
 
 /* --- The synchronous set --- */
 
-static void set_data_source(struct cluster *c, uint8_t g, uint8_t node, enum initial_data begin)
+static void choose_authoritative_copy(struct cluster *c, uint8_t g, uint8_t node, enum initial_data begin)
 {
         struct assignment *a = edit_assignment(c, g);
 
@@ -156,7 +157,7 @@ static void choose_initial_data(struct cluster *c, uint8_t g, const struct assig
         uint8_t node = with ? (uint8_t)__builtin_ctzll(with) : runs ? a->owner : first_eligible_node(c, g);
         if ((with & (with - 1)) == 0 && node != NODE_NONE &&
             (runs || !(group->never_promoted & node_bit(node))))
-                set_data_source(c, g, node, with ? INITIAL_DATA_CHOSEN : INITIAL_DATA_EMPTY);
+                choose_authoritative_copy(c, g, node, with ? INITIAL_DATA_CHOSEN : INITIAL_DATA_EMPTY);
 }
 
 /* Applies the owner's request to change the synchronous set. Only the owner may make a request, only for its
@@ -244,10 +245,10 @@ enum command_error replication_accept_data_loss(struct cluster *c, uint8_t g, ui
                 return COMMAND_ERR_OLD_RELEASE;
         if (a->owner != NODE_NONE && peer_is_online(c, a->owner) &&
             !peer_has_released(c, a->owner, g, a->owner_boot, a->epoch))
-                return COMMAND_ERR_NO_DATA_LOSS;
+                return COMMAND_ERR_NO_LOSS_TO_ACCEPT;
         enum replica_data_state state = replication_node_report(c, node, g).state;
         if (!peer_is_online(c, node) || state == REPLICA_DATA_UNKNOWN || state == REPLICA_DATA_NONE)
                 return COMMAND_ERR_NO_DATA;
-        set_data_source(c, g, node, INITIAL_DATA_CHOSEN);
+        choose_authoritative_copy(c, g, node, INITIAL_DATA_CHOSEN);
         return COMMAND_OK;
 }

@@ -48,7 +48,7 @@ static void explain_node(const struct cluster *c, const struct placement_query *
         uint64_t unit = placement_colocated_groups(q, g), others = 0;
         uint32_t capacity = c->settings->capacity[node];
         enum eligibility own = (enum eligibility)q->eligibility[g][node],
-                         all = placement_unit_eligibility(q, unit, node);
+                         all = placement_eligibility_for_groups(q, unit, node);
         uint8_t stranger;
 
         for (uint8_t i = 0; i < c->settings->group_count; i++)
@@ -63,7 +63,7 @@ static void explain_node(const struct cluster *c, const struct placement_query *
                 append_formatted(text, size,
                                  ", preference lowered by %u because a node health check is failing",
                                  q->penalty[node]);
-        if (!placement_unit_fits(q, unit, others, node, &stranger) && stranger < CLUSTER_GROUPS_MAX)
+        if (!placement_groups_fit_on_node(q, unit, others, node, &stranger) && stranger < CLUSTER_GROUPS_MAX)
                 append_formatted(text, size,
                                  ", but group %s runs there, and the two groups must be kept apart",
                                  c->settings->group[stranger].name);
@@ -97,7 +97,8 @@ static void explain_constraints(const struct cluster *c, const struct placement_
         }
 }
 
-static void explain_owner(const struct cluster *c, const struct assignment *a, char *text, size_t size)
+static void explain_pending_stops(const struct cluster *c, const struct assignment *a, char *text,
+                                  size_t size)
 {
         if (a->from != NODE_NONE)
                 append_formatted(text, size, "a move is in progress: waiting for %s to stop the group\n",
@@ -142,7 +143,7 @@ void cluster_explain(const struct cluster *c, uint8_t group, instant now, char *
         replication_explain(c, group, a, text, size);
         explain_constraints(c, &q, group, text, size);
         if (a)
-                explain_owner(c, a, text, size);
+                explain_pending_stops(c, a, text, size);
         if (c->state.document.maintenance)
                 append_formatted(text, size, "maintenance mode is on: no group is moved\n");
 }

@@ -32,7 +32,7 @@ static const char *const command_error_texts[] = {
                 "no fence device is configured for that node; add the node to a 'fence' section of haven.conf",
         [COMMAND_ERR_SELF_FENCE] =
                 "the node is the cluster leader and cannot fence itself; run the command on another node",
-        [COMMAND_ERR_NO_DATA_LOSS] =
+        [COMMAND_ERR_NO_LOSS_TO_ACCEPT] =
                 "--accept-loss is not needed, because the group runs on an up-to-date copy of its data; move the group without --accept-loss",
         [COMMAND_ERR_OLD_RELEASE] =
                 "a node runs an older release that does not support replicated data; upgrade "
@@ -314,7 +314,7 @@ static enum group_state unowned_group_state(const struct cluster *c, uint8_t g, 
                                    cluster_node_name(c, p[g].to));
                 return GROUP_STOPPED;
         }
-        if (p[g].reason == PLACEMENT_WAITS && explain_not_ready(c, g, r))
+        if (p[g].reason == PLACEMENT_NO_NODE_READY && explain_not_ready(c, g, r))
                 return GROUP_STOPPED;
         if (p[g].reason == PLACEMENT_NO_CAPACITY) {
                 set_reason(r, CODE_NO_CAPACITY,
@@ -377,7 +377,8 @@ static void append_nodes_in_state(const struct cluster *c, uint8_t g, enum group
         for (uint8_t i = 0; i < group->node_count; i++) {
                 uint8_t node = group->node[i];
                 if (!is_online(c, node, now) || c->state.document.member[node].standby ||
-                    cluster_group_state_on_node(c, g, node, now) != state || cluster_is_spare(c, g, node))
+                    cluster_group_state_on_node(c, g, node, now) != state ||
+                    cluster_is_spare_node_for_group(c, g, node))
                         continue;
                 if (first && (text[0] || state != GROUP_STARTED))
                         append_formatted(text, size, "%s%s ", text[0] ? "; " : "",
@@ -402,7 +403,7 @@ static void explain_unconfirmed_stop(const struct cluster *c, uint8_t g,
 static bool explain_former_owner_wait(const struct cluster *c, uint8_t g, const struct assignment *a,
                                       struct state_reason *r)
 {
-        if (everywhere_may_begin(a))
+        if (everywhere_may_run_on_all_nodes(a))
                 return false;
         if (a->unconfirmed_count == 0)
                 set_reason(r, CODE_ENTERING_EVERYWHERE,

@@ -25,7 +25,8 @@ static void add_offline_voter(struct quorum_status *s, const char *name)
                 text_format(s->offline_names + n, sizeof(s->offline_names) - n, "%s%s", n ? ", " : "", name);
 }
 
-static void count_nodes(const struct cluster *c, uint64_t set, instant now, struct quorum_status *s)
+static void count_available_node_votes(const struct cluster *c, uint64_t set, instant now,
+                                       struct quorum_status *s)
 {
         for (uint8_t i = 0; i < c->settings->node_count; i++) {
                 if (set & 1ULL << i && !peer_is_online(c, i))
@@ -55,7 +56,7 @@ static bool is_arbiter_available(const struct cluster *c, instant now)
 /* Returns whether the status counts a weak arbiter's vote as available. A weak arbiter normally votes for any
  * node that asks, so the vote is assumed while this node has a leader or a lease. Without either, the vote is
  * not counted if the arbiter has refused it, or if this node has waited for longer than a failover takes. */
-static bool is_weak_vote_expected(const struct cluster *c, instant now)
+static bool is_weak_arbiter_vote_expected(const struct cluster *c, instant now)
 {
         instant since = instant_max(c->shared.lease_end, c->started);
         span limit = span_max(span_s(5), span_multiply(c->timing.dead, 3));
@@ -76,8 +77,8 @@ struct quorum_status cluster_quorum_status(const struct cluster *c, instant now)
                                   .arbiter_lost = arbiter_is_strong(c) && c->arbiter.state_lost,
                                   .arbiter_outdated = arbiter_is_strong(c) && c->arbiter.state_outdated};
 
-        count_nodes(c, set, now, &s);
-        uint8_t third = arbiter_is_strong(c) ? s.arbiter_present : is_weak_vote_expected(c, now);
+        count_available_node_votes(c, set, now, &s);
+        uint8_t third = arbiter_is_strong(c) ? s.arbiter_present : is_weak_arbiter_vote_expected(c, now);
         s.votes += third;
         s.lease_votes += third;
         return s;

@@ -19,7 +19,7 @@ void delay_stats_record(struct delay_stats *p, uint8_t source, uint8_t node, spa
         s->when = now;
 }
 
-static void end_round(struct delay_source *s, uint32_t at)
+static void add_sample_to_period(struct delay_source *s, uint32_t at)
 {
         struct delay_period *spell = &s->period[at];
 
@@ -34,7 +34,7 @@ static void end_round(struct delay_source *s, uint32_t at)
         s->worst = 0;
 }
 
-bool delay_stats_advance_round(struct delay_stats *p, instant now, span round)
+bool delay_stats_end_sample_if_due(struct delay_stats *p, instant now, span round)
 {
         if (p->round_start.us == INSTANT_LONG_AGO.us)
                 p->round_start = now;
@@ -42,8 +42,8 @@ bool delay_stats_advance_round(struct delay_stats *p, instant now, span round)
                 return false;
         p->round_start = now;
         for (unsigned i = 0; i < DELAY_SOURCE_COUNT; i++)
-                end_round(&p->source[i], p->current_period);
-        if (p->source[0].period[p->current_period].rounds == DELAY_ROUNDS_PER_PERIOD) {
+                add_sample_to_period(&p->source[i], p->current_period);
+        if (p->source[0].period[p->current_period].rounds == DELAY_SAMPLES_PER_PERIOD) {
                 p->current_period = (p->current_period + 1) % DELAY_PERIOD_COUNT;
                 for (unsigned i = 0; i < DELAY_SOURCE_COUNT; i++)
                         p->source[i].period[p->current_period] = (struct delay_period){0};
@@ -69,7 +69,7 @@ static uint64_t integer_sqrt(uint64_t x)
  * whose tail resembles that of idle networks and schedulers. Ten years have 3e7 rounds, so once in that time
  * a round's maximum is 13 standard deviations above the mean. If the real tail is heavier, it first shows up
  * as a single outlier. The estimate is therefore at least twice the worst delay that has been seen. */
-static struct delay_period merge_periods(const struct delay_source *s, uint32_t at)
+static struct delay_period merge_delay_periods(const struct delay_source *s, uint32_t at)
 {
         struct delay_period all = {.worst = s->worst, .node = s->node, .when = s->when};
 
@@ -93,7 +93,7 @@ static span expected_worst_delay(const struct delay_period *all)
 {
         span twice = span_us(2 * (int64_t)all->worst);
 
-        if (all->rounds < TUNING_ROUNDS_MIN)
+        if (all->rounds < TUNING_SAMPLES_MIN)
                 return twice;
         uint64_t mean = all->sum / all->rounds, square = all->squares / all->rounds;
         uint64_t deviation = square > mean * mean ? integer_sqrt(square - mean * mean) : 0;
@@ -105,9 +105,9 @@ struct delay_summary delay_stats_summarize(const struct delay_stats *p)
         struct delay_summary v = {.source = DELAY_SOURCE_SELF, .too_few_rounds = true};
 
         for (uint8_t i = 0; i < DELAY_SOURCE_COUNT; i++) {
-                struct delay_period all = merge_periods(&p->source[i], p->current_period);
+                struct delay_period all = merge_delay_periods(&p->source[i], p->current_period);
                 span needs = expected_worst_delay(&all);
-                v.too_few_rounds = all.rounds < TUNING_ROUNDS_MIN;
+                v.too_few_rounds = all.rounds < TUNING_SAMPLES_MIN;
                 if (needs.us <= v.expected_max.us) {
                         v.without_worst = span_max(v.without_worst, needs);
                         continue;
@@ -125,12 +125,12 @@ struct delay_summary delay_stats_summarize(const struct delay_stats *p)
 /* Returns the heartbeat interval for the failure timeout `dead`. Each heartbeat costs CPU time, so the
  * interval is as long as is safe.
  *
- * If `dead` is at least TUNING_LOW_RATE_TIMEOUT_MIN, a lost message can be retransmitted before the leases
+ * If `dead` is at least TUNING_TIMEOUT_MIN_AT_10_HZ, a lost message can be retransmitted before the leases
  * expire, and 100 ms suffices. Without retransmission, the interval is a fifth of `dead`, as in a manual
  * configuration. It is at most 100 ms, and at least the smaller of 20 ms and a quarter of `dead`. */
 span tuning_heartbeat_interval(span dead, bool repeats)
 {
-        if (repeats && dead.us >= TUNING_LOW_RATE_TIMEOUT_MIN.us)
+        if (repeats && dead.us >= TUNING_TIMEOUT_MIN_AT_10_HZ.us)
                 return span_ms(100);
         span often = span_min(span_ms(20), span_us(dead.us / 4));
 

@@ -23,18 +23,18 @@
  * further (restart_cost.h) */
 #define TUNING_TIMEOUT_MAX span_s(1)
 /* the shortest failure timeout for which ten heartbeats a second suffice */
-#define TUNING_LOW_RATE_TIMEOUT_MIN span_ms(170)
+#define TUNING_TIMEOUT_MIN_AT_10_HZ span_ms(170)
 
 /* length of one sampling interval (round); only the worst delay in each one is recorded */
-#define TUNING_ROUND_LENGTH span_s(10)
+#define TUNING_SAMPLE_INTERVAL span_s(10)
 /* sampling intervals that must have been measured before the failure timeout may be lowered */
-#define TUNING_ROUNDS_MIN 12
+#define TUNING_SAMPLES_MIN 12
 /* Number of six-hour periods for which delay statistics are kept. Together they cover eight days, so that
  * they include the load of a weekly backup. */
-#define DELAY_PERIOD_COUNT      32
-#define DELAY_ROUNDS_PER_PERIOD 2160
+#define DELAY_PERIOD_COUNT       32
+#define DELAY_SAMPLES_PER_PERIOD 2160
 
-/* Delay statistics for one period of six hours, which has DELAY_ROUNDS_PER_PERIOD sampling intervals
+/* Delay statistics for one period of six hours, which has DELAY_SAMPLES_PER_PERIOD sampling intervals
  * (rounds). */
 struct delay_period {
         uint32_t rounds;
@@ -74,7 +74,7 @@ struct delay_summary {
 void delay_stats_record(struct delay_stats *p, uint8_t source, uint8_t node, span late, instant now);
 /* Ends the current sampling interval if it has lasted for `round`, and returns whether it did. Must be called
  * periodically. */
-bool delay_stats_advance_round(struct delay_stats *p, instant now, span round);
+bool delay_stats_end_sample_if_due(struct delay_stats *p, instant now, span round);
 /* Returns the summary of all recorded delays. */
 struct delay_summary delay_stats_summarize(const struct delay_stats *p);
 

@@ -6,26 +6,26 @@
 #include <string.h>
 
 /* how long a heartbeat gap is remembered; the same as for the delays of delay_stats.h */
-#define GAP_RETENTION span_s(8 * 86400LL)
+#define HEARTBEAT_GAP_RETENTION span_s(8 * 86400LL)
 
-static const uint16_t timeouts_ms[LONG_TIMEOUT_COUNT] = {1000, 1500, 2000, 3000, 5000, 7000, 10000};
+static const uint16_t timeouts_ms[LONG_TIMEOUT_STEP_COUNT] = {1000, 1500, 2000, 3000, 5000, 7000, 10000};
 
-span pauses_timeout_at_most(span most)
+span pauses_round_down_timeout(span most)
 {
         span found = SPAN_ZERO;
 
-        for (size_t i = 0; i < LONG_TIMEOUT_COUNT && span_ms(timeouts_ms[i]).us <= most.us; i++)
+        for (size_t i = 0; i < LONG_TIMEOUT_STEP_COUNT && span_ms(timeouts_ms[i]).us <= most.us; i++)
                 found = span_ms(timeouts_ms[i]);
         return found;
 }
 
 /* Returns the index in timeouts_ms[] of the shortest failure timeout that tolerates the heartbeat gap, or
- * LONG_TIMEOUT_COUNT if none does. */
+ * LONG_TIMEOUT_STEP_COUNT if none does. */
 static size_t timeout_index(span gap)
 {
         size_t i = 0;
 
-        for (; i < LONG_TIMEOUT_COUNT; i++) {
+        for (; i < LONG_TIMEOUT_STEP_COUNT; i++) {
                 span dead = span_ms(timeouts_ms[i]);
                 struct timing t = timing_derive(tuning_heartbeat_interval(dead, true), dead);
                 if (tuning_tolerates_delay(&t, span_us(gap.us + gap.us / 4)))
@@ -38,7 +38,7 @@ span pauses_timeout_for_gap(span gap)
 {
         size_t i = timeout_index(gap);
 
-        return i < LONG_TIMEOUT_COUNT ? span_ms(timeouts_ms[i]) : SPAN_ZERO;
+        return i < LONG_TIMEOUT_STEP_COUNT ? span_ms(timeouts_ms[i]) : SPAN_ZERO;
 }
 
 static void push_interruption(struct interruption *list, size_t count, span length, instant now)
@@ -52,17 +52,17 @@ static bool is_recent(const struct interruption *i, span window, instant now)
         return i->length.us > 0 && instant_before(now, instant_add(i->end, window));
 }
 
-void pauses_record_own(struct pause_history *p, span length, instant now)
+void pauses_record_local_pause(struct pause_history *p, span length, instant now)
 {
         if (!instant_before(instant_sub(now, length), p->own[0].end))
                 push_interruption(p->own, PAUSES_REPEAT_THRESHOLD, length, now);
 }
 
-void pauses_record_gap(struct pause_history *p, span length, instant now)
+void pauses_record_heartbeat_gap(struct pause_history *p, span length, instant now)
 {
         size_t i = timeout_index(length);
 
-        if (i == LONG_TIMEOUT_COUNT || instant_before(instant_sub(now, length), p->gap_end))
+        if (i == LONG_TIMEOUT_STEP_COUNT || instant_before(instant_sub(now, length), p->gap_end))
                 return;
         p->gap_end = now;
         push_interruption(p->gap[i], 2, length, now);
@@ -72,9 +72,9 @@ span pauses_repeated_gap(const struct pause_history *p, span most, instant now)
 {
         span longest = SPAN_ZERO, second = SPAN_ZERO;
 
-        for (size_t i = 0; i < LONG_TIMEOUT_COUNT && span_ms(timeouts_ms[i]).us <= most.us; i++)
+        for (size_t i = 0; i < LONG_TIMEOUT_STEP_COUNT && span_ms(timeouts_ms[i]).us <= most.us; i++)
                 for (size_t k = 0; k < 2; k++) {
-                        if (!is_recent(&p->gap[i][k], GAP_RETENTION, now))
+                        if (!is_recent(&p->gap[i][k], HEARTBEAT_GAP_RETENTION, now))
                                 continue;
                         second = span_max(second, span_min(longest, p->gap[i][k].length));
                         longest = span_max(longest, p->gap[i][k].length);

@@ -12,7 +12,7 @@
 
 #define REPORT_INTERVAL span_s(1)
 /* the most to which a slow restart raises the failure timeout, unless heartbeat gaps repeat */
-#define FLOOR_MAX_WITHOUT_GAPS span_s(5)
+#define TIMEOUT_FLOOR_MAX_WITHOUT_GAPS span_s(5)
 /* shorter pauses and gaps are left to the statistics of delay_stats.h */
 #define RECORDED_PAUSE_MIN span_ms(500)
 /* a pause of this node of at least this length is recorded, even if the lease has survived it */
@@ -22,7 +22,7 @@
 
 /* --- Measuring --- */
 
-void restart_cost_track(struct cluster *c, uint8_t g, enum ownership_state next)
+void restart_cost_time_start_or_stop(struct cluster *c, uint8_t g, enum ownership_state next)
 {
         struct group_ownership *t = &c->ownership[g];
         struct restart_measurement *w = &t->restart;
@@ -58,10 +58,10 @@ void restart_cost_record_pause(struct cluster *c)
         if (span_between(c->last_step, c->now).us < RECORDED_PAUSE_MIN.us ||
             instant_before(c->last_step, instant_add(c->started, STARTUP_GRACE)))
                 return;
-        span pause = span_between(instant_max(cluster_deadline(c), c->last_step), c->now);
+        span pause = span_between(instant_max(cluster_next_step_deadline(c), c->last_step), c->now);
         if (pause.us >= LONG_PAUSE_THRESHOLD.us ||
             (pause.us >= RECORDED_PAUSE_MIN.us && !tuning_tolerates_delay(&c->timing, pause)))
-                pauses_record_own(&c->restarts.pauses, pause, c->now);
+                pauses_record_local_pause(&c->restarts.pauses, pause, c->now);
 }
 
 /* --- Reports --- */
@@ -77,7 +77,7 @@ void restart_cost_on_message(struct cluster *c, const struct message *m)
          * longer timeout should not hide. */
         if (gap.us >= span_add(RECORDED_PAUSE_MIN, c->timing.heartbeat).us &&
             !instant_before(p->last_received, p->first_heard))
-                pauses_record_gap(&c->restarts.pauses, gap, c->now);
+                pauses_record_heartbeat_gap(&c->restarts.pauses, gap, c->now);
 }
 
 void restart_cost_reset_peer(struct peer *p)
@@ -105,7 +105,7 @@ static const struct restart_report *node_restart_report(const struct cluster *c,
 
 /* Returns the group with the longest restart time that any node reports. The fields `dead` and `gap` of the
  * result are not set. */
-static struct timeout_floor slowest_group(const struct cluster *c)
+static struct timeout_floor slowest_restarting_group(const struct cluster *c)
 {
         struct timeout_floor slowest = {0};
 
@@ -120,7 +120,7 @@ static struct timeout_floor slowest_group(const struct cluster *c)
 
 /* Returns whether this node runs the group, and would stop it on losing the lease. Whether the peers' haven
  * versions support freezing is ignored. A version is briefly unknown after each reboot, and with an old
- * version the failure timeout is not raised anyway (all_voters_report()). */
+ * version the failure timeout is not raised anyway (all_voters_report_restart_times()). */
 static bool would_stop_on_lease_loss(const struct cluster *c, uint8_t g)
 {
         const struct cluster_group *group = &c->settings->group[g];
@@ -128,7 +128,7 @@ static bool would_stop_on_lease_loss(const struct cluster *c, uint8_t g)
         if (group->everywhere || group->lock || c->ownership[g].state < OWNERSHIP_STARTING)
                 return false;
         enum freeze_obstacle obstacle = cluster_predict_freeze(c, g, c->settings->self).obstacle;
-        return obstacle != FREEZE_OBSTACLE_NONE && obstacle != FREEZE_OBSTACLE_RELEASE;
+        return obstacle != FREEZE_OBSTACLE_NONE && obstacle != FREEZE_OBSTACLE_OLD_VERSION;
 }
 
 void restart_cost_update(struct cluster *c)
@@ -149,14 +149,14 @@ void restart_cost_update(struct cluster *c)
                         own->cost = cost;
                 }
         }
-        own->gap = pauses_repeated_gap(&c->restarts.pauses, slowest_group(c).cost, c->now);
+        own->gap = pauses_repeated_gap(&c->restarts.pauses, slowest_restarting_group(c).cost, c->now);
 }
 
 /* --- The limit --- */
 
 /* Returns whether all voters report their restart times. A node with an older release does not, and would
  * lower the failure timeout again whenever it became the leader. */
-static bool all_voters_report(const struct cluster *c)
+static bool all_voters_report_restart_times(const struct cluster *c)
 {
         for (uint8_t i = 0; i < c->settings->node_count; i++)
                 if (!is_self(c, i) && is_voter(c, i) && !c->peer[i].restart.present)
@@ -166,12 +166,13 @@ static bool all_voters_report(const struct cluster *c)
 
 struct timeout_floor cluster_timeout_floor(const struct cluster *c)
 {
-        struct timeout_floor limit = slowest_group(c);
+        struct timeout_floor limit = slowest_restarting_group(c);
 
         if (limit.cost.us < RESTART_SLOW_THRESHOLD.us || c->settings->tuning_min_is_set ||
-            !all_voters_report(c))
+            !all_voters_report_restart_times(c))
                 return (struct timeout_floor){0};
-        limit.dead = pauses_timeout_at_most(span_min(span_us(limit.cost.us / 2), FLOOR_MAX_WITHOUT_GAPS));
+        limit.dead = pauses_round_down_timeout(
+                span_min(span_us(limit.cost.us / 2), TIMEOUT_FLOOR_MAX_WITHOUT_GAPS));
         for (uint8_t i = 0; i < c->settings->node_count; i++) {
                 const struct restart_report *r = node_restart_report(c, i);
                 span dead = r && r->gap.us ? pauses_timeout_for_gap(r->gap) : SPAN_ZERO;

@@ -16,10 +16,10 @@ _Static_assert(DELAY_LINKS_MAX == CLUSTER_LINKS_MAX, "each link is a source");
 #define OUTAGE_THRESHOLD span_s(1)
 #define REPORT_INTERVAL  span_s(1)
 /* sampling intervals for which the failure timeout must be unchanged before it may be lowered */
-#define STABLE_ROUNDS 6
+#define SAMPLES_BEFORE_LOWERING_TIMEOUT 6
 /* how long peers may still use the previous, longer heartbeat interval */
-#define OLD_INTERVAL_GRACE span_s(2)
-#define REPORT_TIMEOUT     span_s(5) /* a peer that sends no delay report for this long does not support tuning */
+#define OLD_HEARTBEAT_INTERVAL_GRACE span_s(2)
+#define REPORT_TIMEOUT               span_s(5) /* a peer that sends no delay report for this long does not support tuning */
 
 static bool is_tuning_enabled(const struct cluster *c)
 {
@@ -72,7 +72,7 @@ void tuning_measure_wakeup_delay(struct cluster *c)
         if (!(is_tuning_enabled(c) || timing_uses_retransmission(&c->timing)) ||
             span_between(c->last_step, c->now).us < TIMER_RESOLUTION.us)
                 return;
-        span by = span_between(instant_max(cluster_deadline(c), c->last_step), c->now);
+        span by = span_between(instant_max(cluster_next_step_deadline(c), c->last_step), c->now);
         if (by.us < 2 * TIMER_RESOLUTION.us)
                 return;
         g->stalled_at = c->now;
@@ -179,7 +179,7 @@ static void track_timing_changes(struct cluster *c)
 
         if (c->timing.heartbeat.us < g->heartbeat.us) {
                 g->old_interval = g->heartbeat;
-                g->old_interval_until = instant_add(c->now, OLD_INTERVAL_GRACE);
+                g->old_interval_until = instant_add(c->now, OLD_HEARTBEAT_INTERVAL_GRACE);
         }
         g->heartbeat = c->timing.heartbeat;
         if (t->dead.us != t->lease_dead.us || t->dead.us == g->logged_dead.us)
@@ -202,7 +202,7 @@ void tuning_update(struct cluster *c)
                 return;
         track_timing_changes(c);
         g->summary_stale |= g->stats.round_start.us == INSTANT_LONG_AGO.us;
-        if (!delay_stats_advance_round(&g->stats, c->now, c->settings->tuning_round) && !g->summary_stale)
+        if (!delay_stats_end_sample_if_due(&g->stats, c->now, c->settings->tuning_round) && !g->summary_stale)
                 return;
         span before = g->own_summary.expected_max;
         g->own_summary = delay_stats_summarize(&g->stats);
@@ -343,8 +343,9 @@ void tuning_update_as_leader(struct cluster *c)
         struct cluster_tuning_status p = worst_reported_delay(c);
         bool done = t->dead.us == g->dead.us && t->lease_dead.us == g->dead.us;
         bool calm = done && !p.worst.too_few_rounds &&
-                    instant_reached(c->now, instant_add(g->changed, span_multiply(c->settings->tuning_round,
-                                                                                  STABLE_ROUNDS)));
+                    instant_reached(c->now,
+                                    instant_add(g->changed, span_multiply(c->settings->tuning_round,
+                                                                          SAMPLES_BEFORE_LOWERING_TIMEOUT)));
         struct timeout_floor limit = cluster_timeout_floor(c);
         if (g->dead.us > span_max(TUNING_TIMEOUT_MAX, limit.dead).us && awaits_restart_times(c))
                 return;

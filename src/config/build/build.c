@@ -319,7 +319,7 @@ static void build_group(struct config_tree *t, const struct config_entry *e, str
         }
         move_replicated_resource_first(g);
         if (!config_entry_find(e, "exclusive") && !g->everywhere && !config_replicated_resource(g) &&
-            config_find_data_resource(g))
+            config_find_exclusive_data_resource(g))
                 g->exclusive = EXCLUSIVE_DATA;
 }
 

@@ -35,8 +35,8 @@ static void store_value(struct config_tree *t, const struct config_setting *w,
                      whole ? "" : "...", why, misleads ? "; note that " : "", misleads ? trap : "");
 }
 
-static void store_entry(struct config_tree *t, const struct config_setting *w,
-                        const struct setting_target *to, const struct config_entry *e)
+static void store_setting_values(struct config_tree *t, const struct config_setting *w,
+                                 const struct setting_target *to, const struct config_entry *e)
 {
         if (!w->is_list && e->value_count != 1) {
                 if (e->value_count == 0)
@@ -57,12 +57,12 @@ static void store_entry(struct config_tree *t, const struct config_setting *w,
                 store_value(t, w, to, e, &e->value[i]);
 }
 
-static void store_matching_entries(struct config_tree *t, const struct config_setting *w,
+static void store_repeated_setting(struct config_tree *t, const struct config_setting *w,
                                    const struct setting_target *to, const struct config_entry *section)
 {
         for (size_t i = 0; i < section->child_count; i++)
                 if (!section->child[i]->is_section && strcmp(section->child[i]->keyword, w->name) == 0)
-                        store_entry(t, w, to, section->child[i]);
+                        store_setting_values(t, w, to, section->child[i]);
 }
 
 static void store_default(const struct config_setting *w, const struct setting_target *to)
@@ -102,7 +102,7 @@ static const char *format_section_label(const struct config_entry *e, char *text
 }
 
 /* Returns the name of a section in which the entry would be valid, or NULL. */
-static const char *find_valid_section(const char *section, const struct config_entry *e)
+static const char *find_section_accepting_entry(const char *section, const struct config_entry *e)
 {
         const char *home = NULL;
         const struct config_setting *w;
@@ -157,7 +157,7 @@ void config_report_unknown_entry(struct config_tree *t, const struct config_entr
                                      schema_section_has_title(e->keyword) ? " NAME" : "");
                 return;
         }
-        const char *home = find_valid_section(name, e),
+        const char *home = find_section_accepting_entry(name, e),
                    *meant = config_suggest_spelling(e->keyword, known, count);
         if (meant)
                 snprintf(advice, sizeof(advice), "; did you mean %s?", meant);
@@ -194,9 +194,9 @@ void config_build_settings(struct config_tree *t, const struct config_entry *sec
                 if (!e || !w->is_list)
                         store_default(w, to);
                 if (e && w->repeatable)
-                        store_matching_entries(t, w, to, section);
+                        store_repeated_setting(t, w, to, section);
                 else if (e)
-                        store_entry(t, w, to, e);
+                        store_setting_values(t, w, to, e);
                 else if (w->required && !t->incomplete &&
                          !(strcmp(w->name, "nodes") == 0 && config_selects_by_attributes(section)))
                         config_error(t, section->place, "%s: the required setting '%s' is missing (%s)",

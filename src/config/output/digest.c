@@ -86,7 +86,7 @@ static void digest_director(const struct config *c, struct config_director *d)
         free(text);
 }
 
-static void digest_members(struct config *c)
+static void compute_membership_digests(struct config *c)
 {
         const char *arbiter = config_arbiter_type_name(c->arbiter.type);
         uint64_t members = FNV64_OFFSET_BASIS, vote = fnv64(FNV64_OFFSET_BASIS, arbiter, strlen(arbiter));
@@ -111,7 +111,7 @@ void config_compute_digests(struct config *c)
         config_print(c, to);
         fclose(to);
         c->digest = digest_text(c->text);
-        digest_members(c);
+        compute_membership_digests(c);
         for (size_t g = 0; g < c->group_count; g++)
                 for (size_t r = 0; r < c->group[g].resource_count; r++)
                         if (config_director_of(&c->group[g].resource[r]))

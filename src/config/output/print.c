@@ -130,7 +130,7 @@ void config_print(const struct config *c, FILE *to)
         }
 }
 
-char *config_round_trip_text(const struct config *c)
+char *config_reparsable_text(const struct config *c)
 {
         static const char *const times[] = {"\n    heartbeat = ", "\n    dead = ", "\n    warn = "};
         char *text = strdup(c->text);

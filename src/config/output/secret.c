@@ -9,8 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define SECRET_PART_MIN 8
-#define QUOTES          "'\"\\"
+#define SECRET_PART_LENGTH_MIN 8
+#define QUOTES                 "'\"\\"
 
 typedef void mask_fn(const char *text, FILE *to);
 
@@ -297,7 +297,7 @@ char *secret_mask_setting(const struct config_setting *w, const char *text)
 
 /* Prints a parameter of an OCF agent with its secret masked. Returns false, and prints nothing, if the
  * parameter has no secret. */
-static bool print_secret_parameter(const struct config_line *line, FILE *to)
+static bool print_masked_ocf_parameter(const struct config_line *line, FILE *to)
 {
         size_t head = (size_t)(line->value - line->text);
         char *name = strndup(line->text, head), *value = strndup(line->value, line->length - head);
@@ -320,7 +320,7 @@ static void print_masked_line(void *user, const struct config_line *line)
 {
         FILE *to = user;
 
-        if (!line->setting && line->value && print_secret_parameter(line, to))
+        if (!line->setting && line->value && print_masked_ocf_parameter(line, to))
                 return;
         if (!line->setting) {
                 fprintf(to, "%.*s\n", (int)line->length, line->text);
@@ -343,7 +343,7 @@ void config_print_masked(const struct config *c, FILE *to)
 /* Registering the secrets that other programs might print. */
 
 /* Registers the parts of a secret for masking in the output of other programs, because a program may print
- * only one part, such as the token in "Bearer TOKEN". A part must have at least SECRET_PART_MIN bytes, and
+ * only one part, such as the token in "Bearer TOKEN". A part must have at least SECRET_PART_LENGTH_MIN bytes, and
  * must either come first or not look like an ordinary word. The host name after a login is not registered. */
 static void register_secret_parts(const char *text, size_t length)
 {
@@ -353,7 +353,7 @@ static void register_secret_parts(const char *text, size_t length)
                 size_t n = strcspn(part, " \t\r\n&=,;/?:" QUOTES);
                 n = part + n < end ? n : (size_t)(end - part);
                 bool is_first = part == text && part[n] != '/';
-                if (n >= SECRET_PART_MIN && part[n] != '=' &&
+                if (n >= SECRET_PART_LENGTH_MIN && part[n] != '=' &&
                     (is_first || strspn(part + 1, "abcdefghijklmnopqrstuvwxyz._-") < n - 1))
                         redact_add_secret(part, n);
                 part += n;
@@ -374,7 +374,7 @@ static void register_secret(const char *text, size_t length)
 
 /* Registers the secrets in `raw` with redact_add_secret(). They are found by masking `raw` with `hide`, and
  * then locating the text that each *** has replaced. */
-static void register_masked_parts(mask_fn *hide, const char *raw)
+static void register_secrets_found_by_mask(mask_fn *hide, const char *raw)
 {
         char *hidden = masked_copy(hide, raw), *kept = hidden;
 
@@ -399,7 +399,7 @@ static void register_masked_parts(mask_fn *hide, const char *raw)
 /* Registers for masking the whole value of a variable, header or parameter if its name suggests a secret, and
  * otherwise only the secrets within the value. Most such values are not secret, and masking them would make a
  * program's output hard to understand. */
-static void register_named_value(const char *name, size_t length, const char *value)
+static void register_value_if_secret(const char *name, size_t length, const char *value)
 {
         char text[64];
 
@@ -409,7 +409,7 @@ static void register_named_value(const char *name, size_t length, const char *va
                 if (value[0] != '/')
                         register_secret(value, strlen(value));
         } else {
-                register_masked_parts(mask_options, value);
+                register_secrets_found_by_mask(mask_options, value);
         }
 }
 
@@ -427,17 +427,17 @@ static void register_line_secrets(void *user, const struct config_line *line)
                 at = unquote_value(at, raw);
                 size_t name = strcspn(raw, "=:");
                 if (!hide)
-                        register_named_value(line->text, head, raw);
+                        register_value_if_secret(line->text, head, raw);
                 else if (hide == mask_pair_value)
-                        register_named_value(raw, name, raw + name + (raw[name] != '\0'));
+                        register_value_if_secret(raw, name, raw + name + (raw[name] != '\0'));
                 else
-                        register_masked_parts(hide, raw);
+                        register_secrets_found_by_mask(hide, raw);
         }
         free(raw);
         free(value);
 }
 
-void secret_register_all(const struct config *c)
+void secret_register_for_redaction(const struct config *c)
 {
         config_for_each_line(c->text, register_line_secrets, NULL);
 }

@@ -21,4 +21,4 @@ char *secret_mask_parameter(const char *name, const char *value);
 char *secret_mask_stray_token(const char *setting, const char *word);
 /* Registers each secret in the configuration with redact_add_secret(), so that the secret is masked if
  * another program prints it. */
-void secret_register_all(const struct config *c);
+void secret_register_for_redaction(const struct config *c);

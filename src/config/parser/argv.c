@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-struct splitter {
+struct argv_splitter {
         const char *at;
         char *word; /* The current argument; large enough for the whole input. */
         size_t length;
@@ -19,13 +19,13 @@ struct splitter {
         size_t why_size;
 };
 
-static bool set_split_error(struct splitter *s, const char *text)
+static bool set_split_error(struct argv_splitter *s, const char *text)
 {
         snprintf(s->why, s->why_size, "%s", text);
         return false;
 }
 
-static bool reject_shell_syntax(struct splitter *s, char c)
+static bool reject_shell_syntax(struct argv_splitter *s, char c)
 {
         snprintf(s->why, s->why_size,
                  "contains '%c', but commands are not run by a shell; to pass the character literally, quote "
@@ -39,7 +39,7 @@ static bool reject_shell_syntax(struct splitter *s, char c)
 /* Tests whether the current character is a typographic quote, a non-ASCII space, or a typographic dash at the
  * start of an argument. Editors and web pages insert such characters. If so, writes the error to `s->why` and
  * returns true. */
-static bool reject_confusable(struct splitter *s)
+static bool reject_lookalike_character(struct argv_splitter *s)
 {
         char trap[CONFUSABLE_TEXT_SIZE];
 
@@ -60,7 +60,7 @@ static bool reject_confusable(struct splitter *s)
         return true;
 }
 
-static bool parse_single_quoted(struct splitter *s)
+static bool parse_single_quoted(struct argv_splitter *s)
 {
         const char *end = strchr(++s->at, '\'');
 
@@ -72,7 +72,7 @@ static bool parse_single_quoted(struct splitter *s)
         return true;
 }
 
-static bool parse_double_quoted(struct splitter *s)
+static bool parse_double_quoted(struct argv_splitter *s)
 {
         for (s->at++; *s->at != '"'; s->at++) {
                 if (*s->at == '\0')
@@ -88,7 +88,7 @@ static bool parse_double_quoted(struct splitter *s)
         return true;
 }
 
-static bool parse_argument(struct splitter *s)
+static bool parse_argument(struct argv_splitter *s)
 {
         s->length = 0;
         while (*s->at && !isspace((unsigned char)*s->at)) {
@@ -104,7 +104,8 @@ static bool parse_argument(struct splitter *s)
                         return set_split_error(
                                 s, "ends with a backslash; remove the backslash, or write two backslashes "
                                    "for a literal backslash");
-                } else if ((unsigned char)*s->at >= 0x80 && config_is_strict() && reject_confusable(s)) {
+                } else if ((unsigned char)*s->at >= 0x80 && config_is_strict() &&
+                           reject_lookalike_character(s)) {
                         return false;
                 } else {
                         s->at += *s->at == '\\';
@@ -120,7 +121,7 @@ static bool parse_argument(struct splitter *s)
 
 char **argv_split(const char *text, char *why, size_t why_size)
 {
-        struct splitter s = {.at = text, .why = why, .why_size = why_size};
+        struct argv_splitter s = {.at = text, .why = why, .why_size = why_size};
         bool good = true;
 
         s.word = config_xcalloc(strlen(text) + 1, 1);

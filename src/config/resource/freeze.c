@@ -46,17 +46,18 @@ bool config_group_can_freeze(const struct config_group *g)
         return !config_find_freeze_blocker(g, why, sizeof(why));
 }
 
-bool config_sets_freeze_timeout(const struct config_group *g)
+bool config_has_custom_freeze_timeout(const struct config_group *g)
 {
         return g->freeze_timeout.us != 0 && g->freeze_timeout.us != FREEZE_TIMEOUT_DEFAULT.us;
 }
 
 bool config_relies_on_freezing(const struct config_group *g)
 {
-        return config_sets_freeze_timeout(g) || (g->freeze_timeout.us != 0 && g->failover_delay.us != 0);
+        return config_has_custom_freeze_timeout(g) ||
+               (g->freeze_timeout.us != 0 && g->failover_delay.us != 0);
 }
 
-bool config_group_uses_epoch(const struct config_group *g)
+bool config_group_uses_epoch_variable(const struct config_group *g)
 {
         for (size_t i = 0; i < g->resource_count; i++)
                 if (g->resource[i].kind == RESOURCE_PROCESS && !g->resource[i].process.resumable)

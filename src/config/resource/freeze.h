@@ -16,8 +16,8 @@ bool config_group_can_freeze(const struct config_group *g);
 bool config_find_freeze_blocker(const struct config_group *g, char *text, size_t size);
 /* Returns whether `freeze-timeout` is neither 0s nor the default. A default that the file spells out is not
  * taken as the user's choice, because config_print() writes out all defaults. */
-bool config_sets_freeze_timeout(const struct config_group *g);
+bool config_has_custom_freeze_timeout(const struct config_group *g);
 /* Returns whether the group's settings show that the user expects the group to be frozen. */
 bool config_relies_on_freezing(const struct config_group *g);
 /* Returns whether a process of the group gets HAVEN_EPOCH, which it may use as a fencing token. */
-bool config_group_uses_epoch(const struct config_group *g);
+bool config_group_uses_epoch_variable(const struct config_group *g);

@@ -12,7 +12,7 @@
 
 static const uint8_t zero_mac[MAC_SIZE];
 
-bool config_has_mac(const struct config_resource *r)
+bool config_has_virtual_mac(const struct config_resource *r)
 {
         return memcmp(config_as_address(r)->mac, zero_mac, MAC_SIZE) != 0;
 }
@@ -52,8 +52,9 @@ static void format_mac(const struct config_setting *w, const struct setting_targ
 const struct value_type value_type_mac = {"a MAC address", parse_mac, format_mac};
 
 /* Returns a group before `g` that might use the MAC address of `r` on the same network, or NULL. */
-static const struct config_group *find_conflicting_group(const struct config *c, const struct config_group *g,
-                                                         const struct config_resource *r)
+static const struct config_group *find_group_with_same_mac(const struct config *c,
+                                                           const struct config_group *g,
+                                                           const struct config_resource *r)
 {
         for (const struct config_group *o = c->group; o < g; o++)
                 for (size_t i = 0; i < o->resource_count; i++) {
@@ -69,7 +70,7 @@ static const struct config_group *find_conflicting_group(const struct config *c,
 static void validate_mac(struct config_tree *t, const struct config *c, const struct config_group *g,
                          const struct config_resource *r)
 {
-        const struct config_group *other = find_conflicting_group(c, g, r);
+        const struct config_group *other = find_group_with_same_mac(c, g, r);
 
         if (c->gate == LEASE_GATE_POLICY_OFF)
                 config_error(
@@ -98,6 +99,6 @@ void config_validate_macs(struct config_tree *t, const struct config *c)
 {
         for (const struct config_group *g = c->group; g < c->group + c->group_count; g++)
                 for (size_t i = 0; i < g->resource_count; i++)
-                        if (config_has_mac(&g->resource[i]))
+                        if (config_has_virtual_mac(&g->resource[i]))
                                 validate_mac(t, c, g, &g->resource[i]);
 }

@@ -41,10 +41,10 @@ static int parse_exclude_pattern(const struct config_setting *w, const struct se
                 text_copy(why, size, "matches nothing; write a pattern such as \"*.log\" or /cache/");
                 return -EINVAL;
         }
-        if (string_list_size(*list) + strlen(text) + 1 >= MIRROR_EXCLUDE_BYTES) {
+        if (string_list_size(*list) + strlen(text) + 1 >= MIRROR_EXCLUDE_BYTES_MAX) {
                 text_format(why, size,
                             "does not fit in the list; all patterns together must be shorter than %d bytes",
-                            MIRROR_EXCLUDE_BYTES);
+                            MIRROR_EXCLUDE_BYTES_MAX);
                 return -EINVAL;
         }
         return config_list_add(list, text, EXCLUDES_MAX, why, size);
@@ -56,11 +56,11 @@ const struct value_type value_type_excludes = {"a pattern", parse_exclude_patter
 static int parse_command(const struct config_setting *w, const struct setting_target *to, const char *text,
                          char *why, size_t size)
 {
-        if (!text_is_sanitized(text) || strlen(text) + 1 >= MIRROR_COMMAND_BYTES) {
+        if (!text_is_sanitized(text) || strlen(text) + 1 >= MIRROR_COMMAND_BYTES_MAX) {
                 text_format(
                         why, size,
                         "must be one line of UTF-8 text, shorter than %d bytes; move the command into a script",
-                        MIRROR_COMMAND_BYTES - 1);
+                        MIRROR_COMMAND_BYTES_MAX - 1);
                 return -EINVAL;
         }
         return value_type_command.parse(w, to, text, why, size);

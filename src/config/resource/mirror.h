@@ -7,8 +7,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define MIRROR_EXCLUDE_BYTES 8192 /* Total size of all patterns, with one separator byte each. */
-#define MIRROR_COMMAND_BYTES 1024 /* Total size of all arguments, with one separator byte each. */
+#define MIRROR_EXCLUDE_BYTES_MAX 8192 /* Total size of all patterns, with one separator byte each. */
+#define MIRROR_COMMAND_BYTES_MAX 1024 /* Total size of all arguments, with one separator byte each. */
 
 enum mirror_owner_mapping { MIRROR_OWNERS_NUMBER, MIRROR_OWNERS_NAME };
 enum mirror_security { MIRROR_SECURITY_REPORT, MIRROR_SECURITY_REPLICATE };

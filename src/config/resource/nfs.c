@@ -91,8 +91,8 @@ static void validate_storage_paths(struct config_tree *t, const struct config_gr
 
 /* Rejects an NFS server that listens on a virtual IP which comes later in the group. The address would not
  * yet exist when the server starts. */
-static void validate_address_order(struct config_tree *t, const struct config_group *g,
-                                   const struct config_resource *r)
+static void require_listen_address_first(struct config_tree *t, const struct config_group *g,
+                                         const struct config_resource *r)
 {
         char address[IP_TEXT_SIZE];
 
@@ -158,7 +158,7 @@ static void validate_nfs_server(struct config_tree *t, const struct config *c, s
         const struct config_resource *r = &c->group[group].resource[resource];
 
         validate_storage_paths(t, &c->group[group], r);
-        validate_address_order(t, &c->group[group], r);
+        require_listen_address_first(t, &c->group[group], r);
         if (r->nfs.nfsv3)
                 validate_nfsv3(t, &c->group[group], r);
         for (size_t g = 0; g <= group; g++)

@@ -264,7 +264,7 @@ bool config_disks_fence_old_owner(const struct config *c, const struct config_gr
         return config_first_filesystem(g) != NULL;
 }
 
-const struct config_resource *config_find_data_resource(const struct config_group *g)
+const struct config_resource *config_find_exclusive_data_resource(const struct config_group *g)
 {
         for (size_t i = 0; i < g->resource_count; i++)
                 if (g->resource[i].kind == RESOURCE_FILESYSTEM ||

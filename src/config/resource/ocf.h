@@ -21,6 +21,6 @@ int config_ocf_diff_parameters(const struct config_resource *a, const struct con
 bool config_ocf_has_exclusive_data(const struct config_resource *r);
 /* Returns the group's first resource that is a file system or satisfies config_ocf_has_exclusive_data(), or
  * NULL. */
-const struct config_resource *config_find_data_resource(const struct config_group *g);
+const struct config_resource *config_find_exclusive_data_resource(const struct config_group *g);
 
 extern const struct value_type value_type_ocf_agent;

@@ -157,8 +157,8 @@ static const struct config_setting main_settings[] = {
          .help = "state of the node when it is added to the cluster; default: online"},
 
         {"arbiter ping", "target", &value_type_ips, .is_list = true, .required = true,
-         .offset = ARBITER_OFFSET(target), .count_offset = ARBITER_OFFSET(target_count), .max = TARGETS_MAX,
-         .help = "IP addresses to ping"},
+         .offset = ARBITER_OFFSET(target), .count_offset = ARBITER_OFFSET(target_count),
+         .max = TARGET_ADDRESSES_MAX, .help = "IP addresses to ping"},
 
         {"arbiter disk", "device", &value_type_path, .required = true, .offset = ARBITER_OFFSET(device),
          .max = 256, .help = "the shared disk, prepared with 'haven disk init'"},
@@ -169,8 +169,8 @@ static const struct config_setting main_settings[] = {
          .default_value = "yes", .help = "whether the disk also carries heartbeats"},
 
         {"arbiter witness", "address", &value_type_ips, .is_list = true, .required = true,
-         .offset = ARBITER_OFFSET(target), .count_offset = ARBITER_OFFSET(target_count), .max = TARGETS_MAX,
-         .help = "IP addresses of the witness"},
+         .offset = ARBITER_OFFSET(target), .count_offset = ARBITER_OFFSET(target_count),
+         .max = TARGET_ADDRESSES_MAX, .help = "IP addresses of the witness"},
         {"arbiter witness", "port", &value_type_port, .offset = ARBITER_OFFSET(port), .default_value = "6941",
          .help = "UDP port of the witness"},
 

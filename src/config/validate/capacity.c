@@ -42,7 +42,7 @@ static void validate_node_capacities(struct config_tree *t, const struct config 
 /* Returns the bit set of `g` and all groups that must run on the same node as `g`. So that callers process
  * each such set once, returns 0 unless `g` is the group with the lowest index in its set. Also returns 0 for
  * an `everywhere` group. */
-static uint64_t colocation_set(const struct cluster_settings *s, uint8_t g)
+static uint64_t colocated_groups_if_first(const struct cluster_settings *s, uint8_t g)
 {
         uint64_t unit = s->group[g].with | 1ULL << g;
 
@@ -69,7 +69,7 @@ static long long total_load(const struct cluster_settings *s, uint64_t unit)
 static void validate_group_load(struct config_tree *t, const struct config *c,
                                 const struct cluster_settings *s, uint8_t g)
 {
-        uint64_t unit = colocation_set(s, g);
+        uint64_t unit = colocated_groups_if_first(s, g);
         long long load = total_load(s, unit), most = -1;
 
         for (uint8_t i = 0; i < s->node_count && unit; i++) {
@@ -119,7 +119,7 @@ static size_t max_vips_on_node(const struct config *c, const struct cluster_sett
         for (size_t n = 1; n <= TOTAL_VIPS_MAX; n++)
                 least[n] = LOAD_INFINITE;
         for (uint8_t g = 0; g < s->group_count; g++) {
-                uint64_t unit = colocation_set(s, g);
+                uint64_t unit = colocated_groups_if_first(s, g);
                 size_t more = count_vips(c, unit);
                 if (more == 0 || !can_node_run_groups(s, unit, node))
                         continue;
@@ -139,13 +139,13 @@ static void validate_vip_limit(struct config_tree *t, const struct config *c,
 {
         for (uint8_t i = 0; i < s->node_count; i++) {
                 size_t most = max_vips_on_node(c, s, i);
-                if (config_is_strict() && most > FLOATING_MAX)
+                if (config_is_strict() && most > VIRTUAL_IPS_MAX)
                         config_error(
                                 t, c->node[i].place,
                                 "node %s could receive %zu virtual IPs when other nodes fail, but the maximum per "
                                 "node is %d; remove the node from the 'nodes' setting of some groups, or set the "
                                 "node's 'capacity' so that it runs fewer groups",
-                                s->node_name[i], most, FLOATING_MAX);
+                                s->node_name[i], most, VIRTUAL_IPS_MAX);
         }
 }
 

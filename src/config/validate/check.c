@@ -78,7 +78,8 @@ static void validate_http(struct config_tree *t, const struct config_check *k)
 
         if (!h->url)
                 return;
-        if (!tls && h->redirect == HTTP_REDIRECT_STAY && (h->verify || h->certificate) && config_is_strict())
+        if (!tls && h->redirect == HTTP_REDIRECT_NO_FOLLOW && (h->verify || h->certificate) &&
+            config_is_strict())
                 config_error(
                         t, k->place,
                         "check %s: the '%s' setting requires TLS, but the URL starts with http://; use https://",
@@ -246,7 +247,7 @@ static void warn_about_pool_check_timing(struct config_tree *t, const struct con
                         k->name, span_format(k->quick, timeout), span_format(k->interval, interval));
 }
 
-static void validate_settings(struct config_tree *t, const struct config_check *k)
+static void validate_check_settings(struct config_tree *t, const struct config_check *k)
 {
         char timeout[SPAN_TEXT_SIZE], address[IP_TEXT_SIZE];
 
@@ -311,14 +312,14 @@ static void reject_penalty_setting(struct config_tree *t, const struct config_ch
 void config_validate_node_check(struct config_tree *t, const struct config_check *k)
 {
         validate_check_timing(t, k, true);
-        validate_settings(t, k);
+        validate_check_settings(t, k);
 }
 
 void config_validate_check(struct config_tree *t, const struct config_check *k)
 {
         reject_penalty_setting(t, k);
         validate_check_timing(t, k, false);
-        validate_settings(t, k);
+        validate_check_settings(t, k);
 }
 
 void config_validate_pool_check(struct config_tree *t, const struct config_check *k)
@@ -327,5 +328,5 @@ void config_validate_pool_check(struct config_tree *t, const struct config_check
         if (!config_is_strict())
                 return;
         reject_penalty_setting(t, k);
-        validate_settings(t, k);
+        validate_check_settings(t, k);
 }

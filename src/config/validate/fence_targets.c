@@ -14,7 +14,7 @@
 #define PLUG_KEYS    "plug,port"
 /* Agent options that only control the login and the connection. Two fence sections that differ only in these
  * options use the same device. Any other option might select a different device or machine. */
-#define SESSION_KEYS                                                                                         \
+#define CONNECTION_OPTION_KEYS                                                                               \
         "username,login,password,passwd,password_script,passwd_script,identity_file,community,lanplus,"      \
         "privlvl,cipher,auth,method,delay,power_wait,power_timeout,login_timeout,shell_timeout,retry_on,"    \
         "ssl,ssl_insecure,ssl_secure,verbose,userid,interface,priv,passwd_method"
@@ -64,10 +64,10 @@ static const char *find_option_value(char **entries, const char *keys)
         return value;
 }
 
-static bool is_option_subset(const struct config_fence *a, const struct config_fence *b)
+static bool are_device_options_subset(const struct config_fence *a, const struct config_fence *b)
 {
         for (char **o = a->option; o && *o; o++) {
-                bool found = has_key(*o, ADDRESS_KEYS "," PLUG_KEYS "," SESSION_KEYS) ||
+                bool found = has_key(*o, ADDRESS_KEYS "," PLUG_KEYS "," CONNECTION_OPTION_KEYS) ||
                              (fence_agent_plugin(a->agent) && has_key(*o, "hostname"));
                 for (char **other = b->option; !found && other && *other; other++)
                         found = strcmp(*o, *other) == 0;
@@ -84,7 +84,7 @@ static bool is_same_device(const struct config_fence *a, const struct config_fen
 
         return a == b || (address && other && strcasecmp(address, other) == 0 &&
                           strcmp(fence_agent_name(a->agent), fence_agent_name(b->agent)) == 0 &&
-                          is_option_subset(a, b) && is_option_subset(b, a));
+                          are_device_options_subset(a, b) && are_device_options_subset(b, a));
 }
 
 /* Returns the node's plugs (its outlets or machine names on the fence device) as a comma-separated list. An
@@ -99,7 +99,7 @@ static const char *get_node_plugs(struct fenced_node t)
         return plugs ? plugs : t.node;
 }
 
-static void validate_distinct_targets(const struct error_reporter *to, struct fenced_node a,
+static void reject_shared_plug_or_bmc(const struct error_reporter *to, struct fenced_node a,
                                       struct fenced_node b)
 {
         const struct config_fence *f = b.fence;
@@ -133,12 +133,12 @@ static void validate_distinct_targets(const struct error_reporter *to, struct fe
 static void validate_device_pair(const struct error_reporter *to, const struct config *c,
                                  const struct config_fence *a, const struct config_fence *b)
 {
-        if (config_fence_is_pill(a) || fence_agent_is_fabric(a->agent) || !is_same_device(a, b))
+        if (config_fence_is_poison_pill(a) || fence_agent_is_fabric(a->agent) || !is_same_device(a, b))
                 return;
         for (size_t i = 0; i < a->node_count; i++)
                 for (size_t k = a == b ? i + 1 : 0; k < b->node_count; k++)
                         if (a->node[i] != b->node[k])
-                                validate_distinct_targets(to,
+                                reject_shared_plug_or_bmc(to,
                                                           (struct fenced_node){a, c->node[a->node[i]].name},
                                                           (struct fenced_node){b, c->node[b->node[k]].name});
 }
@@ -217,7 +217,7 @@ void config_validate_fence_targets(struct config_tree *t, const struct config *c
         for (const struct config_fence *f = c->fence; f < c->fence + c->fence_count; f++) {
                 if (fence_agent_plugin(f->agent))
                         validate_stonith_plugin(t, f);
-                if (f->list_nodes && config_fence_is_pill(f))
+                if (f->list_nodes && config_fence_is_poison_pill(f))
                         config_error(t, f->place,
                                      "fence %s: agent = disk has no list of nodes; remove list-nodes",
                                      f->name);

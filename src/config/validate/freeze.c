@@ -51,7 +51,7 @@ void config_validate_freeze(struct config_tree *t, const struct config *c, const
                                 "group %s: failover-delay (%s) is longer than freeze-timeout (%s), so a disconnected node stops the group while the cluster is still waiting for that node; raise freeze-timeout or lower failover-delay",
                                 g->name, span_format(g->failover_delay, delay),
                                 span_format(g->freeze_timeout, timeout));
-        } else if (config_sets_freeze_timeout(g)) {
+        } else if (config_has_custom_freeze_timeout(g)) {
                 config_warning(
                         t, config_setting_location(t, g, "freeze-timeout"),
                         "group %s: freeze-timeout has no effect, because the group cannot be frozen: %s; remove the setting",

@@ -88,7 +88,8 @@ static void validate_node_addresses(struct config_tree *t, const struct config *
 
 /* Verifies that a node's addresses match those of the first node in number, address family and broadcast
  * subnet. */
-static void validate_address_pairing(struct config_tree *t, const struct config *c, size_t node, int which)
+static void match_addresses_with_first_node(struct config_tree *t, const struct config *c, size_t node,
+                                            int which)
 {
         const struct config_node *n = &c->node[node], *first = &c->node[0];
         struct node_address_list ours = get_address_list(n, which), theirs = get_address_list(first, which);
@@ -279,7 +280,7 @@ void config_validate_links(struct config_tree *t, const struct config *c)
                 for (int which = 0; which < ADDRESS_LIST_COUNT; which++) {
                         validate_node_addresses(t, c, n, which);
                         if (n > 0)
-                                validate_address_pairing(t, c, n, which);
+                                match_addresses_with_first_node(t, c, n, which);
                 }
                 for (size_t k = 0; k < c->node[n].serial_count; k++)
                         validate_serial_line(t, c, n, k);

@@ -25,8 +25,8 @@ static const char *find_blocking_dependency(const struct config *c, const struct
         return NULL;
 }
 
-static void validate_resource(struct config_tree *t, const struct config *c, const struct config_group *g,
-                              const struct config_resource *r)
+static void validate_migratable_resource(struct config_tree *t, const struct config *c,
+                                         const struct config_group *g, const struct config_resource *r)
 {
         const char *provider = find_blocking_dependency(c, g);
 
@@ -56,5 +56,5 @@ void config_validate_migration(struct config_tree *t, const struct config *c, co
 {
         for (size_t i = 0; i < g->resource_count; i++)
                 if (config_as_ocf(&g->resource[i])->live_migration)
-                        validate_resource(t, c, g, &g->resource[i]);
+                        validate_migratable_resource(t, c, g, &g->resource[i]);
 }

@@ -87,7 +87,7 @@ static void validate_min_failure_timeout(struct config_tree *t, const struct con
  * address late: after up to 1.24 s in measurements, and after up to 2 s according to the kernel source. */
 #define UNGATED_WAIT_MIN span_ms(2500)
 
-static void validate_lease_gate(struct config_tree *t, const struct config *c)
+static void validate_ungated_wait(struct config_tree *t, const struct config *c)
 {
         struct config_location place = setting_location(t, "cluster", "ungated-wait");
         char wait[SPAN_TEXT_SIZE], least[SPAN_TEXT_SIZE];
@@ -164,7 +164,7 @@ static void validate_resource_conflicts(struct config_tree *t, const struct conf
                 }
 }
 
-static void judge_resource(struct config_tree *t, const struct config *c, size_t group, size_t resource)
+static void validate_resource(struct config_tree *t, const struct config *c, size_t group, size_t resource)
 {
         const struct config_resource *r = &c->group[group].resource[resource];
         const struct resource_type *type = resource_type_of(r);
@@ -193,7 +193,7 @@ static bool can_fence_all_nodes(const struct config *c, const struct config_grou
 static void validate_group(struct config_tree *t, const struct config *c, size_t index)
 {
         const struct config_group *g = &c->group[index];
-        const struct config_resource *data = config_find_data_resource(g);
+        const struct config_resource *data = config_find_exclusive_data_resource(g);
 
         for (size_t o = 0; o < index; o++)
                 if (c->group[o].id == g->id)
@@ -229,7 +229,7 @@ static void validate_group(struct config_tree *t, const struct config *c, size_t
                              "setting",
                              g->name);
         for (size_t i = 0; i < g->resource_count; i++)
-                judge_resource(t, c, index, i);
+                validate_resource(t, c, index, i);
         if (data && data->kind == RESOURCE_OCF && g->everywhere)
                 config_warning(
                         t, data->place,
@@ -339,7 +339,7 @@ static void validate_fence_plugs(struct config_tree *t, const struct config *c, 
  * pills. A watchdog is required, because only it guarantees that a hung node is reset. */
 static void validate_poison_pill(struct config_tree *t, const struct config *c, const struct config_fence *f)
 {
-        const char *device = config_pill_device(c), *own = c->arbiter.device;
+        const char *device = config_poison_pill_device(c), *own = c->arbiter.device;
         span least = span_add(span_add(span_multiply(c->watchdog.timeout, 2), c->watchdog.reset), span_s(10));
         char text[SPAN_TEXT_SIZE], needed[SPAN_TEXT_SIZE];
 
@@ -384,7 +384,7 @@ static void validate_fence_devices(struct config_tree *t, const struct config *c
         for (size_t i = 0; i < c->fence_count; i++) {
                 const struct config_fence *f = &c->fence[i];
                 validate_fence_plugs(t, c, f);
-                if (config_fence_is_pill(f))
+                if (config_fence_is_poison_pill(f))
                         validate_poison_pill(t, c, f);
                 for (char **o = f->option; o && *o; o++)
                         for (size_t k = 0; f->password_file[0] && k < ARRAY_SIZE(passwords); k++)
@@ -455,7 +455,7 @@ void config_validate(struct config_tree *t, const struct config *c)
                              "no nodes are defined; add node NAME { address = {10.0.0.1} } for each machine");
         validate_heartbeat_timing(t, c);
         validate_min_failure_timeout(t, c);
-        validate_lease_gate(t, c);
+        validate_ungated_wait(t, c);
         config_validate_links(t, c);
         validate_arbiter(t, c);
         validate_disk_lease_time(t, c);

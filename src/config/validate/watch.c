@@ -194,12 +194,12 @@ void config_validate_watches(struct config_tree *t, const struct config *c)
                 validate_watch(t, c, &c->watch[i]);
                 watched += c->watch[i].host_count * c->watch[i].service_count;
         }
-        if (watched > WATCHED_MAX)
+        if (watched > WATCH_SERVICE_HOST_PAIRS_MAX)
                 config_error(
                         t, c->watch[c->watch_count - 1].place,
                         "the watch sections monitor %zu combinations of host and service, but the maximum is "
                         "%d; remove some hosts or services",
-                        watched, WATCHED_MAX);
+                        watched, WATCH_SERVICE_HOST_PAIRS_MAX);
         reject_dependency_cycles(t, c);
         for (size_t i = 0; i < c->alert_count; i++)
                 validate_alert(t, c, i);

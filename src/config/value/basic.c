@@ -366,7 +366,7 @@ const struct value_type value_type_text = {"a string", parse_text, format_text};
 
 /* Recognizes an fstab-style disk name such as UUID=..., and returns the suffix of the equivalent directory
  * /dev/disk/by-*, or NULL. */
-static const char *disk_tag_directory(const char *text, size_t *ret_skip)
+static const char *fstab_tag_to_directory(const char *text, size_t *ret_skip)
 {
         static const char *const tag[][2] = {{"UUID=", "uuid"},
                                              {"LABEL=", "label"},
@@ -385,7 +385,7 @@ static int parse_path(const struct config_setting *w, const struct setting_targe
                       char *why, size_t size)
 {
         size_t skip;
-        const char *folder = disk_tag_directory(text, &skip);
+        const char *folder = fstab_tag_to_directory(text, &skip);
 
         if (folder) {
                 snprintf(why, size, "is not a path; use /dev/disk/by-%s/%.100s", folder, text + skip);
@@ -416,8 +416,8 @@ const struct value_type value_type_name = {"a name", parse_name, format_text};
 
 /* Stores a user or interface name. Invisible and look-alike Unicode characters are rejected even in quotes,
  * because no such name contains them. */
-static int parse_system_name(const struct config_setting *w, const struct setting_target *to,
-                             const char *text, char *why, size_t size)
+static int parse_user_or_interface_name(const struct config_setting *w, const struct setting_target *to,
+                                        const char *text, char *why, size_t size)
 {
         char trap[CONFUSABLE_TEXT_SIZE];
 
@@ -436,7 +436,7 @@ static int parse_user(const struct config_setting *w, const struct setting_targe
                          "is not a valid user name; it cannot start with '-' or contain '/', ':' or spaces");
                 return -EINVAL;
         }
-        return parse_system_name(w, to, text, why, size);
+        return parse_user_or_interface_name(w, to, text, why, size);
 }
 
 const struct value_type value_type_user = {"a user name", parse_user, format_text};
@@ -450,7 +450,7 @@ static int parse_device(const struct config_setting *w, const struct setting_tar
                 snprintf(why, size, "is not a valid interface name; it cannot contain '/', ':' or spaces");
                 return -EINVAL;
         }
-        return parse_system_name(w, to, text, why, size);
+        return parse_user_or_interface_name(w, to, text, why, size);
 }
 
 const struct value_type value_type_device = {"an interface name", parse_device, format_text};

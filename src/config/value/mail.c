@@ -12,7 +12,7 @@
 
 /* Returns true for a plain address, which is passed to the mail server unchanged. The quoted forms of RFC
  * 5321 are not supported, because they are not used in practice. */
-static bool is_plain_address(const char *text, size_t n)
+static bool is_plain_email_address(const char *text, size_t n)
 {
         const char *at = memchr(text, '@', n);
 
@@ -27,7 +27,8 @@ static bool is_plain_address(const char *text, size_t n)
 /* Returns true if the email address contains an invisible or look-alike Unicode character, which `trap` then
  * describes. `open` points to the '<' in "Name <address>", or is NULL. The display name before the '<' is
  * free text, so only invisible characters count there. */
-static bool address_has_confusable(const char *text, const char *open, char trap[static CONFUSABLE_TEXT_SIZE])
+static bool email_has_lookalike_character(const char *text, const char *open,
+                                          char trap[static CONFUSABLE_TEXT_SIZE])
 {
         for (const char *c = text; open && c < open; c++)
                 if (unicode_is_confusable(c, trap) && trap[0] == 'U')
@@ -47,9 +48,10 @@ static int validate_mail_address(const char *text, const char *several_is, char 
                 return 0;
         if (several)
                 snprintf(why, size, "contains more than one address; %s", several_is);
-        else if (address_has_confusable(text, open, trap))
+        else if (email_has_lookalike_character(text, open, trap))
                 snprintf(why, size, "contains a misleading character: %s", trap);
-        else if ((open && end[-1] != '>') || !is_plain_address(from, (size_t)(end - from) - (open ? 1 : 0)))
+        else if ((open && end[-1] != '>') ||
+                 !is_plain_email_address(from, (size_t)(end - from) - (open ? 1 : 0)))
                 snprintf(why, size,
                          "is not a valid email address; write, for example, ops@example.org or \"Night Shift "
                          "<night@example.org>\"");

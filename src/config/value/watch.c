@@ -145,7 +145,7 @@ static void format_watch_placement(const struct config_setting *w, const struct 
 const struct value_type value_type_watch_placement = {"leader or \"group NAME\"", parse_watch_placement,
                                                       format_watch_placement};
 
-static void format_prefixed_span(const char *before, span s, struct value_strings *to)
+static void format_duration_with_prefix(const char *before, span s, struct value_strings *to)
 {
         struct config_setting w = {.offset = 0};
         struct value_strings t = {0};
@@ -218,11 +218,11 @@ static void format_alert_threshold(const struct config_setting *w, const struct 
 
         snprintf(before, sizeof(before), "%d in ", a->after_count);
         if (a->after_window.us)
-                format_prefixed_span(before, a->after_window, to);
+                format_duration_with_prefix(before, a->after_window, to);
         else if (a->after_count)
                 value_strings_add(to, "%d", a->after_count);
         else
-                format_prefixed_span("", a->after, to);
+                format_duration_with_prefix("", a->after, to);
 }
 
 const struct value_type value_type_alert_threshold = {"a number or a duration", parse_alert_threshold,
@@ -255,7 +255,7 @@ static void format_rate(const struct config_setting *w, const struct setting_tar
         char before[24];
 
         snprintf(before, sizeof(before), "%d in ", *SETTING_FIELD(int, w, from));
-        format_prefixed_span(before, *SETTING_SECOND_FIELD(span, w, from), to);
+        format_duration_with_prefix(before, *SETTING_SECOND_FIELD(span, w, from), to);
 }
 
 const struct value_type value_type_rate = {"a rate", parse_rate, format_rate};

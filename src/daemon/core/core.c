@@ -37,7 +37,7 @@ static int read_config(struct core *core)
         core->config = config_load_lenient(core->options.config, on_config_error, NULL, &good);
         if (!core->config)
                 return HAVEND_EXIT_CONFIG;
-        secret_register_all(core->config);
+        secret_register_for_redaction(core->config);
         if (!good)
                 log_warning(
                         "%s: starting despite the errors above, because an earlier release accepted this file; fix the errors, or 'haven reload' will reject the file",
@@ -83,7 +83,7 @@ static int restore_node_indices(struct core *core)
 /* Locks memory and acquires real-time priority, so that heartbeats wait neither for the disk nor for other
  * programs. A failure is logged only if it is specific to this process, because the supervisor has already
  * logged the restrictions that affect both processes. */
-static void acquire_protections(struct core *core)
+static void lock_memory_and_set_realtime(struct core *core)
 {
         struct protections *p = &core->protections;
         pid_t supervisor = getppid();
@@ -118,14 +118,14 @@ static void on_duplicate_message(void *user, int node, int link, instant receive
 static void on_packet_rejected(void *user, int node, int link, enum packet_result why, const struct ip *from)
 {
         struct core *core = user;
-        const char *hint = view_rejection_hint(packet_result_name(why));
+        const char *hint = view_packet_rejection_hint(packet_result_name(why));
         char text[IP_TEXT_SIZE];
 
         log_warning("heartbeat link %d: rejecting packets from %s (%s): %s%s%s%s", link + 1,
                     from ? ip_format(from, text) : "the peer",
                     node < 0 ? "not a cluster node" : core->config->node[node].name, hint ? hint : "",
                     hint ? " (counted as '" : "", packet_result_name(why), hint ? "')" : "");
-        core_mismatch_record(core, node, why);
+        core_key_mismatch_record(core, node, why);
 }
 
 static void on_link_change(void *user, int node, int link, int error)
@@ -212,7 +212,7 @@ static int open_transport(struct core *core)
                 fprintf(stderr, "%s\n", reason);
                 return HAVEND_EXIT_CONFIG;
         }
-        int error = core_gather_open(core);
+        int error = core_event_collector_open(core);
         if (!error)
                 error = transport_new(core->loop, core->config, core->self, &keys, &hooks, &core->transport);
         if (!error && core->config->arbiter.type == ARBITER_FENCE)
@@ -262,7 +262,7 @@ static bool is_heartbeat_overdue(void *user, int node)
  * - A former owner has not been proven to have stopped the group. Such nodes are listed in the assignment's `unconfirmed` array.
  * - A split brain has healed, and the group was given back to the node that owned it before. That node
  *   has its old epoch, which is lower than `epoch`. */
-static int find_previous_owner(void *user, const char *group, struct engine_epoch epoch)
+static int find_other_possible_owner(void *user, const char *group, struct engine_epoch epoch)
 {
         const struct core *core = user;
         int g = config_find_group(core->config, group);
@@ -296,8 +296,8 @@ static int open_modules(struct core *core)
                 .on_report = core_on_engine_report,
                 .is_offline = is_node_offline,
                 .is_heartbeat_overdue = is_heartbeat_overdue,
-                .get_check_result = core_checks_result,
-                .find_previous_owner = find_previous_owner,
+                .get_check_result = core_get_group_check_result,
+                .find_previous_owner = find_other_possible_owner,
                 .notes = &core_attribute_ops,
                 .boot = core->inherited.shared->boot,
                 .user = core,
@@ -372,7 +372,7 @@ static bool is_state_file_supported(const struct core *core)
         char text[STATE_ERROR_SIZE];
         struct persistent_state s;
 
-        return state_load(core->options.state_dir, &s, text) != 0 || core_is_state_supported(&s);
+        return state_load(core->options.state_dir, &s, text) != 0 || core_is_saved_state_supported(&s);
 }
 
 static int run_daemon(struct core *core)
@@ -397,7 +397,7 @@ static int run_daemon(struct core *core)
         core_init_cluster(core);
         core_log_config_fallback(core);
         core_saved_config_write(core);
-        core_confirm_resume(core);
+        core_confirm_resume_waiting(core);
         core_health_open(core, NULL);
         core_access_open(core);
         core_admin_open(core);
@@ -439,7 +439,7 @@ static void close_modules(struct core *core, int status)
         disk_arbiter_free(core->disk);
         if (core->transport)
                 transport_free(core->transport);
-        core_gather_close(core);
+        core_event_collector_close(core);
         core_arbiter_witness_close(core);
         core_arbiter_etcd_close(core);
         state_writer_free(core->writer);
@@ -485,7 +485,7 @@ int main(int argc, char **argv)
         if (!core->settings || !core->cluster)
                 return HAVEND_EXIT_FAILURE;
         core_build_cluster_settings(core->config, core->self, core->settings);
-        acquire_protections(core);
+        lock_memory_and_set_realtime(core);
         status = run_daemon(core);
         close_modules(core, status);
         return status;

@@ -42,8 +42,8 @@
 
 /* Maximum number of events that can be queued during one call of core_dispatch_event(). The limit allows for
  * several events from every group. */
-#define CORE_QUEUE_MAX    256
-#define CORE_COMMANDS_MAX CLUSTER_COMMANDS_MAX
+#define CORE_EVENT_QUEUE_MAX      256
+#define CORE_PENDING_COMMANDS_MAX CLUSTER_PENDING_COMMANDS_MAX
 
 struct core_queued_event {
         struct cluster_event event;
@@ -58,7 +58,7 @@ struct core_pending_command {
 };
 
 /* Why and when a node's heartbeats were last rejected because of a wrong key or cluster name. */
-struct core_mismatch {
+struct core_key_mismatch {
         enum packet_result why;
         instant at;
         bool reported;
@@ -77,14 +77,15 @@ struct core {
         struct transport *transport;
         struct vip_manager *vip_manager;
         struct engine *engine;
-        struct checker *checker;             /* NULL if no health check is configured */
-        char checker_program[PATH_SIZE];     /* path of haven-checker */
-        char guard_program[PATH_SIZE];       /* path of haven-guard */
-        char data_program[PATH_SIZE];        /* path of haven-data */
-        char data_dir[PATH_SIZE];            /* directory for the persistent state of databases */
-        char data_secret[KEY_PASSWORD_SIZE]; /* secret with which databases authenticate each other */
+        struct checker *checker;         /* NULL if no health check is configured */
+        char checker_program[PATH_SIZE]; /* path of haven-checker */
+        char guard_program[PATH_SIZE];   /* path of haven-guard */
+        char data_program[PATH_SIZE];    /* path of haven-data */
+        char data_dir[PATH_SIZE];        /* directory for the persistent state of databases */
+        char data_secret
+                [KEY_REPLICATION_PASSWORD_SIZE]; /* secret with which databases authenticate each other */
         struct monitoring *monitoring;
-        struct event_collector *gather;
+        struct event_collector *event_collector;
         struct problem_collector *problems;
         struct failover_drill *drill;              /* the running `haven drill`, or NULL */
         struct cluster_shared_state adopted_state; /* the groups that the previous haven-core left running */
@@ -127,12 +128,12 @@ struct core {
                 struct api_reply *restart;
         } started[GROUPS_MAX];
         struct journal *journal;
-        bool journal_lost; /* the latest event could not be written to the journal */
+        bool journal_write_failed; /* the latest event could not be written to the journal */
         struct api *api;
         struct api *readonly_api; /* the read-only socket; NULL if it could not be opened */
         struct user_name_cache *user_names;
         struct failover_stats *failover_stats;
-        instant freezing_due;      /* when core_freezing_update() next checks whether groups can be frozen */
+        instant next_freeze_check; /* when core_freezing_update() next checks whether groups can be frozen */
         int64_t restart_times_sum; /* sum of the saved restart times, to detect a change */
         struct web_process *web;   /* NULL until a `web` section is configured */
         /* Digest of the status at the last notification of clients. A different digest means that the status
@@ -148,7 +149,7 @@ struct core {
         struct cluster_output output;
         struct message message;
         size_t queued;
-        struct core_queued_event queue[CORE_QUEUE_MAX];
+        struct core_queued_event queue[CORE_EVENT_QUEUE_MAX];
 
         struct state_writer *writer;
         uv_timer_t save_timer;
@@ -156,7 +157,7 @@ struct core {
         int save_error;       /* result of the last state file write: 0 or a negative errno */
         uint32_t save_serial; /* serial number of the state that is being written */
 
-        char gate_text[VIP_GATE_TEXT_SIZE]; /* why the eBPF lease filter is unavailable, or "" */
+        char lease_gate_error[VIP_GATE_TEXT_SIZE]; /* why the eBPF lease filter is unavailable, or "" */
         struct protections protections;
 
         struct disk *disk;      /* NULL unless the arbiter is `disk` */
@@ -171,10 +172,10 @@ struct core {
         bool pinging;
         instant arbiter_answered; /* time of the arbiter's last reply; INSTANT_LONG_AGO: none yet */
         char arbiter_text[208];
-        struct core_mismatch mismatch[NODES_MAX];
+        struct core_key_mismatch mismatch[NODES_MAX];
 
         uint32_t next_command_id;
-        struct core_pending_command pending[CORE_COMMANDS_MAX];
+        struct core_pending_command pending[CORE_PENDING_COMMANDS_MAX];
 
         struct reload_queue *reload;    /* NULL until the first reload */
         struct config *rollback_config; /* configuration that `haven reload --confirm` reverts to, or NULL */
@@ -198,7 +199,7 @@ struct core {
         /* True if this process rejected the configuration file at startup and has not logged that yet. It
          * runs with the copy of the configuration that the previous haven-core saved
          * (config/saved_config.c). */
-        bool file_refused;
+        bool config_file_rejected;
         /* Valid while `exiting` is set. If true, a new haven-core will follow and adopt the running
          * resources. */
         bool has_successor;
@@ -221,7 +222,7 @@ void core_init_cluster(struct core *core);
  * this for all actions of a state machine step before carrying out the first one. If a group is still
  * unmarked 20 ms after the lease has expired, the supervisor releases everything by force. A single action
  * can take longer than that, for example if it removes many addresses. */
-void core_prepare_action(struct core *core, const struct cluster_action *action);
+void core_mark_releasing_before_stop(struct core *core, const struct cluster_action *action);
 /* Carries out one action of the state machine. */
 void core_execute_action(struct core *core, const struct cluster_action *action);
 /* Handles a report from the resource engine, for example that a group has started, stopped or failed. `user`
@@ -231,7 +232,7 @@ void core_on_engine_report(void *user, const struct engine_report *report);
 int core_checks_open(struct core *core);
 /* Returns the combined result of the group's health checks. This is the `get_check_result` callback of struct
  * engine_setup. */
-enum engine_check_result core_checks_result(void *user, const char *group);
+enum engine_check_result core_get_group_check_result(void *user, const char *group);
 /* Returns whether the memory shared with the supervisor lists a virtual IP that is no longer in the
  * configuration. */
 bool core_has_unconfigured_address(const struct core *core);
@@ -296,7 +297,7 @@ json_t *core_health_to_json(const struct core *core);
 /* Records whether the group's resources can run on this node, and informs the state machine. */
 void core_health_set_runnable(struct core *core, int group, bool fit, const char *text);
 /* Records whether a reachable node has newer data of the group and should therefore be preferred. */
-void core_health_set_outdated(struct core *core, int group, bool lesser, const char *text);
+void core_health_set_data_outdated(struct core *core, int group, bool lesser, const char *text);
 /* Records whether the group's database has run out of disk space on this node. */
 void core_health_set_disk_full(struct core *core, int group, bool full);
 /* How suitable this node is for a group that reads another group's database (setting `reads`):
@@ -356,14 +357,14 @@ void core_watch_view(const struct core *core, struct view *ret_view);
 /* Returns the JSON for `haven checks`. The caller owns the reference. */
 json_t *core_watch_to_json(void *user);
 /* Carries out the commands ack, silence, disable and enable, and answers `reply`. */
-void core_watch_command(struct core *core, const struct request *c, struct api_reply *reply);
+void core_handle_monitoring_command(struct core *core, const struct request *c, struct api_reply *reply);
 
 /* status/gather_events.c */
-int core_gather_open(struct core *core);
+int core_event_collector_open(struct core *core);
 /* Must be called after the transport has been closed. The event loop must run once more afterwards. */
-void core_gather_close(struct core *core);
+void core_event_collector_close(struct core *core);
 /* Collects the last `count` events of all reachable nodes, and then answers `reply`. */
-void core_gather_events(void *user, int count, struct api_reply *reply);
+void core_collect_cluster_events(void *user, int count, struct api_reply *reply);
 /* Transport callbacks for the data that is attached to heartbeats. core_piggyback_write() writes at most
  * `size` bytes for `node` and returns their number. core_piggyback_read() dispatches received data. */
 size_t core_piggyback_write(void *user, int node, uint8_t *bytes, size_t size);
@@ -371,7 +372,7 @@ void core_piggyback_read(void *user, int node, const uint8_t *bytes, size_t n);
 
 /* control/drill.c */
 /* Carries out one step of `haven drill`, and answers `reply`. */
-void core_drill_command(struct core *core, const struct request *c, struct api_reply *reply);
+void core_handle_drill_command(struct core *core, const struct request *c, struct api_reply *reply);
 /* Returns whether a running failover drill (`haven drill`) makes this node ineligible for the group with this
  * ID. */
 bool core_drill_is_running(const struct core *core, uint32_t group);
@@ -405,10 +406,10 @@ void core_maintenance_view(const struct core *core, struct view *ret_view);
 /* status/key_mismatch.c */
 /* Records that the node's packets are rejected, and logs an event if the cause is a wrong key or cluster
  * name. */
-void core_mismatch_record(struct core *core, int node, enum packet_result why);
+void core_key_mismatch_record(struct core *core, int node, enum packet_result why);
 /* If the heartbeats of an offline node do arrive, but with the wrong key or cluster name, overwrites `reason`
  * with that explanation of why the node is offline. */
-void core_mismatch_explain(const struct core *core, int node, instant now, struct state_reason *reason);
+void core_key_mismatch_explain(const struct core *core, int node, instant now, struct state_reason *reason);
 
 /* event_log.c */
 /* Writes an event of the cluster state machine to the log and the journal, sends it to subscribed clients,
@@ -433,7 +434,7 @@ void core_load_state(struct core *core, struct cluster_start_params *ret_start);
 /* Returns whether this release of haven can use the saved state. The result is false if the cluster has
  * enabled features of a newer release (docs/rules.md, rule 27); the reason is then printed to standard
  * error. */
-bool core_is_state_supported(const struct persistent_state *state);
+bool core_is_saved_state_supported(const struct persistent_state *state);
 
 /* config/settings.c */
 void core_build_cluster_settings(const struct config *config, int self,
@@ -462,7 +463,7 @@ void core_saved_config_write(struct core *core);
 void core_saved_config_remove(const struct core *core);
 
 /* status/view.c */
-void core_build_view(void *user, struct view *ret_view);
+void core_build_status_view(void *user, struct view *ret_view);
 /* Notifies subscribed clients as soon as the status of this node or of any other node has changed. */
 void core_notify_status_change(struct core *core);
 /* Writes the text of `haven explain GROUP`. Returns 0, or -ENOENT with a message in `text`. */
@@ -470,7 +471,7 @@ int core_explain_group(void *user, const char *group, char *text, size_t size);
 
 /* status/lvs.c */
 json_t *core_lvs_to_json(void *user);
-void core_drain_command(struct core *core, const struct request *c, struct api_reply *reply);
+void core_handle_drain_command(struct core *core, const struct request *c, struct api_reply *reply);
 
 /* control/command.c */
 /* Returns the index of the named group, or -ENOENT with a message in `text` that may suggest a similar
@@ -479,7 +480,7 @@ int core_find_group(const struct core *core, const char *name, char *text, size_
 /* Returns the index of the resource in the group, or -ENOENT with a message in `text`. */
 int core_find_resource(const struct core *core, int group, const char *name, char *text, size_t size);
 /* Returns whether the resource can be restarted, or be in maintenance, without the rest of its group. */
-bool core_resource_is_separable(const struct config_resource *r);
+bool core_resource_can_restart_alone(const struct config_resource *r);
 /* Like core_find_group(), but for a node. */
 int core_find_node(const struct core *core, const char *name, char *text, size_t size);
 /* Carries out a command from the control socket. `reply` is answered either immediately or when the command
@@ -528,7 +529,7 @@ int core_confirm_reload(struct core *core);
  * `path` receives the name of the saved previous configuration, which must be used instead. */
 bool core_confirm_has_expired(const struct core *core, char path[static PATH_SIZE]);
 /* Resumes the wait for `haven confirm` that the previous haven-core had begun. Called at startup. */
-void core_confirm_resume(struct core *core);
+void core_confirm_resume_waiting(struct core *core);
 
 /* control/control_socket.c: the control sockets */
 /* Opens the control socket and the read-only socket. Logs any error. */
@@ -549,7 +550,7 @@ bool core_diff_ldirectord_files(const struct core *core, const struct loaded_con
 void core_access_open(struct core *core);
 /* Returns the rights of a client of the control sockets. */
 enum api_access core_access_get_rights(void *user, const struct peer_credentials *who);
-bool core_may_lock(const struct core *core, const struct peer_credentials *who);
+bool core_client_may_use_locks(const struct core *core, const struct peer_credentials *who);
 /* Records a command and its user in the event log. Called before the command is carried out. */
 void core_access_log_command(struct core *core, const struct request *r, const struct peer_credentials *by);
 
@@ -581,7 +582,7 @@ void core_status_file_open(struct core *core);
  * marked as expired, so that its readers stop relying on it. */
 void core_status_file_close(struct core *core, bool nothing_held);
 /* Recreates the status file if it has been deleted. */
-void core_status_file_ensure(struct core *core);
+void core_status_file_ensure_exists(struct core *core);
 /* Updates the status file. Called together with the update of the shared memory and before any action is
  * carried out, so that readers see a group as leaving before it is stopped. */
 void core_status_file_write(struct core *core);

@@ -25,7 +25,7 @@ static bool can_freeze_with_lease_gate(const struct core *core)
 {
         for (uint8_t g = 0; g < core->settings->group_count; g++)
                 if (core->settings->group[g].freeze_timeout.us)
-                        return core->config->gate != LEASE_GATE_POLICY_OFF && !core->gate_text[0];
+                        return core->config->gate != LEASE_GATE_POLICY_OFF && !core->lease_gate_error[0];
         return false;
 }
 
@@ -45,10 +45,10 @@ static void write_shared_state(struct core *core)
                 struct shared_group *g = shared_group_find_or_add(l, t->group);
                 assert(g); /* The shared memory has an entry for every possible group. */
                 g->ownership = t->state;
-                *shared_group_sync_request(l, g) = (struct shared_sync_request){
+                *shared_group_sync_set_request(l, g) = (struct shared_sync_set_request){
                         t->sync_request.requested, t->sync_request.wait, t->sync_request.serial};
                 memcpy(l->lock[g - l->group], t->lock, sizeof(t->lock));
-                shared_group_seal_epoch(g, t->sealed);
+                shared_group_mark_epoch_ended(g, t->sealed);
         }
 }
 
@@ -61,7 +61,7 @@ static void propagate_lease_expiry(struct core *core)
 {
         struct shared_state *l = core->inherited.shared;
         instant before = shared_state_lease_end(l),
-                end = cluster_release_deadline(cluster_get_shared_state(core->cluster));
+                end = cluster_resource_stop_deadline(cluster_get_shared_state(core->cluster));
 
         if (end.us == before.us)
                 return;
@@ -134,9 +134,9 @@ static void read_shared_state(struct core *core, struct cluster_shared_state *re
                            : releasing ? OWNERSHIP_STOPPING
                                        : (enum ownership_state)g->ownership;
                 t->epoch = (struct epoch){.term = g->epoch_term, .n = g->epoch_n};
-                t->sealed = shared_group_sealed_epoch(g);
+                t->sealed = shared_group_last_ended_epoch(g);
                 text_copy(t->lock, sizeof(t->lock), l->lock[i]);
-                const struct shared_sync_request *k = shared_group_sync_request(l, g);
+                const struct shared_sync_set_request *k = shared_group_sync_set_request(l, g);
                 t->sync_request = (struct sync_set_request){
                         .requested = k->requested, .wait = k->wait, .serial = k->serial};
         }
@@ -155,9 +155,10 @@ static void prepare_for_failover(struct core *core)
                 const struct assignment *a = document_find_group_hinted(d, g->id, i);
                 bool wanted = a ? a->admin == GROUP_ENABLED : g->initial_state == INITIAL_STARTED;
                 if (!maintenance_was_never_managed(&core->settings->group[i], d))
-                        engine_set_ready(core->engine, (int)i, works && wanted,
-                                         cluster_holds_group(core->cluster, g->id) &&
-                                                 !cluster_is_group_parked(core->cluster, (uint8_t)i));
+                        engine_set_standby_readiness(
+                                core->engine, (int)i, works && wanted,
+                                cluster_holds_group(core->cluster, g->id) &&
+                                        !cluster_is_group_parked(core->cluster, (uint8_t)i));
         }
 }
 
@@ -202,13 +203,13 @@ static void apply_cluster_output(struct core *core)
 
         write_shared_state(core);
         for (uint8_t i = 0; i < output->action_count; i++)
-                core_prepare_action(core, &output->action[i]);
+                core_mark_releasing_before_stop(core, &output->action[i]);
         propagate_lease_expiry(core);
         core_status_file_write(core);
         for (uint8_t i = 0; i < output->log_count; i++)
                 core_log_cluster_event(core, &output->log[i]);
         for (uint8_t g = 0; g < (uint8_t)core->config->group_count; g++)
-                engine_forbid_start(core->engine, g, cluster_may_run_elsewhere(core->cluster, g));
+                engine_forbid_start(core->engine, g, cluster_may_have_migrated_away(core->cluster, g));
         core_maintenance_update(core);
         core_replication_update(core);
         core_mirrors_update(core);
@@ -238,7 +239,7 @@ static void on_timer(uv_timer_t *timer)
 
 static void arm_deadline_timer(struct core *core)
 {
-        instant due = cluster_deadline(core->cluster);
+        instant due = cluster_next_step_deadline(core->cluster);
         int64_t ms = span_to_ms(span_between(instant_now(), due));
 
         shared_state_set_next_wakeup(core->inherited.shared, due);
@@ -249,7 +250,7 @@ static void arm_deadline_timer(struct core *core)
 
 static void enqueue_event(struct core *core, const struct cluster_event *event)
 {
-        assert(core->queued < CORE_QUEUE_MAX && event->type != CLUSTER_EV_MESSAGE && !event->arbiter);
+        assert(core->queued < CORE_EVENT_QUEUE_MAX && event->type != CLUSTER_EV_MESSAGE && !event->arbiter);
         struct core_queued_event *e = &core->queue[core->queued++];
         e->event = *event;
         text_copy(e->text, sizeof(e->text), event->text ? event->text : "");
@@ -274,7 +275,7 @@ static void update_fencing(struct core *core)
         fencer_refresh_cache(core->fencer, core->config);
         core_unfence_update(core);
         for (uint8_t i = 0; i < (uint8_t)core->config->node_count; i++)
-                if (fencer_outcome(core->fencer, i)[0] &&
+                if (fencer_get_outcome_text(core->fencer, i)[0] &&
                     cluster_fence_state(core->cluster, i) == FENCE_NONE &&
                     cluster_node_state(core->cluster, i, instant_now(), text, sizeof(text)) != NODE_OFFLINE)
                         fencer_clear_outcome(core->fencer, i);

@@ -21,8 +21,8 @@ static unsigned alert_for_event(const struct core *core, const struct cluster_lo
         case EVENT_GROUP_STARTED: return ALERT_UP;
         case EVENT_GROUP_FAILED: return ALERT_DOWN;
         case EVENT_GROUP_BLOCKED: return ALERT_BLOCKED;
-        case EVENT_QUORUM_LOST: return ALERT_QUORUM;
-        case EVENT_SPLIT_BRAIN: return ALERT_SPLIT;
+        case EVENT_QUORUM_LOST: return ALERT_QUORUM_LOST;
+        case EVENT_SPLIT_BRAIN: return ALERT_SPLIT_BRAIN;
         case EVENT_LEASE_LOST: return ALERT_DOWN;
         case EVENT_FENCE: return ALERT_FENCED;
         case EVENT_DISK_DOWN: return leads ? ALERT_DOWN : 0;
@@ -50,11 +50,11 @@ static void publish_event(struct core *core, struct journal_entry entry, unsigne
         log_info("%s%s%s: %s", kind, subject[0] ? " " : "", subject, text);
         entry.wall_us = instant_wall_clock_us();
         bool lost = journal_append(core->journal, &entry, &e) < 0;
-        if (lost && !core->journal_lost)
+        if (lost && !core->journal_write_failed)
                 log_warning(
                         "cannot write the event journal in %s; events are recorded only in this log; check that the directory is writable and has free space",
                         core->options.state_dir);
-        core->journal_lost = lost;
+        core->journal_write_failed = lost;
         if (core->api)
                 api_broadcast_event(core->api, &e);
         if (core->readonly_api)

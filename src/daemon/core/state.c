@@ -97,13 +97,13 @@ static void discard_assignments(const struct core *core, struct document *d)
         memset(d->member, 0, sizeof(d->member));
 }
 
-bool core_is_state_supported(const struct persistent_state *state)
+bool core_is_saved_state_supported(const struct persistent_state *state)
 {
-        if (state->document.feature_level <= release_feature_level())
+        if (state->document.feature_level <= release_max_feature_level())
                 return true;
         fprintf(stderr,
                 "the cluster uses feature level %u (the version of the cluster protocol), but haven %s supports only level %u; a downgrade is not possible, so install the newer release\n",
-                state->document.feature_level, HAVEN_VERSION, release_feature_level());
+                state->document.feature_level, HAVEN_VERSION, release_max_feature_level());
         return false;
 }
 

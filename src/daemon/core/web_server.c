@@ -41,7 +41,7 @@ struct web_process {
          * a reload has happened. */
         const struct config *config;
         char *arguments; /* arguments of the running haven-web, one per line */
-        instant examined;
+        instant last_checked_at;
         span since_report;               /* time since the latest report, excluding pauses of haven-core */
         bool healthy;                    /* the latest report of the running haven-web was "ok" */
         char error[PROBLEM_TEXT_SIZE];   /* the error that the running haven-web has reported, or "" */
@@ -55,7 +55,7 @@ static void reset_process_state(struct web_process *w)
         w->error[0] = '\0';
 }
 
-static void read_reports(void *user)
+static void read_web_health_reports(void *user)
 {
         struct web_process *w = user;
         char text[PROBLEM_TEXT_SIZE];
@@ -102,14 +102,14 @@ static void add_option(struct web_arguments *w, const char *option, const char *
         w->argv[w->count++] = (char *)value;
 }
 
-static void add_ips(struct web_arguments *w, const char *option, const struct ip *ip, size_t count)
+static void add_ip_options(struct web_arguments *w, const char *option, const struct ip *ip, size_t count)
 {
         for (size_t i = 0; i < count; i++)
                 add_option(w, option, ip_format(&ip[i], w->text[w->count]));
 }
 
-static void add_networks(struct web_arguments *w, const char *option, const struct config_network *list,
-                         size_t count)
+static void add_network_options(struct web_arguments *w, const char *option,
+                                const struct config_network *list, size_t count)
 {
         char ip[IP_TEXT_SIZE];
 
@@ -124,7 +124,7 @@ static void add_networks(struct web_arguments *w, const char *option, const stru
         }
 }
 
-static void add_port(struct web_arguments *w, const char *option, uint16_t port)
+static void add_port_option(struct web_arguments *w, const char *option, uint16_t port)
 {
         snprintf(w->text[w->count], IP_TEXT_SIZE, "%u", port);
         add_option(w, option, w->text[w->count]);
@@ -138,14 +138,14 @@ static void build_arguments(const struct core *core, struct web_arguments *w)
 
         w->count = 1;
         add_option(w, "-d", core->options.run_dir);
-        add_port(w, "-p", c->port);
-        add_ips(w, "-a", c->address, c->address_count);
-        add_networks(w, "-t", c->trusted, c->trusted_count);
-        add_networks(w, "-x", c->proxy, c->proxy_count);
+        add_port_option(w, "-p", c->port);
+        add_ip_options(w, "-a", c->address, c->address_count);
+        add_network_options(w, "-t", c->trusted, c->trusted_count);
+        add_network_options(w, "-x", c->proxy, c->proxy_count);
         if (!c->trust_local)
                 add_option(w, "-l", "no");
         if (c->certificate[0]) {
-                add_port(w, "-s", c->tls_port);
+                add_port_option(w, "-s", c->tls_port);
                 add_option(w, "-c", c->certificate);
                 add_option(w, "-k", c->key[0] ? c->key : c->certificate);
         }
@@ -235,7 +235,7 @@ static struct web_process *web_new(uv_loop_t *loop)
         const struct supervised_setup helper = {
                 .loop = loop,
                 .backoff = {.first = RESTART_DELAY_MIN, .max = RESTART_DELAY_MAX},
-                .on_drain = read_reports,
+                .on_drain = read_web_health_reports,
                 .on_exit = on_web_exit,
                 .user = w};
 
@@ -268,9 +268,10 @@ static void check_web_server(struct web_process *w, instant now)
 {
         span uptime = span_between(w->helper.started, now);
 
-        w->since_report = span_add(w->since_report, span_min(span_between(w->examined, now), span_s(2)));
-        w->examined = now;
-        read_reports(w);
+        w->since_report =
+                span_add(w->since_report, span_min(span_between(w->last_checked_at, now), span_s(2)));
+        w->last_checked_at = now;
+        read_web_health_reports(w);
         if (w->since_report.us > HANG_TIMEOUT.us) {
                 supervised_stop(&w->helper, 0);
                 schedule_restart(w, "was killed", "it had not responded for 20 s");
@@ -280,11 +281,11 @@ static void check_web_server(struct web_process *w, instant now)
                         stop_web_server(w, true);
         } else if (w->healthy && uptime.us > STABLE_UPTIME.us) {
                 w->failure[0] = '\0';
-                supervised_set_delay(&w->helper, SPAN_ZERO);
+                supervised_set_restart_delay(&w->helper, SPAN_ZERO);
         }
 }
 
-void core_web_problems(struct core *core, const struct problem_sink *to)
+void core_raise_web_problems(struct core *core, const struct problem_sink *to)
 {
         struct web_process *w = core->web;
         struct problem_sink about = *to;

@@ -17,8 +17,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#define MOUNTINFO_BYTES_MAX (256 * 1024) /* a machine with many containers has thousands of mounts */
-#define CGROUP_BYTES_MAX    8192
+#define MOUNTINFO_BYTES_MAX       (256 * 1024) /* a machine with many containers has thousands of mounts */
+#define PROC_CGROUP_FILE_SIZE_MAX 8192
 /* How many times to check whether a cgroup has become empty. The checks are DRAIN_POLL_NS apart, two seconds
  * in total. */
 #define DRAIN_ATTEMPTS_MAX 200
@@ -26,7 +26,7 @@
 
 /* Extracts the cgroup v2 path from the contents of /proc/PID/cgroup. It is on the line that begins with "0::"
  * (cgroups(7)). */
-static bool parse_unified_path(const char *cgroup, char *own, size_t size)
+static bool parse_cgroup_v2_path(const char *cgroup, char *own, size_t size)
 {
         const char *line = strncmp(cgroup, "0::", 3) == 0 ? cgroup : strstr(cgroup, "\n0::");
 
@@ -99,7 +99,7 @@ int cgroup_path_find(const char *mountinfo, const char *cgroup, char *path, size
 {
         char own[PATH_SIZE], root[PATH_SIZE], point[PATH_SIZE];
 
-        if (!parse_unified_path(cgroup, own, sizeof(own)))
+        if (!parse_cgroup_v2_path(cgroup, own, sizeof(own)))
                 return -ENOENT;
         for (const char *line = mountinfo; *line;) {
                 size_t n = strcspn(line, "\n");
@@ -136,7 +136,7 @@ static int get_process_cgroup_path(pid_t pid, char *path, size_t size)
         if (pid)
                 snprintf(proc, sizeof(proc), "/proc/%d/cgroup", (int)pid);
         char *mountinfo = read_proc_file("/proc/self/mountinfo", MOUNTINFO_BYTES_MAX);
-        char *cgroup = mountinfo ? read_proc_file(proc, CGROUP_BYTES_MAX) : NULL;
+        char *cgroup = mountinfo ? read_proc_file(proc, PROC_CGROUP_FILE_SIZE_MAX) : NULL;
         int error = cgroup ? cgroup_path_find(mountinfo, cgroup, path, size) : -errno;
 
         free(cgroup);
@@ -150,9 +150,9 @@ bool cgroup_is_database_process(const char *path, pid_t pid)
         const char *name = strrchr(path, '/');
 
         snprintf(proc, sizeof(proc), "/proc/%d/cgroup", (int)pid);
-        char *text = name ? read_proc_file(proc, CGROUP_BYTES_MAX) : NULL;
-        bool found = text && parse_unified_path(text, own, sizeof(own)) &&
-                     (size_t)snprintf(beside, sizeof(beside), "%s" CGROUP_DATA_SUFFIX "/", name) <
+        char *text = name ? read_proc_file(proc, PROC_CGROUP_FILE_SIZE_MAX) : NULL;
+        bool found = text && parse_cgroup_v2_path(text, own, sizeof(own)) &&
+                     (size_t)snprintf(beside, sizeof(beside), "%s" CGROUP_DATABASE_SUFFIX "/", name) <
                              sizeof(beside) &&
                      strstr(own, beside);
         free(text);
@@ -277,7 +277,7 @@ static int move_processes(const char *from, const char *to)
         return -EBUSY;
 }
 
-static int move_tree(const char *from, const char *to)
+static int move_cgroup_tree(const char *from, const char *to)
 {
         char *roots[] = {(char *)from, NULL}, target[PATH_SIZE];
         FTS *tree = fts_open(roots, FTS_PHYSICAL | FTS_NOCHDIR, NULL);
@@ -305,9 +305,9 @@ int cgroup_move(const char *from, const char *to)
 {
         if (strcmp(from, to) == 0)
                 return 0;
-        int error = move_tree(from, to);
+        int error = move_cgroup_tree(from, to);
         if (error)
-                move_tree(to, from);
+                move_cgroup_tree(to, from);
         for_each_directory(error ? to : from, visit_remove);
         return error;
 }

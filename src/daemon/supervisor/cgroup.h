@@ -14,7 +14,7 @@
  * servers are spared when the supervisor kills the groups' processes. Replication rules K1 to K8
  * (docs/rules.md) ensure that a former primary cannot endanger the data, so killing it would only make crash
  * recovery necessary. */
-#define CGROUP_DATA_SUFFIX ".data"
+#define CGROUP_DATABASE_SUFFIX ".data"
 
 /* Finds the directory of this process's cgroup from the contents of /proc/self/mountinfo and
  * /proc/self/cgroup. Returns 0, -ENOENT if no cgroup2 mount contains it, or -ENAMETOOLONG. */
@@ -35,7 +35,7 @@ int cgroup_move(const char *from, const char *to);
 
 /* Returns whether the process belongs to a database server, which must be spared when the groups' processes
  * are killed. Such processes are in the cgroup whose name is `path` (the supervisor's cgroup) followed by
- * CGROUP_DATA_SUFFIX. */
+ * CGROUP_DATABASE_SUFFIX. */
 bool cgroup_is_database_process(const char *path, pid_t pid);
 
 /* Sends SIGKILL to every process in the cgroup and below it. Returns 0 or a negative errno. */

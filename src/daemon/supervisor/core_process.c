@@ -202,7 +202,7 @@ static void request_exit(struct supervisor *s, int exit_status)
  * and is released by force. */
 static void handle_clean_exit(struct supervisor *s)
 {
-        if (supervisor_needs_release(s))
+        if (supervisor_has_active_resources(s))
                 supervisor_force_release(
                         s, "the haven-core process exited without stopping all resources of its groups");
         request_exit(s, HAVEND_EXIT_OK);
@@ -273,11 +273,11 @@ void supervisor_on_core_exit(struct supervisor *s, int status, instant now)
         s->control = -1;
         s->core = 0;
         format_wait_status(status, how, sizeof(how));
-        if (s->handing_over) {
+        if (s->replacing_core) {
                 log_info(
                         "restart: core pid %d %s; havend is starting a new haven-core process while services keep running",
                         (int)pid, how);
-                s->handing_over = s->use_fallback = false;
+                s->replacing_core = s->use_fallback = false;
                 s->restart_at = now;
                 return;
         }
@@ -290,12 +290,12 @@ void supervisor_on_core_exit(struct supervisor *s, int status, instant now)
                 /* The supervisor has killed haven-core while stopping the groups by force. haven-core is
                  * restarted as soon as all killed processes are gone. */
                 s->restart_at = now;
-        } else if (s->stopping && !supervisor_needs_release(s)) {
+        } else if (s->stopping && !supervisor_has_active_resources(s)) {
                 log_info(
                         "the haven-core process ended during shutdown (%s); it was running no resources, so nothing needs to be cleaned up",
                         how);
                 request_exit(s, HAVEND_EXIT_OK);
-        } else if (!s->ready_once) {
+        } else if (!s->startup_complete) {
                 /* haven-core has already printed the reason. */
                 log_error(
                         "havend cannot start, because its haven-core process ended during startup (%s); see the preceding messages for the cause",
@@ -323,8 +323,8 @@ void supervisor_stop_core(struct supervisor *s, bool again, instant now)
         /* A haven-core that is not ready yet has no handler for SIGTERM, and would die without stopping
          * anything. If there are resources to stop, leave it to on_status_line() to send the signal once
          * haven-core is ready. */
-        if (s->core && (s->core_ready || !supervisor_needs_release(s)))
+        if (s->core && (s->core_ready || !supervisor_has_active_resources(s)))
                 kill(s->core, SIGTERM);
-        else if (!s->core && !supervisor_needs_release(s))
+        else if (!s->core && !supervisor_has_active_resources(s))
                 request_exit(s, HAVEND_EXIT_OK);
 }

@@ -58,9 +58,9 @@ void supervisor_daemonize(struct supervisor *s)
 
 void supervisor_report_ready(struct supervisor *s)
 {
-        if (s->ready_once)
+        if (s->startup_complete)
                 return;
-        s->ready_once = true;
+        s->startup_complete = true;
         if (s->parent != -1) {
                 log_open("havend", false, LOG_LEVEL_INFO);
                 supervisor_detach_stdio();

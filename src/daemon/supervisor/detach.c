@@ -23,8 +23,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#define HOLDER_START_TIMEOUT_MS 10000
-#define RECORD_SIZE             (SHARED_STATE_PATH_SIZE + 64)
+#define FD_HOLDER_START_TIMEOUT_MS 10000
+#define DETACH_RECORD_SIZE         (SHARED_STATE_PATH_SIZE + 64)
 
 /* The contents of STATE_DIR/detached, stored as "PID STARTTIME\nCGROUP\n". */
 struct detach_record {
@@ -33,9 +33,9 @@ struct detach_record {
         char cgroup[SHARED_STATE_PATH_SIZE];
 };
 
-static int record_write(const struct supervisor *s, const struct detach_record *r)
+static int write_detach_record(const struct supervisor *s, const struct detach_record *r)
 {
-        char path[PATH_SIZE], copy[PATH_SIZE], text[RECORD_SIZE];
+        char path[PATH_SIZE], copy[PATH_SIZE], text[DETACH_RECORD_SIZE];
         size_t n = text_format(text, sizeof(text), "%d %llu\n%s\n", r->pid, r->started, r->cgroup);
         int error = path_join(s->options.state_dir, PATH_DETACHED, path);
 
@@ -50,9 +50,10 @@ static int record_write(const struct supervisor *s, const struct detach_record *
 
 /* Reads the file "detached" in `directory`, and stores the file's full name in `path`. Returns 0, -ENOENT if
  * the file does not exist, or another negative errno. */
-static int record_read(const char *directory, char path[static PATH_SIZE], struct detach_record *ret_record)
+static int read_detach_record(const char *directory, char path[static PATH_SIZE],
+                              struct detach_record *ret_record)
 {
-        char text[RECORD_SIZE];
+        char text[DETACH_RECORD_SIZE];
         int head = 0, error = path_join(directory, PATH_DETACHED, path);
         ssize_t n = error ? error : file_read(path, text, sizeof(text) - 1);
 
@@ -71,7 +72,7 @@ static int record_read(const char *directory, char path[static PATH_SIZE], struc
         return name && strncmp(name, "/haven.", strlen("/haven.")) == 0 ? 0 : -EBADMSG;
 }
 
-static void record_remove(const struct supervisor *s)
+static void remove_detach_record(const struct supervisor *s)
 {
         char path[PATH_SIZE];
 
@@ -83,7 +84,7 @@ static void record_remove(const struct supervisor *s)
 
 /* --- Exiting --- */
 
-static _Noreturn void exec_holder(const struct supervisor *s, char *program, int ready)
+static _Noreturn void exec_fd_holder(const struct supervisor *s, char *program, int ready)
 {
         int fds[] = {s->shared_fd, s->liveness_write, ready};
         char unit[64];
@@ -117,7 +118,7 @@ static _Noreturn void exec_holder(const struct supervisor *s, char *program, int
 
 /* Starts haven-detached, which keeps the supervisor's descriptors open, and waits until it is running. Sets
  * r->pid as soon as a process exists, even if the function then fails. */
-static int holder_start(const struct supervisor *s, struct detach_record *r)
+static int start_fd_holder(const struct supervisor *s, struct detach_record *r)
 {
         char program[PATH_SIZE], byte;
         int ready[2], error = path_find_program(HOLDER_PROGRAM, program);
@@ -128,11 +129,11 @@ static int holder_start(const struct supervisor *s, struct detach_record *r)
                 return -errno;
         r->pid = fork();
         if (r->pid == 0)
-                exec_holder(s, program, ready[1]);
+                exec_fd_holder(s, program, ready[1]);
         error = r->pid == -1 ? -errno : 0;
         close(ready[1]);
         if (!error &&
-            poll(&(struct pollfd){.fd = ready[0], .events = POLLIN}, 1, HOLDER_START_TIMEOUT_MS) != 1)
+            poll(&(struct pollfd){.fd = ready[0], .events = POLLIN}, 1, FD_HOLDER_START_TIMEOUT_MS) != 1)
                 error = -ETIMEDOUT;
         if (!error && read(ready[0], &byte, 1) != 1)
                 error = -ESRCH;
@@ -147,12 +148,12 @@ bool supervisor_detach(struct supervisor *s)
         struct detach_record r = {0};
 
         watchdog_suspend(s);
-        int error = holder_start(s, &r);
+        int error = start_fd_holder(s, &r);
         if (!error)
                 error = cgroup_root_path_for_pid(r.pid, s->options.run_dir, r.cgroup, sizeof(r.cgroup));
         if (!error) {
                 step = "write the file '" PATH_DETACHED "' in the state and run directories";
-                error = record_write(s, &r);
+                error = write_detach_record(s, &r);
         }
         if (!error) {
                 step = "move the resources' processes to another cgroup";
@@ -166,13 +167,13 @@ bool supervisor_detach(struct supervisor *s)
         log_error("cannot detach: cannot %s: %s", step, strerror(-error));
         if (r.pid > 0)
                 kill(r.pid, SIGKILL);
-        record_remove(s);
+        remove_detach_record(s);
         return false;
 }
 
 /* --- Starting --- */
 
-static bool is_holder_running(const struct detach_record *r)
+static bool is_fd_holder_running(const struct detach_record *r)
 {
         char path[64], name[32] = "";
 
@@ -181,7 +182,7 @@ static bool is_holder_running(const struct detach_record *r)
                file_read(path, name, sizeof(name) - 1) > 0 && strcmp(name, HOLDER_PROGRAM "\n") == 0;
 }
 
-static int open_holder_fd(const struct detach_record *r, int number, int flags, int *ret_fd)
+static int reopen_fd_from_holder_process(const struct detach_record *r, int number, int flags, int *ret_fd)
 {
         char path[64];
 
@@ -204,8 +205,9 @@ static bool is_shared_state_current(const struct supervisor *s, struct shared_st
  * errno. -ESTALE means that haven-detached has exited or that the shared memory is outdated. */
 static int adopt_shared_state(struct supervisor *s, const struct detach_record *r)
 {
-        int error = is_holder_running(r) ? open_holder_fd(r, HOLDER_SHARED_STATE_FD, O_RDWR, &s->shared_fd)
-                                         : -ESTALE;
+        int error = is_fd_holder_running(r)
+                            ? reopen_fd_from_holder_process(r, HOLDER_SHARED_STATE_FD, O_RDWR, &s->shared_fd)
+                            : -ESTALE;
 
         /* ENOENT means that haven-detached has just exited, so /proc no longer lists its descriptors. */
         if (error)
@@ -229,9 +231,10 @@ static int adopt_resources(struct supervisor *s, const struct detach_record *r)
         close(s->liveness_read);
         close(s->liveness_write);
         if (!error)
-                error = open_holder_fd(r, HOLDER_LIVENESS_FD, O_RDONLY | O_NONBLOCK, &s->liveness_read);
+                error = reopen_fd_from_holder_process(r, HOLDER_LIVENESS_FD, O_RDONLY | O_NONBLOCK,
+                                                      &s->liveness_read);
         if (!error)
-                error = open_holder_fd(r, HOLDER_LIVENESS_FD, O_WRONLY, &s->liveness_write);
+                error = reopen_fd_from_holder_process(r, HOLDER_LIVENESS_FD, O_WRONLY, &s->liveness_write);
         if (!error)
                 error = cgroup_move(r->cgroup, own);
         if (!error)
@@ -253,13 +256,13 @@ int supervisor_reattach(struct supervisor *s)
 {
         char path[PATH_SIZE];
         struct detach_record r = {0};
-        int error = record_read(s->options.state_dir, path, &r);
+        int error = read_detach_record(s->options.state_dir, path, &r);
         bool state_is_lost = error == -ENOENT;
 
         if (state_is_lost)
-                error = record_read(s->options.run_dir, path, &r);
+                error = read_detach_record(s->options.run_dir, path, &r);
         if (error == -ENOENT) {
-                record_remove(s);
+                remove_detach_record(s);
                 return 0;
         }
         if (error) {
@@ -280,10 +283,10 @@ int supervisor_reattach(struct supervisor *s)
                         r.pid);
                 return HAVEND_EXIT_CONFIG;
         }
-        if (is_holder_running(&r))
+        if (is_fd_holder_running(&r))
                 kill(r.pid, SIGKILL);
         if (error)
                 kill_detached_processes(&r);
-        record_remove(s);
+        remove_detach_record(s);
         return 0;
 }

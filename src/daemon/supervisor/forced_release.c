@@ -28,7 +28,7 @@
 #define KILL_WAIT_TIMEOUT span_s(1)
 /* Maximum extra time that haven-core gets to freeze the groups if the lease expired while the whole machine
  * was paused. */
-#define PAUSE_GRACE span_ms(100)
+#define GRACE_AFTER_MACHINE_PAUSE span_ms(100)
 
 /* Removes from the kernel the virtual IPs that shared memory marks as being released. If `all` is true, also
  * removes those that are still marked as held. Adds the number of removed addresses to *removed. Returns the
@@ -83,7 +83,7 @@ static bool has_cgroup_processes(const struct supervisor *s)
 }
 
 /* Returns whether a group is frozen or being stopped, and the supervisor's cgroup still has processes. */
-static bool is_release_unfinished(const struct supervisor *s)
+static bool is_group_release_unfinished(const struct supervisor *s)
 {
         return count_groups_in_state(s->shared, SHARED_ENTRY_RELEASING) +
                                count_groups_in_state(s->shared, SHARED_ENTRY_FROZEN) >
@@ -91,10 +91,10 @@ static bool is_release_unfinished(const struct supervisor *s)
                has_cgroup_processes(s);
 }
 
-bool supervisor_needs_release(const struct supervisor *s)
+bool supervisor_has_active_resources(const struct supervisor *s)
 {
         return shared_state_has_held_entry(s->shared) || count_remaining_addresses(s->shared) > 0 ||
-               is_release_unfinished(s);
+               is_group_release_unfinished(s);
 }
 
 /* Returns whether haven-core hangs. haven-core wakes for each heartbeat, and records its next wakeup time in
@@ -116,9 +116,9 @@ static bool is_core_hung(struct supervisor *s, instant now)
 
 /* Returns whether haven-core has exited or hangs while groups are still being stopped or are frozen. A stop
  * that is merely slow is left to haven-core, which stops services cleanly and retries what fails. */
-static bool is_release_abandoned(struct supervisor *s, instant now)
+static bool has_core_failed_during_release(struct supervisor *s, instant now)
 {
-        return !s->killing && is_release_unfinished(s) && (s->core == 0 || is_core_hung(s, now));
+        return !s->killing && is_group_release_unfinished(s) && (s->core == 0 || is_core_hung(s, now));
 }
 
 void supervisor_force_release(struct supervisor *s, const char *why)
@@ -137,7 +137,7 @@ void supervisor_force_release(struct supervisor *s, const char *why)
         int error = l->cgroup_root[0] != '\0' ? cgroup_kill(l->cgroup_root) : 0;
         s->killing = true;
         s->kill_deadline = instant_add(instant_now(), KILL_WAIT_TIMEOUT);
-        supervisor_kill_remaining(s, instant_now());
+        supervisor_kill_leftover_processes(s, instant_now());
         atomic_fetch_add(&l->forced_releases, 1);
         log_error("released by the supervisor: %s; havend stopped %u group%s by force: %u address%s "
                   "removed, %u remaining, processes killed%s%s",
@@ -169,7 +169,8 @@ static instant get_release_deadline(struct supervisor *s, instant lease_end, ins
                 return due;
         if (s->extended_from.us != due.us) {
                 s->extended_from = due;
-                s->extended_until = instant_add(now, span_min(span_between(due, now), PAUSE_GRACE));
+                s->extended_until =
+                        instant_add(now, span_min(span_between(due, now), GRACE_AFTER_MACHINE_PAUSE));
         }
         return s->extended_until;
 }
@@ -182,14 +183,14 @@ void supervisor_enforce_lease(struct supervisor *s, instant now)
         unsigned removed = 0;
 
         s->lease_due = INSTANT_NEVER;
-        if (!supervisor_needs_release(s))
+        if (!supervisor_has_active_resources(s))
                 return;
         instant lease_end = shared_state_lease_end(l), due = get_release_deadline(s, lease_end, now);
         if (!instant_reached(now, due)) {
                 s->lease_due = due;
                 return;
         }
-        if (held || is_release_abandoned(s, now)) {
+        if (held || has_core_failed_during_release(s, now)) {
                 snprintf(why, sizeof(why),
                          "this node's permission to run groups expired %s ago and haven-core %s",
                          duration_format(span_ms(span_to_ms(span_between(lease_end, now))), late),
@@ -204,7 +205,7 @@ void supervisor_enforce_lease(struct supervisor *s, instant now)
                                 "address: havend removed %u virtual IPs from this node by force, because its haven-core process had not removed them in time",
                                 removed);
         }
-        if (count_remaining_addresses(l) > 0 || is_release_unfinished(s))
+        if (count_remaining_addresses(l) > 0 || is_group_release_unfinished(s))
                 s->lease_due = instant_add(now, RECHECK_INTERVAL);
 }
 
@@ -214,7 +215,7 @@ void supervisor_remove_lease_gate(struct supervisor *s)
          * on blocking it. That is the case if one of this havend's addresses has not been removed. It is also
          * the case if this havend never finished starting, because an earlier havend may have left addresses
          * behind. */
-        if (!s->ready_once || count_remaining_addresses(s->shared) > 0)
+        if (!s->startup_complete || count_remaining_addresses(s->shared) > 0)
                 return;
         int error = lease_gate_detach_all(text_hash(s->options.run_dir));
         if (error)
@@ -258,7 +259,7 @@ static unsigned kill_children(const struct supervisor *s)
         return alive;
 }
 
-void supervisor_kill_remaining(struct supervisor *s, instant now)
+void supervisor_kill_leftover_processes(struct supervisor *s, instant now)
 {
         unsigned alive = kill_children(s);
 

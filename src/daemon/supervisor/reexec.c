@@ -90,7 +90,7 @@ void supervisor_reexec(struct supervisor *s)
         char *argv[OPTIONS_ARGV_SIZE];
         char text[REEXEC_STATE_SIZE];
 
-        if (s->stopping || s->killing || s->handing_over || s->reset_begun || s->keepalives_stopped ||
+        if (s->stopping || s->killing || s->replacing_core || s->reset_begun || s->keepalives_stopped ||
             !s->core || !s->core_ready) {
                 log_warning("restart: refused because havend is starting, stopping or releasing "
                             "resources; try again later");
@@ -207,7 +207,7 @@ void supervisor_resume_after_reexec(struct supervisor *s)
         memcpy(parsed, words, sizeof(parsed));
         unsetenv(ENV_REEXEC_STATE);
         unsetenv(ENV_REEXEC_FAILED);
-        s->core_ready = s->ready_once = true;
+        s->core_ready = s->startup_complete = true;
         log_open("havend", s->options.foreground, LOG_LEVEL_INFO);
         int error = restore_state(s, parsed);
         if (error) {
@@ -231,7 +231,7 @@ void supervisor_resume_after_reexec(struct supervisor *s)
                 return;
         log_info("restart: havend %s has taken over; next, it restarts its haven-core process",
                  HAVEN_VERSION);
-        s->handing_over = true;
-        s->handover_until = instant_add(instant_now(), CORE_EXIT_TIMEOUT);
+        s->replacing_core = true;
+        s->old_core_exit_deadline = instant_add(instant_now(), CORE_EXIT_TIMEOUT);
         kill(s->core, SIGUSR2);
 }

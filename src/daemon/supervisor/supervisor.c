@@ -25,8 +25,8 @@ static void arm_timers(const struct supervisor *s, instant now)
                 due = instant_min(due, s->restart_at);
         if (s->stopping && !s->done)
                 due = instant_min(due, s->stop_until);
-        if (s->handing_over)
-                due = instant_min(due, s->handover_until);
+        if (s->replacing_core)
+                due = instant_min(due, s->old_core_exit_deadline);
         if (s->killing)
                 due = instant_min(due, instant_add(now, KILL_POLL_INTERVAL));
         supervisor_set_timerfd(s->timer, due);
@@ -101,10 +101,10 @@ static void run_loop_iteration(struct supervisor *s)
         supervisor_enforce_lease(s, now);
         watchdog_update(s, now);
         if (s->killing)
-                supervisor_kill_remaining(s, now);
-        if (s->handing_over && s->core && instant_reached(now, s->handover_until)) {
+                supervisor_kill_leftover_processes(s, now);
+        if (s->replacing_core && s->core && instant_reached(now, s->old_core_exit_deadline)) {
                 kill(s->core, SIGKILL);
-                s->handover_until =
+                s->old_core_exit_deadline =
                         /* Clear the deadline after sending SIGKILL. A deadline in the past would make this
                          * real-time loop spin, and on a machine with one CPU the killed process could then
                          * never run to exit. */
@@ -134,7 +134,7 @@ static void clean_up_on_exit(struct supervisor *s)
         }
         supervisor_remove_lease_gate(s);
         lock_file_release(s);
-        if (s->ready_once)
+        if (s->startup_complete)
                 log_info("stopped");
 }
 

@@ -43,14 +43,14 @@ struct supervisor {
         instant restart_at;   /* when to start haven-core; INSTANT_NEVER if no start is planned */
         bool core_ready;      /* the current haven-core has sent CORE_MSG_READY */
         /* Some haven-core has sent CORE_MSG_READY, so havend has completed its startup. */
-        bool ready_once;
+        bool startup_complete;
         bool core_sent_stopped;
         bool core_sent_detached;
         bool detached; /* the groups keep running when this process exits */
 
-        bool handing_over;      /* haven-core was told to exit for `haven restart` */
-        instant handover_until; /* when to kill the old haven-core if it has not exited */
-        int fallback_core_fd;   /* previous haven-core executable, as a fallback, or -1 */
+        bool replacing_core;            /* haven-core was told to exit for `haven restart` */
+        instant old_core_exit_deadline; /* when to kill the old haven-core if it has not exited */
+        int fallback_core_fd;           /* previous haven-core executable, as a fallback, or -1 */
         bool use_fallback;
         int fallback_exe_fd; /* previous havend executable during `haven restart`, or -1 */
 
@@ -119,14 +119,14 @@ int supervisor_reattach(struct supervisor *s);
 void supervisor_enforce_lease(struct supervisor *s, instant now);
 /* Returns whether any group or virtual IP is still active on this node or is only partly stopped. If so,
  * havend must not exit yet. */
-bool supervisor_needs_release(const struct supervisor *s);
+bool supervisor_has_active_resources(const struct supervisor *s);
 /* Stops all groups by force: kills haven-core and all other descendants except database servers, and removes
  * the addresses. `why` is logged. */
 void supervisor_force_release(struct supervisor *s, const char *why);
 /* Continues the work of supervisor_force_release(), and is called while `killing` is set. Kills the
  * supervisor's children, including orphans that it has inherited. Clears `killing` when no process is left or
  * `kill_deadline` has passed. */
-void supervisor_kill_remaining(struct supervisor *s, instant now);
+void supervisor_kill_leftover_processes(struct supervisor *s, instant now);
 
 /* Removes the eBPF lease filter at shutdown, unless a virtual IP may still be on an interface. */
 void supervisor_remove_lease_gate(struct supervisor *s);

@@ -282,7 +282,7 @@ void watchdog_update(struct supervisor *s, instant now)
                 s->reset_at = instant_add(now, RESET_DELAY);
                 log_error(
                         "%s",
-                        atomic_load(&l->reset_wanted) == RESET_REASON_PILL
+                        atomic_load(&l->reset_wanted) == RESET_REASON_POISON_PILL
                                 ? "another node requested a reset of this machine (poison pill)"
                                 : "a group failed to stop; this machine will be reset, because the group has the setting 'on-stop-failure = reset'");
         }

@@ -36,10 +36,10 @@
 #include <time.h>
 #include <unistd.h>
 
-#define MESSAGE_MAX           (1024 * 1024)
-#define CA_FILE_SIZE_MAX      (512 * 1024)
-#define RESPONSE_SIZE_MAX     (64 * 1024) /* Maximum size of a webhook's response body. */
-#define RESPONSE_EXCERPT_SIZE 200         /* Bytes of the response that are kept for the error message. */
+#define INPUT_MESSAGE_SIZE_MAX (1024 * 1024)
+#define CA_FILE_SIZE_MAX       (512 * 1024)
+#define RESPONSE_SIZE_MAX      (64 * 1024) /* Maximum size of a webhook's response body. */
+#define RESPONSE_EXCERPT_SIZE  200         /* Bytes of the response that are kept for the error message. */
 
 const char *alert_get_string(const struct alert_message *m, const char *key)
 {
@@ -107,9 +107,9 @@ static bool read_ca_file(struct alert_message *m)
 
 static bool read_message(struct alert_message *m)
 {
-        char *text = malloc(MESSAGE_MAX);
+        char *text = malloc(INPUT_MESSAGE_SIZE_MAX);
         json_error_t error;
-        size_t n = text ? fread(text, 1, MESSAGE_MAX, stdin) : 0;
+        size_t n = text ? fread(text, 1, INPUT_MESSAGE_SIZE_MAX, stdin) : 0;
 
         m->json = text ? json_loadb(text, n, 0, &error) : NULL;
         free(text);

@@ -16,19 +16,19 @@
 #include <string.h>
 #include <time.h>
 
-#define RETRY_DELAY_MAX span_s(900)
-#define CLOCK_STEP_US   1000000LL
+#define RETRY_DELAY_MAX            span_s(900)
+#define CLOCK_SETBACK_TOLERANCE_US 1000000LL
 /* How long to keep retrying a mail recipient whom the server rejected temporarily while accepting the other
  * recipients. Mail servers give up after the same time (RFC 5321 4.5.4.1). */
 #define RECIPIENT_RETRY_LIMIT_US (5 * 86400000000LL)
 
 /* Returns the timestamp for a new notification. The timestamps of one node keep increasing even if its clock
- * is set back by less than CLOCK_STEP_US. */
+ * is set back by less than CLOCK_SETBACK_TOLERANCE_US. */
 static int64_t next_timestamp_us(struct alert_queue *d)
 {
         int64_t now = instant_wall_clock_us();
 
-        if (now <= d->newest_us && d->newest_us - now < CLOCK_STEP_US)
+        if (now <= d->newest_us && d->newest_us - now < CLOCK_SETBACK_TOLERANCE_US)
                 now = d->newest_us + 1;
         d->newest_us = now;
         return now;
@@ -87,22 +87,22 @@ static bool should_deliver_locally(const struct alert_queue *d, const struct ale
         case ALERT_QUEUE_STANDBY: return false;
         case ALERT_QUEUE_LEADER: return true;
         case ALERT_QUEUE_LEADERLESS:
-                return r->from_peer == -1 && !alert_state_is_replicated(d->alert_state, r);
+                return r->from_peer == -1 && !alert_state_any_peer_has_record(d->alert_state, r);
         }
         return false;
 }
 
 /* Fills `list` with the pending notifications for the destination `t` that this node must deliver, the most
  * urgent first. Returns their number. */
-static size_t collect_pending(const struct alert_destination *t,
-                              struct alert_pending list[static ALERT_QUEUE_CAPACITY])
+static size_t collect_pending_notifications(const struct alert_destination *t,
+                                            struct alert_pending list[static ALERT_QUEUE_CAPACITY])
 {
         const struct alert_queue *d = t->queue;
         const struct alert_record *r;
         size_t count = 0;
 
         for (uint64_t from = 0;
-             (r = alert_state_next(d->alert_state, ALERT_RECORD_NOTIFICATION, from)) != NULL;
+             (r = alert_state_next_record(d->alert_state, ALERT_RECORD_NOTIFICATION, from)) != NULL;
              from = r->key + 1) {
                 struct notification n;
 
@@ -117,13 +117,13 @@ static size_t collect_pending(const struct alert_destination *t,
 
 /* Drops the least important notification to make room for another. Retries for a single mail recipient are
  * dropped first, then old informational notifications, then the oldest failure. */
-static void drop_least_important(struct alert_queue *d)
+static void drop_least_important_notification(struct alert_queue *d)
 {
         const struct alert_record *r, *least = NULL;
         struct notification n, drop = {0};
 
         for (uint64_t from = 0;
-             (r = alert_state_next(d->alert_state, ALERT_RECORD_NOTIFICATION, from)) != NULL;
+             (r = alert_state_next_record(d->alert_state, ALERT_RECORD_NOTIFICATION, from)) != NULL;
              from = r->key + 1)
                 if (read_notification(r, &n) &&
                     (least == NULL || notification_has_lower_priority(&n, &drop))) {
@@ -159,7 +159,7 @@ void alert_queue_add(struct alert_queue *d, int alert, unsigned on, const char *
         text_sanitize(n.text);
         text_copy(n.node, sizeof(n.node), d->config->node[d->self].name);
         if (alert_state_count(d->alert_state, ALERT_RECORD_NOTIFICATION) >= ALERT_QUEUE_CAPACITY)
-                drop_least_important(d);
+                drop_least_important_notification(d);
         int error = alert_state_put(d->alert_state, key, ALERT_RECORD_NOTIFICATION, bytes,
                                     notification_encode(&n, bytes), wall_clock_seconds());
         if (error != 0)
@@ -367,7 +367,8 @@ static void on_delivery_done(void *user, enum delivery_result end, const char *w
 
 /* Reads the notifications of the current batch and returns their number. Removes from the batch those that
  * another node has delivered or has become responsible for. */
-static size_t read_batch(struct alert_destination *t, struct notification notice[static DELIVERY_BATCH_MAX])
+static size_t read_batch_notifications(struct alert_destination *t,
+                                       struct notification notice[static DELIVERY_BATCH_MAX])
 {
         size_t count = 0;
 
@@ -391,7 +392,7 @@ static void deliver_batch(struct alert_destination *t, const struct config_alert
                                        .alert = a,
                                        .program = d->program,
                                        .notifications = notice,
-                                       .count = read_batch(t, notice),
+                                       .count = read_batch_notifications(t, notice),
                                        .id = id,
                                        .dropped = t->dropped,
                                        .on_done = on_delivery_done,
@@ -440,8 +441,8 @@ static span deliver_if_due(struct alert_destination *t, const struct config_aler
                 /* A reload has changed the alert to a type that allows fewer notifications per message.
                  * Discard the oversized batch and form a new one. */
                 t->count = 0;
-        if (read_batch(t, unused) == 0) {
-                size_t waiting = collect_pending(t, list);
+        if (read_batch_notifications(t, unused) == 0) {
+                size_t waiting = collect_pending_notifications(t, list);
                 size_t capacity = delivery_max_batch_size(a),
                        most = t->batch_limit > 0 && t->batch_limit < capacity ? t->batch_limit : capacity;
                 int64_t age =
@@ -479,7 +480,7 @@ static void update_destinations(struct alert_queue *d)
         for (size_t i = 0; i < d->config->alert_count; i++)
                 (void)find_or_add_destination(d, d->config->alert[i].name, "");
         for (uint64_t from = 0;
-             (r = alert_state_next(d->alert_state, ALERT_RECORD_NOTIFICATION, from)) != NULL;) {
+             (r = alert_state_next_record(d->alert_state, ALERT_RECORD_NOTIFICATION, from)) != NULL;) {
                 uint64_t key = r->key;
 
                 if (read_notification(r, &n) && n.recipient[0] != '\0') {
@@ -597,7 +598,7 @@ static void erase_orphaned_records(struct alert_queue *d)
         const struct alert_record *r;
 
         for (uint64_t from = 0;
-             (r = alert_state_next(d->alert_state, ALERT_RECORD_NOTIFICATION, from)) != NULL;) {
+             (r = alert_state_next_record(d->alert_state, ALERT_RECORD_NOTIFICATION, from)) != NULL;) {
                 uint64_t key = r->key;
                 struct notification n;
 
@@ -606,7 +607,7 @@ static void erase_orphaned_records(struct alert_queue *d)
                 from = key + 1;
         }
         for (uint64_t from = 0;
-             (r = alert_state_next(d->alert_state, ALERT_RECORD_DELIVERY_HISTORY, from)) != NULL;) {
+             (r = alert_state_next_record(d->alert_state, ALERT_RECORD_DELIVERY_HISTORY, from)) != NULL;) {
                 uint64_t key = r->key;
 
                 if (!is_configured_history_key(d, key))

@@ -73,7 +73,7 @@ struct alert_queue_status {
         size_t waiting;
         int64_t oldest_wall_us; /* Creation time of the oldest pending notification, or 0 if there is none. */
         unsigned dropped;
-        char trouble[320]; /* Why deliveries are failing or delayed ("alert mail: ..."), or empty. */
+        char delivery_problem[320]; /* Why deliveries are failing or delayed ("alert mail: ..."), or empty. */
 };
 void alert_queue_get_status(const struct alert_queue *d, struct alert_queue_status *ret_view);
 /* Reports problems to `to` if notifications cannot be delivered, were dropped recently, or are delayed by the

@@ -9,7 +9,7 @@
 #include <string.h>
 #include <time.h>
 
-#define DROP_WARNING_DURATION span_s(900)
+#define DROPPED_ALERT_WARNING_DURATION span_s(900)
 
 enum { PENDING_INFORMATIONAL = 1, PENDING_FAILURE = 2 };
 
@@ -52,7 +52,7 @@ static void summarize_queue(const struct alert_queue *d, struct queue_summary *q
 
         memset(q, 0, sizeof(*q));
         for (uint64_t from = 0;
-             (r = alert_state_next(d->alert_state, ALERT_RECORD_NOTIFICATION, from)) != NULL;
+             (r = alert_state_next_record(d->alert_state, ALERT_RECORD_NOTIFICATION, from)) != NULL;
              from = r->key + 1) {
                 q->count++;
                 if (notification_decode(r->bytes, r->size, &n) != 0)
@@ -76,7 +76,7 @@ static bool is_delivery_failing(const struct alert_destination *t)
         if (t->last_error[0] == '\0')
                 return false;
         for (uint64_t from = 0;
-             (r = alert_state_next(t->queue->alert_state, ALERT_RECORD_NOTIFICATION, from)) != NULL;
+             (r = alert_state_next_record(t->queue->alert_state, ALERT_RECORD_NOTIFICATION, from)) != NULL;
              from = r->key + 1)
                 if (notification_decode(r->bytes, r->size, &n) == 0 && strcmp(n.alert, t->name) == 0 &&
                     strcmp(n.recipient, t->recipient) == 0)
@@ -86,16 +86,17 @@ static bool is_delivery_failing(const struct alert_destination *t)
 
 static unsigned count_recently_dropped(const struct alert_destination *t, instant now)
 {
-        return instant_reached(now, instant_add(t->dropped_at, DROP_WARNING_DURATION)) ? 0 : t->dropped;
+        return instant_reached(now, instant_add(t->dropped_at, DROPPED_ALERT_WARNING_DURATION)) ? 0
+                                                                                                : t->dropped;
 }
 
 static void append_status_error(struct alert_queue_status *v, const char *alert, const char *text)
 {
-        size_t n = strlen(v->trouble);
+        size_t n = strlen(v->delivery_problem);
 
-        if (n + 1 < sizeof(v->trouble))
-                text_format(v->trouble + n, sizeof(v->trouble) - n, "%salert %s: %s", n > 0 ? "; " : "",
-                            alert, text);
+        if (n + 1 < sizeof(v->delivery_problem))
+                text_format(v->delivery_problem + n, sizeof(v->delivery_problem) - n, "%salert %s: %s",
+                            n > 0 ? "; " : "", alert, text);
 }
 
 /* Adds a message to the status `v` if the rate limit is delaying the alert's notifications. */

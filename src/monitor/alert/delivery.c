@@ -20,8 +20,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define VARIABLES_MAX     24
-#define VARIABLE_SIZE     512
+#define ENV_VARIABLES_MAX 24
+#define ENV_VARIABLE_SIZE 512
 #define ARGUMENTS_MAX     64
 #define HELPER_OUTPUT_MAX 16384
 /* Added to the timeout before haven-alert is killed, so that haven-alert can first report the timeout
@@ -41,11 +41,11 @@ struct delivery {
 };
 
 /* The arguments, environment and file descriptors of a child process. */
-struct invocation {
+struct child_invocation {
         char *argv[ARGUMENTS_MAX + 1];
         size_t argc;
-        char variable[VARIABLES_MAX][VARIABLE_SIZE];
-        char *environment[VARIABLES_MAX + 1];
+        char variable[ENV_VARIABLES_MAX][ENV_VARIABLE_SIZE];
+        char *environment[ENV_VARIABLES_MAX + 1];
         char group[NAME_SIZE], service[NAME_SIZE], when[24]; /* Storage for the strings in `argv`. */
         size_t variable_count;
         int input;
@@ -76,17 +76,17 @@ size_t delivery_max_batch_size(const struct config_alert *a)
 
 /* Adds NAME=value to the environment. Control characters in the value are replaced, so that the variable fits
  * on one line. */
-static void add_variable(struct invocation *c, const char *name, const char *value)
+static void add_env_variable(struct child_invocation *c, const char *name, const char *value)
 {
         char *text = c->variable[c->variable_count];
 
-        assert(c->variable_count < VARIABLES_MAX);
-        text_format(text, VARIABLE_SIZE, "%s=%s", name, value);
+        assert(c->variable_count < ENV_VARIABLES_MAX);
+        text_format(text, ENV_VARIABLE_SIZE, "%s=%s", name, value);
         text_sanitize(text);
         c->environment[c->variable_count++] = text;
 }
 
-static void add_argument(struct invocation *c, const char *text)
+static void add_argument(struct child_invocation *c, const char *text)
 {
         if (c->argc < ARGUMENTS_MAX)
                 c->argv[c->argc++] = (char *)text;
@@ -109,7 +109,7 @@ static int create_input_memfd(const char *text, size_t n)
         return fd;
 }
 
-static int prepare_exec_alert(const struct delivery_setup *s, struct invocation *c)
+static int prepare_exec_alert(const struct delivery_setup *s, struct child_invocation *c)
 {
         const struct notification *n = s->notifications;
         char number[16], when[NOTIFICATION_TIME_SIZE], *text = NULL;
@@ -118,15 +118,15 @@ static int prepare_exec_alert(const struct delivery_setup *s, struct invocation 
         for (char **word = s->alert->argv; *word != NULL; word++)
                 add_argument(c, *word);
         snprintf(number, sizeof(number), "%u", s->dropped);
-        add_variable(c, "HAVEN_ALERT", config_alert_event_name(n->event));
-        add_variable(c, "HAVEN_EVENT", n->kind);
-        add_variable(c, "HAVEN_SUBJECT", n->subject);
-        add_variable(c, "HAVEN_TEXT", n->text);
-        add_variable(c, "HAVEN_CLUSTER", s->config->cluster);
-        add_variable(c, "HAVEN_NODE", n->node);
-        add_variable(c, "HAVEN_TIME", notification_format_time(n->wall_us, when));
-        add_variable(c, "HAVEN_ID", s->id);
-        add_variable(c, "HAVEN_DROPPED", number);
+        add_env_variable(c, "HAVEN_ALERT", config_alert_event_name(n->event));
+        add_env_variable(c, "HAVEN_EVENT", n->kind);
+        add_env_variable(c, "HAVEN_SUBJECT", n->subject);
+        add_env_variable(c, "HAVEN_TEXT", n->text);
+        add_env_variable(c, "HAVEN_CLUSTER", s->config->cluster);
+        add_env_variable(c, "HAVEN_NODE", n->node);
+        add_env_variable(c, "HAVEN_TIME", notification_format_time(n->wall_us, when));
+        add_env_variable(c, "HAVEN_ID", s->id);
+        add_env_variable(c, "HAVEN_DROPPED", number);
         FILE *to = open_memstream(&text, &size);
         if (to == NULL)
                 return -ENOMEM;
@@ -161,12 +161,12 @@ static char *format_mon_hosts(const struct config *config, const struct notifica
 /* Prepares the arguments, environment and input for an alert program that was written for the monitoring
  * daemon mon (mon(8), "ALERT PROGRAMS"). A notification that is not about a monitored service uses "haven" as
  * mon's host group and its event type as the service. */
-static int prepare_mon_alert(const struct delivery_setup *s, struct invocation *c, char **ret_hosts)
+static int prepare_mon_alert(const struct delivery_setup *s, struct child_invocation *c, char **ret_hosts)
 {
         const struct notification *n = s->notifications;
         bool down = n->event == ALERT_DOWN || n->event == ALERT_FAILING || n->event == ALERT_FLAPPING ||
                     n->event == ALERT_ACKNOWLEDGED || n->event == ALERT_UNKNOWN ||
-                    n->event == ALERT_BLOCKED || n->event == ALERT_QUORUM || n->event == ALERT_PROBLEM;
+                    n->event == ALERT_BLOCKED || n->event == ALERT_QUORUM_LOST || n->event == ALERT_PROBLEM;
         bool up = n->event == ALERT_UP || n->event == ALERT_RESOLVED;
         struct notification_subject parts;
         char text[NOTIFICATION_TEXT_SIZE + 160];
@@ -188,20 +188,20 @@ static int prepare_mon_alert(const struct delivery_setup *s, struct invocation *
                 add_argument(c, "-a");
         for (char **word = s->alert->argv + 1; *word != NULL; word++)
                 add_argument(c, *word);
-        add_variable(c, "MON_ALERTTYPE", up ? "up" : n->event == ALERT_ACKNOWLEDGED ? "ack" : "failure");
-        add_variable(c, "MON_GROUP", c->group);
-        add_variable(c, "MON_SERVICE", c->service);
-        add_variable(c, "MON_DESCRIPTION", "");
-        add_variable(c, "MON_RETVAL", down ? "1" : "0");
-        add_variable(c, "MON_OPSTATUS", down ? "0" : "1");
-        add_variable(c, "MON_ACK", n->event == ALERT_ACKNOWLEDGED ? n->text : "");
-        add_variable(c, "MON_DEPEND_STATUS", "1");
-        add_variable(c, "MON_LAST_SUMMARY", parts.host[0] ? parts.host : n->subject);
-        add_variable(c, "MON_LAST_OUTPUT", n->text);
-        add_variable(c, down ? "MON_LAST_FAILURE" : "MON_LAST_SUCCESS", c->when);
-        add_variable(c, "MON_STATEDIR", "/var/lib/mon");
-        add_variable(c, "MON_LOGDIR", "/var/log/mon");
-        add_variable(c, "MON_CFBASEDIR", "/etc/mon");
+        add_env_variable(c, "MON_ALERTTYPE", up ? "up" : n->event == ALERT_ACKNOWLEDGED ? "ack" : "failure");
+        add_env_variable(c, "MON_GROUP", c->group);
+        add_env_variable(c, "MON_SERVICE", c->service);
+        add_env_variable(c, "MON_DESCRIPTION", "");
+        add_env_variable(c, "MON_RETVAL", down ? "1" : "0");
+        add_env_variable(c, "MON_OPSTATUS", down ? "0" : "1");
+        add_env_variable(c, "MON_ACK", n->event == ALERT_ACKNOWLEDGED ? n->text : "");
+        add_env_variable(c, "MON_DEPEND_STATUS", "1");
+        add_env_variable(c, "MON_LAST_SUMMARY", parts.host[0] ? parts.host : n->subject);
+        add_env_variable(c, "MON_LAST_OUTPUT", n->text);
+        add_env_variable(c, down ? "MON_LAST_FAILURE" : "MON_LAST_SUCCESS", c->when);
+        add_env_variable(c, "MON_STATEDIR", "/var/lib/mon");
+        add_env_variable(c, "MON_LOGDIR", "/var/log/mon");
+        add_env_variable(c, "MON_CFBASEDIR", "/etc/mon");
         size_t used =
                 text_format(text, sizeof(text), "%s\n%s\n", parts.host[0] ? parts.host : n->subject, n->text);
         c->input = create_input_memfd(text, used);
@@ -293,7 +293,8 @@ static json_t *build_message_json(const struct delivery_setup *s)
         return message;
 }
 
-static int prepare_helper_invocation(const struct delivery_setup *s, struct invocation *c, int *ret_output)
+static int prepare_helper_invocation(const struct delivery_setup *s, struct child_invocation *c,
+                                     int *ret_output)
 {
         json_t *message = is_probe(s) ? build_probe_json(s) : build_message_json(s);
         char *text = json_dumps(message, JSON_COMPACT);
@@ -315,7 +316,7 @@ static int prepare_helper_invocation(const struct delivery_setup *s, struct invo
         return 0;
 }
 
-static int prepare_invocation(const struct delivery_setup *s, struct invocation *c, char **ret_hosts,
+static int prepare_invocation(const struct delivery_setup *s, struct child_invocation *c, char **ret_hosts,
                               int *ret_output)
 {
         if (is_probe(s))
@@ -398,8 +399,8 @@ static void on_child_exit(void *user, int status)
 
         if (d->timed_out)
                 why = "the delivery process timed out and was killed, because the destination or the alert program did not finish in time";
-        else if (child_status_error(status))
-                why = prefix_program_path(d, strerror(child_status_error(status)), message);
+        else if (child_status_exec_errno(status))
+                why = prefix_program_path(d, strerror(child_status_exec_errno(status)), message);
         else if (end != DELIVERY_SUCCEEDED && message[0] == '\0')
                 why = child_status_format(status, how);
         delivery_free(d);
@@ -414,7 +415,7 @@ static void on_timeout(void *user)
         child_signal(d->child, SIGKILL);
 }
 
-static int spawn_child(const struct delivery_setup *s, struct invocation *c, struct delivery *d)
+static int spawn_child(const struct delivery_setup *s, struct child_invocation *c, struct delivery *d)
 {
         struct child_setup setup = {.loop = s->loop,
                                     .argv = c->argv,
@@ -426,8 +427,8 @@ static int spawn_child(const struct delivery_setup *s, struct invocation *c, str
                                     .user = d};
         span timeout = delivery_timeout(s);
 
-        add_variable(c, "HOME", "/");
-        snprintf(c->variable[c->variable_count], VARIABLE_SIZE, "%s", CHILD_PATH_VARIABLE);
+        add_env_variable(c, "HOME", "/");
+        snprintf(c->variable[c->variable_count], ENV_VARIABLE_SIZE, "%s", CHILD_PATH_VARIABLE);
         c->environment[c->variable_count] = c->variable[c->variable_count];
         c->environment[++c->variable_count] = NULL;
         int r = child_start(&setup, &d->child);
@@ -441,7 +442,7 @@ static int spawn_child(const struct delivery_setup *s, struct invocation *c, str
 
 int delivery_start(const struct delivery_setup *s, struct delivery **ret_delivery)
 {
-        struct invocation *c = calloc(1, sizeof(*c));
+        struct child_invocation *c = calloc(1, sizeof(*c));
         struct delivery *d = calloc(1, sizeof(*d));
         char *hosts = NULL;
         int r = -ENOMEM;

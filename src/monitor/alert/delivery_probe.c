@@ -17,7 +17,7 @@
 #define SLOW_FAILURE_THRESHOLD span_s(8)
 /* Upper limit of the time between probes while the mail server rejects the login. That time doubles with each
  * rejection, because repeated failed logins can lock the account. */
-#define LOGIN_RETRY_MAX span_s(900)
+#define LOGIN_RETRY_INTERVAL_MAX span_s(900)
 
 static const struct problem_type alert_not_ready = {
         .code = "alert-not-ready",
@@ -83,7 +83,7 @@ static void on_probe_done(void *user, enum delivery_result end, const char *why,
         p->running = NULL;
         p->check.retry_interval =
                 end == DELIVERY_REJECTED && p->check.failures > 1
-                        ? span_min(span_multiply(p->check.retry_interval, 2), LOGIN_RETRY_MAX)
+                        ? span_min(span_multiply(p->check.retry_interval, 2), LOGIN_RETRY_INTERVAL_MAX)
                         : PROBE_INTERVAL;
         if (end != DELIVERY_SUCCEEDED) {
                 readiness_record_failure(&p->check, now, &alert_not_ready,

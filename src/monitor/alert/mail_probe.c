@@ -10,19 +10,19 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define REPLY_MAX 200
+#define SMTP_REPLY_LINE_SIZE 200
 
 struct smtp_session {
         CURL *curl;
         curl_socket_t fd;
         instant deadline;
-        char reply[REPLY_MAX]; /* The first line of the latest reply, or why there is no reply. */
+        char reply[SMTP_REPLY_LINE_SIZE]; /* The first line of the latest reply, or why there is no reply. */
 };
 
 /* Decides whether to repeat a send or receive call that transferred nothing and returned `r`. If the call
  * would have blocked, waits until the socket is ready and returns true. On an error or a timeout, stores the
  * reason in `s->reply` and returns false. */
-static bool wait_for_retry(struct smtp_session *s, CURLcode r, short events)
+static bool wait_if_socket_would_block(struct smtp_session *s, CURLcode r, short events)
 {
         struct pollfd p = {.fd = s->fd, .events = events};
 
@@ -41,7 +41,7 @@ static bool send_line(struct smtp_session *s, const char *line)
                 size_t n = 0;
                 CURLcode r = curl_easy_send(s->curl, line, left, &n);
 
-                if (n == 0 && !wait_for_retry(s, r, POLLOUT))
+                if (n == 0 && !wait_if_socket_would_block(s, r, POLLOUT))
                         return false;
                 line += n;
                 left -= n;
@@ -50,7 +50,7 @@ static bool send_line(struct smtp_session *s, const char *line)
 }
 
 /* Reads one line of a reply. The end of an overlong line is discarded. */
-static bool read_line(struct smtp_session *s, char line[static REPLY_MAX])
+static bool read_line(struct smtp_session *s, char line[static SMTP_REPLY_LINE_SIZE])
 {
         size_t used = 0;
 
@@ -59,9 +59,9 @@ static bool read_line(struct smtp_session *s, char line[static REPLY_MAX])
                 CURLcode r = instant_reached(instant_now(), s->deadline) ? CURLE_OPERATION_TIMEDOUT
                                                                          : curl_easy_recv(s->curl, &c, 1, &n);
 
-                if (n == 0 && !wait_for_retry(s, r, POLLIN))
+                if (n == 0 && !wait_if_socket_would_block(s, r, POLLIN))
                         return false;
-                if (n == 1 && c != '\r' && c != '\n' && used < REPLY_MAX - 1)
+                if (n == 1 && c != '\r' && c != '\n' && used < SMTP_REPLY_LINE_SIZE - 1)
                         line[used++] = c;
         }
         line[used] = '\0';
@@ -71,7 +71,7 @@ static bool read_line(struct smtp_session *s, char line[static REPLY_MAX])
 /* Sends an SMTP command and returns true if the server accepts it. */
 static bool send_smtp_command(struct smtp_session *s, const char *verb, const char *argument)
 {
-        char request[ENVELOPE_ADDRESS_SIZE + 16], line[REPLY_MAX];
+        char request[ENVELOPE_ADDRESS_SIZE + 16], line[SMTP_REPLY_LINE_SIZE];
 
         text_format(request, sizeof(request), "%s%s\r\n", verb, argument);
         if (!send_line(s, request) || !read_line(s, line))
@@ -112,7 +112,7 @@ int mail_probe_envelope(const struct alert_message *m, const char *from)
 {
         struct smtp_session s = {.curl = m->curl, .fd = CURL_SOCKET_BAD, .deadline = m->deadline};
         char address[ENVELOPE_ADDRESS_SIZE], origin[URL_ORIGIN_SIZE],
-                why[ENVELOPE_ADDRESS_SIZE + REPLY_MAX + 8];
+                why[ENVELOPE_ADDRESS_SIZE + SMTP_REPLY_LINE_SIZE + 8];
 
         curl_easy_getinfo(m->curl, CURLINFO_ACTIVESOCKET, &s.fd);
         bool accepted = check_envelope(&s, from, json_object_get(m->json, "to"), address);

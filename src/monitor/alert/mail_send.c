@@ -16,9 +16,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#define ERROR_REPLY_SIZE   200
-#define REJECTED_LIST_SIZE 1000
-#define DEFERRED_LIST_SIZE 8192
+#define ERROR_REPLY_SIZE         200
+#define REJECTED_RECIPIENTS_SIZE 1000
+#define DEFERRED_RECIPIENTS_SIZE 8192
 
 /* The state of the SMTP session, as observed through libcurl's debug callback. */
 struct smtp_transfer {
@@ -31,8 +31,9 @@ struct smtp_transfer {
         int error_code;           /* Code of the latest error reply, or 0 if there is none. */
         char error_reply[ERROR_REPLY_SIZE]; /* Text of the latest error reply. */
         bool reply_continues;               /* The current reply has more lines. */
-        char rejected[REJECTED_LIST_SIZE];  /* The rejected recipients and the reasons, for the operator. */
-        char deferred[DEFERRED_LIST_SIZE];  /* The temporarily rejected recipients, one per line. */
+        char rejected
+                [REJECTED_RECIPIENTS_SIZE]; /* The rejected recipients and the reasons, for the operator. */
+        char deferred[DEFERRED_RECIPIENTS_SIZE]; /* The temporarily rejected recipients, one per line. */
 };
 
 static size_t on_curl_read(char *buffer, size_t size, size_t count, void *user)

@@ -13,7 +13,7 @@ struct check_health check_health_new(instant now)
 
 /* Returns true if the last `run` probes all succeeded (if `works` is true) or all failed (if it is false).
  * Returns false if fewer results have been recorded. */
-static bool history_ends_in(const struct check_health *v, int run, bool works)
+static bool last_results_all_equal(const struct check_health *v, int run, bool works)
 {
         uint64_t mask = run == CHECK_HISTORY_MAX ? UINT64_MAX : (UINT64_C(1) << run) - 1;
 
@@ -26,9 +26,9 @@ static enum check_state next_state(const struct check_health *v, int rise, int f
                 return CHECK_STATE_UNKNOWN;
         if (v->inconclusive_count > 0)
                 return v->state;
-        if (history_ends_in(v, rise, true))
+        if (last_results_all_equal(v, rise, true))
                 return CHECK_STATE_UP;
-        if (history_ends_in(v, fall, false))
+        if (last_results_all_equal(v, fall, false))
                 return CHECK_STATE_DOWN;
         return v->state;
 }

@@ -17,15 +17,15 @@
 #include <string.h>
 
 /* haven-checker is killed as hung if it sends no packet for this many timer ticks (CHECKER_TICK_MS). */
-#define MISSED_KEEPALIVES_MAX 4
-#define EXIT_GRACE_MS         1000 /* Time that haven-checker has to exit after its socket is closed. */
-#define CHECKS_PER_ITERATION  64
+#define MISSED_KEEPALIVES_MAX       4
+#define EXIT_GRACE_MS               1000 /* Time that haven-checker has to exit after its socket is closed. */
+#define CHECK_REPORTS_PER_ITERATION 64
 
-#define BACKOFF                                                                                              \
+#define CHECKER_RESTART_BACKOFF                                                                              \
         ((struct supervised_backoff){.first = span_ms(100), .max = span_s(10), .reset_after = span_s(60)})
 
 static void on_timer(uv_timer_t *timer);
-static void reconcile_process(struct checker *c);
+static void start_or_stop_checker_process(struct checker *c);
 
 static void free_last_trap(struct probe_outcome *past)
 {
@@ -97,7 +97,7 @@ static void deliver_result(struct checker *c, const struct checker_entry *w, boo
         c->on_result(c->user, w->id, &result);
 }
 
-static void drop_pending_stops(struct checker *c)
+static void discard_unsent_stop_packets(struct checker *c)
 {
         struct checker_entry *w;
 
@@ -109,7 +109,7 @@ static void drop_pending_stops(struct checker *c)
  * their earlier probe results. */
 static void mark_all_checks_unknown(struct checker *c, int error)
 {
-        bool hopeless = supervised_next_delay(&c->helper).us == BACKOFF.max.us;
+        bool hopeless = supervised_next_restart_delay(&c->helper).us == CHECKER_RESTART_BACKOFF.max.us;
         instant now = instant_now();
         struct checker_entry *w;
 
@@ -130,7 +130,7 @@ static void mark_all_checks_unknown(struct checker *c, int error)
 
 /* Handles a haven-checker process that has exited or could not be started: logs the error and schedules a
  * restart. */
-static void handle_process_loss(struct checker *c, const char *why, int error)
+static void handle_checker_process_failure(struct checker *c, const char *why, int error)
 {
         char wait[DURATION_TEXT_SIZE];
         span delay = supervised_restart_later(&c->helper);
@@ -139,7 +139,7 @@ static void handle_process_loss(struct checker *c, const char *why, int error)
                 "checker: %s; haven restarts the haven-checker process in %s; until then, health check results are unknown",
                 why, duration_format(delay, wait));
         uv_timer_stop(c->timer);
-        drop_pending_stops(c);
+        discard_unsent_stop_packets(c);
         mark_all_checks_unknown(c, error);
 }
 
@@ -148,7 +148,7 @@ static void handle_spawn_failure(struct checker *c, int error)
         char why[700];
 
         snprintf(why, sizeof(why), "cannot run %s: %s", c->program, strerror(error));
-        handle_process_loss(c, why, error);
+        handle_checker_process_failure(c, why, error);
 }
 
 static void on_child_exit(void *user, int status)
@@ -156,18 +156,18 @@ static void on_child_exit(void *user, int status)
         struct checker *c = user;
         char how[CHILD_STATUS_TEXT_SIZE], why[CHILD_STATUS_TEXT_SIZE + 32];
 
-        if (child_status_error(status)) {
-                handle_spawn_failure(c, child_status_error(status));
+        if (child_status_exec_errno(status)) {
+                handle_spawn_failure(c, child_status_exec_errno(status));
                 return;
         }
         snprintf(why, sizeof(why), "haven-checker exited (%s)", child_status_format(status, how));
-        handle_process_loss(c, why, 0);
+        handle_checker_process_failure(c, why, 0);
 }
 
 static void kill_checker_process(struct checker *c, const char *why)
 {
         supervised_stop(&c->helper, 0);
-        handle_process_loss(c, why, 0);
+        handle_checker_process_failure(c, why, 0);
 }
 
 static void start_checker_process(struct checker *c)
@@ -199,7 +199,7 @@ static void on_timer(uv_timer_t *timer)
 
 static void on_restart(void *user)
 {
-        reconcile_process(user);
+        start_or_stop_checker_process(user);
 }
 
 /* Sends a packet to haven-checker. Returns false if the socket is full or broken. A broken socket is handled
@@ -250,10 +250,10 @@ static bool send_pending_packets(struct checker *c)
 
 /* Starts haven-checker if there are checks to run, and stops it if there are none. Also arranges for queued
  * packets to be sent. */
-static void reconcile_process(struct checker *c)
+static void start_or_stop_checker_process(struct checker *c)
 {
         if (c->checks.count == 0) {
-                drop_pending_stops(c);
+                discard_unsent_stop_packets(c);
                 supervised_stop(&c->helper, EXIT_GRACE_MS); /* haven-checker exits on EOF. */
                 supervised_cancel_restart(&c->helper);
                 uv_timer_stop(c->timer);
@@ -265,7 +265,7 @@ static void reconcile_process(struct checker *c)
                 start_checker_process(c);
 }
 
-static bool is_packet_plausible(const struct checker_packet *p, instant now)
+static bool has_valid_type_and_timestamps(const struct checker_packet *p, instant now)
 {
         for (size_t i = 0; i < p->unchanged_count; i++)
                 if (!instant_reached(now, p->unchanged[i].probed_at))
@@ -332,12 +332,13 @@ static void on_socket(void *user, int events)
 
         if ((events & UV_WRITABLE) != 0 && send_pending_packets(c))
                 supervised_poll_writable(&c->helper, false);
-        for (int checks = 0; checks < CHECKS_PER_ITERATION;) {
+        for (int checks = 0; checks < CHECK_REPORTS_PER_ITERATION;) {
                 size_t n = supervised_receive(&c->helper, bytes, sizeof(bytes), 0);
 
                 if (n == 0)
                         return;
-                if (checker_packet_decode(bytes, n, &p) != 0 || !is_packet_plausible(&p, instant_now())) {
+                if (checker_packet_decode(bytes, n, &p) != 0 ||
+                    !has_valid_type_and_timestamps(&p, instant_now())) {
                         kill_checker_process(
                                 c,
                                 "the health check process haven-checker sent an invalid report and was killed");
@@ -359,7 +360,7 @@ int checker_new(uv_loop_t *loop, const char *program, check_result_fn *on_result
 {
         struct checker *c = calloc(1, sizeof(*c));
         const struct supervised_setup helper = {.loop = loop,
-                                                .backoff = BACKOFF,
+                                                .backoff = CHECKER_RESTART_BACKOFF,
                                                 .child_socket_nonblocking = true,
                                                 .on_socket = on_socket,
                                                 .on_exit = on_child_exit,
@@ -402,8 +403,8 @@ void checker_free(struct checker *c)
         for (uint32_t id = 0; (w = check_map_next(&c->checks, &id)) != NULL;)
                 free_check_entry(check_map_remove(&c->checks, id));
         supervised_stop(&c->helper, 0);
-        reconcile_process(c);
-        supervised_done(&c->helper);
+        start_or_stop_checker_process(c);
+        supervised_destroy(&c->helper);
         checker_free_saved_states(c);
         check_map_free(&c->checks);
         check_map_free(&c->stopping);
@@ -413,7 +414,7 @@ void checker_free(struct checker *c)
 }
 
 /* Computes the 64-bit FNV-1a hash of the check's definition without its timing settings. */
-uint64_t checker_identity_hash(const struct checker_entry *w)
+uint64_t checker_hash_check_definition(const struct checker_entry *w)
 {
         uint64_t hash = 14695981039346656037U;
 
@@ -505,7 +506,7 @@ static void queue_start_packet(struct checker *c, struct checker_entry *w)
         w->generation = ++c->last_generation;
         if (w->id < c->first_unsent_id)
                 c->first_unsent_id = w->id;
-        reconcile_process(c);
+        start_or_stop_checker_process(c);
 }
 
 static int start_check(struct checker *c, uint32_t id, const struct config_check *check)
@@ -542,7 +543,7 @@ static void stop_check(struct checker *c, uint32_t id)
          * packet is omitted. That is safe, because reports about a stopped check are ignored. */
         if (!c->helper.running || !w->needs_stop || check_map_put(&c->stopping, id, w) != 0)
                 free_check_entry(w);
-        reconcile_process(c);
+        start_or_stop_checker_process(c);
 }
 
 int checker_start_check(struct checker *c, uint32_t id, const struct config_check *check)

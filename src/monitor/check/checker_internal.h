@@ -71,7 +71,7 @@ struct checker {
 };
 
 /* Returns a hash of the settings that must be equal for a saved state to apply to a check. */
-uint64_t checker_identity_hash(const struct checker_entry *w);
+uint64_t checker_hash_check_definition(const struct checker_entry *w);
 void checker_free_saved_states(struct checker *c);
 /* Schedules a rewrite of the file of saved check states. Call this when the state of a check has changed. */
 void checker_schedule_save(struct checker *c);

@@ -67,7 +67,7 @@ static int write_state_file(const struct checker *c, const char *path)
         for (const struct checker *each = c; each != NULL; each = each->user_checker)
                 for (uint32_t id = 0; (w = check_map_next(&each->checks, &id)) != NULL; id++) {
                         writer_put_u32(&to, w->id);
-                        writer_put_u64(&to, checker_identity_hash(w));
+                        writer_put_u64(&to, checker_hash_check_definition(w));
                         check_health_encode(&to, &w->health);
                 }
         r = file_replace(path, bytes, (size_t)(to.at - bytes), 0600);
@@ -143,7 +143,7 @@ struct check_health checker_take_saved_state(struct checker *c, const struct che
         instant now = instant_now();
         struct check_health health = check_health_new(now);
 
-        if (saved != NULL && saved->identity == checker_identity_hash(w) &&
+        if (saved != NULL && saved->identity == checker_hash_check_definition(w) &&
             instant_before(now, instant_add(get_main_checker(c)->saved_at,
                                             span_max(saved_state_lifetime, interval))))
                 health = saved->health;

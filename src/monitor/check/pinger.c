@@ -81,7 +81,7 @@ static void close_socket(struct ping_socket **endpoint)
                 return;
         uv_poll_stop(&(*endpoint)->poll);
         close((*endpoint)->fd);
-        uv_close((uv_handle_t *)&(*endpoint)->poll, loop_free_data);
+        uv_close((uv_handle_t *)&(*endpoint)->poll, loop_free_handle_data);
         *endpoint = NULL;
 }
 
@@ -112,7 +112,7 @@ static void remove_query(struct ping_query *ask)
         *at = ask->next;
         p->query_count--;
         ask->pinger = NULL;
-        uv_close((uv_handle_t *)&ask->timer, loop_free_data);
+        uv_close((uv_handle_t *)&ask->timer, loop_free_handle_data);
         close_idle_sockets(p);
 }
 

@@ -57,7 +57,7 @@ static void decode_outcome(struct reader *r, struct probe_outcome *o, char messa
         reader_get_text(r, message, PROBE_MESSAGE_SIZE);
         if (r->failed || !probe_message_is_valid(message, strlen(message)) || reason >= PROBE_REASON_COUNT ||
             o->detail < 0 || o->duration.us < 0 || o->trap_at.us < 0 || o->failures < 0 ||
-            o->failures > FAILURES_MAX)
+            o->failures > CONSECUTIVE_FAILURES_MAX)
                 r->failed = true;
 }
 

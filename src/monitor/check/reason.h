@@ -39,8 +39,8 @@ enum probe_reason {
 };
 #define PROBE_REASON_COUNT (REASON_NO_CHECKER + 1)
 
-#define PROBE_MESSAGE_SIZE 256     /* Buffer size for the text of a result, including the NUL. */
-#define FAILURES_MAX       1000000 /* Upper limit of the counter of consecutive failed probes. */
+#define PROBE_MESSAGE_SIZE       256     /* Buffer size for the text of a result, including the NUL. */
+#define CONSECUTIVE_FAILURES_MAX 1000000 /* Upper limit of the counter of consecutive failed probes. */
 
 struct probe_outcome {
         enum probe_reason reason;

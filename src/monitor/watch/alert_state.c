@@ -218,8 +218,8 @@ bool alert_state_is_erased(const struct alert_state *b, uint64_t key)
         return r != NULL && r->erased;
 }
 
-const struct alert_record *alert_state_next(const struct alert_state *b, enum alert_record_type kind,
-                                            uint64_t from)
+const struct alert_record *alert_state_next_record(const struct alert_state *b, enum alert_record_type kind,
+                                                   uint64_t from)
 {
         for (size_t i = lower_bound(b, from); i < b->count; i++)
                 if (b->record[i]->type == kind && !b->record[i]->erased)
@@ -277,7 +277,7 @@ static bool decode_record(struct reader *from, struct alert_record *ret, const u
 
 /* Returns the next record to send to `peer`: the one with the lowest sequence number above `seq`. Records
  * that came from that peer are skipped. Returns NULL if there is none. */
-static const struct alert_record *next_change_after(const struct alert_state *b, uint32_t seq, int peer)
+static const struct alert_record *next_record_for_peer(const struct alert_state *b, uint32_t seq, int peer)
 {
         const struct alert_record *best = NULL;
 
@@ -303,13 +303,13 @@ size_t alert_state_encode_update(struct alert_state *b, int peer, uint8_t *bytes
         if (p->instance == 0 && b->seq == 0)
                 return 0; /* There are no records, and the peer has not made contact. */
         writer_init(&w, bytes + UPDATE_HEADER_SIZE, size - UPDATE_HEADER_SIZE);
-        while (p->instance != 0 && (r = next_change_after(b, last, peer)) != NULL) {
+        while (p->instance != 0 && (r = next_record_for_peer(b, last, peer)) != NULL) {
                 if ((size_t)(w.end - w.at) < RECORD_HEADER_SIZE + (size_t)r->size)
                         break;
                 encode_record(&w, r);
                 last = r->seq;
         }
-        if (p->instance != 0 && next_change_after(b, last, peer) == NULL)
+        if (p->instance != 0 && next_record_for_peer(b, last, peer) == NULL)
                 last = b->seq;
         size_t n = UPDATE_HEADER_SIZE + (size_t)(w.at - (bytes + UPDATE_HEADER_SIZE));
         writer_init(&w, bytes, UPDATE_HEADER_SIZE);
@@ -323,7 +323,7 @@ size_t alert_state_encode_update(struct alert_state *b, int peer, uint8_t *bytes
         return n;
 }
 
-static bool is_newer(const struct alert_record *r, const struct alert_record *than)
+static bool is_newer_record(const struct alert_record *r, const struct alert_record *than)
 {
         if (than == NULL)
                 return true;
@@ -353,7 +353,7 @@ static void merge_records(struct alert_state *b, int8_t from, struct reader *r,
 
                 if (record.clock > b->clock)
                         b->clock = record.clock;
-                if (!is_newer(&record, old) || (old == NULL && b->count >= ALERT_STATE_RECORDS_MAX))
+                if (!is_newer_record(&record, old) || (old == NULL && b->count >= ALERT_STATE_RECORDS_MAX))
                         continue;
                 const struct alert_record *fresh = store_record(b, &record, value, from);
                 if (fresh != NULL && on_changed != NULL)
@@ -363,7 +363,8 @@ static void merge_records(struct alert_state *b, int8_t from, struct reader *r,
 
 /* Resets the state of a peer that has restarted. Its sequence numbers start again, and it has acknowledged
  * nothing. */
-static void reset_peer(struct alert_state *b, struct peer_sync_state *p, uint64_t instance, uint32_t whole)
+static void reset_peer_sync_state(struct alert_state *b, struct peer_sync_state *p, uint64_t instance,
+                                  uint32_t whole)
 {
         *p = (struct peer_sync_state){
                 .instance = instance, .initial_peer_seq = whole, .initial_local_seq = b->seq};
@@ -383,7 +384,7 @@ int alert_state_merge_update(struct alert_state *b, int peer, const uint8_t *byt
         if (r.failed || instance == 0 || base > last || last > whole || !are_records_valid(r))
                 return -EBADMSG;
         if (p->instance != instance) {
-                reset_peer(b, p, instance, whole);
+                reset_peer_sync_state(b, p, instance, whole);
                 p->ack_pending = true;
         }
         p->knows_our_instance = of_us == b->instance;
@@ -413,7 +414,7 @@ bool alert_state_is_peer_synced(const struct alert_state *b, int peer)
                p->acked_seq >= p->initial_local_seq;
 }
 
-bool alert_state_is_replicated(const struct alert_state *b, const struct alert_record *record)
+bool alert_state_any_peer_has_record(const struct alert_state *b, const struct alert_record *record)
 {
         for (int i = 0; i < ALERT_STATE_PEERS_MAX; i++)
                 if (b->peer[i].instance != 0 &&

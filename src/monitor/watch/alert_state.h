@@ -27,7 +27,7 @@
 /* The record types. A node also stores and forwards records of types that it does not know. */
 enum alert_record_type {
         /* A failure of a monitored service: its state, its start time and the notifications sent. */
-        ALERT_RECORD_TARGET = 1,
+        ALERT_RECORD_SERVICE_STATE = 1,
         /* How many services of a watch are up and down. Written by the node that runs the watch. */
         ALERT_RECORD_WATCH_SUMMARY,
         ALERT_RECORD_SUPPRESSION, /* An operator has acknowledged, silenced or disabled monitored services. */
@@ -39,7 +39,7 @@ enum alert_record_type {
         ALERT_RECORD_GROUP_PLACEMENT,
         ALERT_RECORD_MAINTENANCE_REASON, /* The reason for maintenance mode. */
         ALERT_RECORD_FAILOVER_TEST,      /* The last failover test of a group. */
-        ALERT_RECORD_SHARED_NOTE,        /* Data that the instances of a promotable agent share. */
+        ALERT_RECORD_AGENT_SHARED_DATA,  /* Data that the instances of a promotable agent share. */
         ALERT_RECORD_PROBLEM,      /* A problem that has been reported to the operators and still exists. */
         ALERT_RECORD_CHECK_RESULT, /* The result of a health check of a node or a group. */
 };
@@ -79,8 +79,8 @@ const struct alert_record *alert_state_get(const struct alert_state *b, uint64_t
 /* Returns true if the key has a tombstone. */
 bool alert_state_is_erased(const struct alert_state *b, uint64_t key);
 /* Returns the first record of this type whose key is at least `from`, or NULL. Use this to iterate. */
-const struct alert_record *alert_state_next(const struct alert_state *b, enum alert_record_type kind,
-                                            uint64_t from);
+const struct alert_record *alert_state_next_record(const struct alert_state *b, enum alert_record_type kind,
+                                                   uint64_t from);
 size_t alert_state_count(const struct alert_state *b, enum alert_record_type kind);
 /* Returns a number that increases with each change to this node's copy of the alert state. */
 uint32_t alert_state_sequence(const struct alert_state *b);
@@ -100,7 +100,7 @@ int alert_state_merge_update(struct alert_state *b, int peer, const uint8_t *byt
  * other had at first contact. */
 bool alert_state_is_peer_synced(const struct alert_state *b, int peer);
 /* Returns true if at least one peer is known to have the current version of this record. */
-bool alert_state_is_replicated(const struct alert_state *b, const struct alert_record *record);
+bool alert_state_any_peer_has_record(const struct alert_state *b, const struct alert_record *record);
 
 /* Returns true if this peer is known to have the current version of the record or its tombstone, or if there
  * is no such record. */

@@ -56,7 +56,7 @@ const char *trap_record_format_name(const struct watches *w, const struct watch_
         return text;
 }
 
-bool trap_record_is_configured(const struct config *config, const char *name)
+bool trap_record_check_is_configured(const struct config *config, const char *name)
 {
         const char *slash = strrchr(name, '/');
         char watched[TRAP_RECORD_NAME_SIZE];

@@ -25,4 +25,4 @@ int trap_record_decode(const uint8_t *bytes, size_t n, struct trap_record *ret_h
 const char *trap_record_format_name(const struct watches *w, const struct watch_target *t, int check,
                                     char text[static TRAP_RECORD_NAME_SIZE]);
 /* Returns true if the configuration still has a trap check with this name. */
-bool trap_record_is_configured(const struct config *config, const char *name);
+bool trap_record_check_is_configured(const struct config *config, const char *name);

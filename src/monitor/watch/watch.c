@@ -204,7 +204,7 @@ void watch_inherit_failure_streak(struct watch_target *t, int failures)
                 t->streak[i] = (struct failure_streak){.inherited = failures};
 }
 
-int watches_max_alert_threshold(const struct watches *w, size_t i)
+int watches_max_failures_before_alert(const struct watches *w, size_t i)
 {
         int most = 0;
 
@@ -222,7 +222,7 @@ bool watch_target_failed_within(const struct watch_target *t, int failures, span
                span_between(t->failed_at[failures - 1], t->failed_at[0]).us <= window.us;
 }
 
-bool watches_is_threshold_reached(const struct watches *w, size_t i)
+bool watches_has_enough_failures_to_alert(const struct watches *w, size_t i)
 {
         const struct watch_target *t = &w->targets[i];
         int failures = watch_target_failure_streak(t);
@@ -349,7 +349,7 @@ void watches_record_result(struct watches *w, size_t i, int check, enum watch_ta
         t->inherited_failure &= next == WATCH_TARGET_DOWN;
         set_state(t, next, time);
         if (t->state == WATCH_TARGET_DOWN && watch_target_failure_streak(t) != before &&
-            before < watches_max_alert_threshold(w, i))
+            before < watches_max_failures_before_alert(w, i))
                 /* Replicate the failure count, so that a node that takes over the monitoring can continue
                  * counting. */
                 t->changed = true;
@@ -436,7 +436,7 @@ bool watches_has_matching_target(const struct watches *w, const char *about)
         return false;
 }
 
-bool watches_suppression_has_failure(const struct watches *w, const struct watch_suppression *mark)
+bool watches_suppression_covers_failure(const struct watches *w, const struct watch_suppression *mark)
 {
         char name[WATCH_TARGET_NAME_SIZE];
 

@@ -80,8 +80,8 @@ struct watch_target {
         bool inherited_failure;
         instant checked_since; /* When this node began to run the checks of the service. */
         /* A service on which this one depends is failing, so failures of this one are not notified. */
-        bool blocked;
-        instant unblocked_at; /* When this node last saw the dependencies recover. */
+        bool dependency_failing;
+        instant dependencies_recovered_at; /* When this node last saw the dependencies recover. */
         bool flapping;
         int transition_count;
         /* The number of entries in `transition_at`, which holds the times of the latest changes between up
@@ -147,11 +147,11 @@ void watches_record_result(struct watches *w, size_t i, int check, enum watch_ta
 /* An alert can require a number of consecutive failures before it reports a service (setting `after`).
  * Returns the largest such number among the alerts for service `i`, or 0 if there is none. Failures must be
  * counted exactly up to this number. */
-int watches_max_alert_threshold(const struct watches *w, size_t i);
+int watches_max_failures_before_alert(const struct watches *w, size_t i);
 /* Returns true if the failures of service `i` meet the `after` setting of one of its alerts. For a plain
  * count, the number of consecutive failures must equal that count exactly. For a count within a time window,
  * enough failures must have occurred in the window. */
-bool watches_is_threshold_reached(const struct watches *w, size_t i);
+bool watches_has_enough_failures_to_alert(const struct watches *w, size_t i);
 /* Returns true if the service is down or cannot be checked. */
 bool watch_target_is_failing(const struct watch_target *t);
 /* Returns the highest number of consecutive failures among the service's checks. */
@@ -194,7 +194,7 @@ int watch_apply_target_record(struct watches *w, const uint8_t *bytes, size_t n,
                               const struct watch_time *time);
 /* Resets service `i` to up after another node has erased the service's record from the replicated alert
  * state. A service without a record is not failing. */
-void watch_reset_target(struct watches *w, size_t i, const struct watch_time *time);
+void watch_reset_target_to_up(struct watches *w, size_t i, const struct watch_time *time);
 size_t watch_encode_suppression(const struct watch_suppression *m, const struct watch_time *time,
                                 uint8_t bytes[static WATCH_RECORD_MAX]);
 /* Decodes the record of a suppression (an acknowledgment, silence or disabling). `ago` is the age of the
@@ -209,4 +209,4 @@ bool watches_test_and_clear_changed(struct watches *w, size_t i);
  * overwritten it. */
 void watches_mark_changed(struct watches *w, size_t i);
 /* Returns true if any service that this suppression covers is failing. */
-bool watches_suppression_has_failure(const struct watches *w, const struct watch_suppression *mark);
+bool watches_suppression_covers_failure(const struct watches *w, const struct watch_suppression *mark);

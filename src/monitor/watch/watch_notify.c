@@ -6,7 +6,7 @@
 #include <string.h>
 
 /* How often due notifications are looked for while a service is failing or has recently changed state. */
-#define TICK_INTERVAL span_s(1)
+#define NOTIFY_RECHECK_INTERVAL span_s(1)
 
 /* Whether a service is blocked by a dependency, as cached during one call of
  * watches_send_due_notifications(). */
@@ -21,7 +21,7 @@ struct notify_context {
 
 /* --- Dependencies --- */
 
-static bool is_service_blocked(struct watches *w, int watch, int service);
+static bool service_has_failing_dependency(struct watches *w, int watch, int service);
 
 /* Returns true if the dependency is down on all its hosts (or on the named host), or is itself blocked by a
  * failing dependency. */
@@ -37,7 +37,7 @@ static bool is_dependency_failing(struct watches *w, const char *name)
                 if (host < 0 || (size_t)host == h)
                         all &= w->targets[watch_target_index(w, watch, service, (int)h)].state ==
                                WATCH_TARGET_DOWN;
-        return all || is_service_blocked(w, watch, service);
+        return all || service_has_failing_dependency(w, watch, service);
 }
 
 static bool is_any_dependency_failing(struct watches *w, char *const *depends)
@@ -48,7 +48,7 @@ static bool is_any_dependency_failing(struct watches *w, char *const *depends)
         return false;
 }
 
-static bool is_service_blocked(struct watches *w, int watch, int service)
+static bool service_has_failing_dependency(struct watches *w, int watch, int service)
 {
         const struct config_watch *c = &w->config->watch[watch];
         uint8_t *state = &w->blocked[watch][service];
@@ -66,13 +66,13 @@ static bool is_service_blocked(struct watches *w, int watch, int service)
 
 /* Records whether a dependency of the service is failing, and when the dependencies last recovered. Every
  * node does this, because a node that takes over the monitoring needs that time. */
-static void update_blocked_state(struct watches *w, struct watch_target *t, instant now)
+static void update_dependency_state(struct watches *w, struct watch_target *t, instant now)
 {
-        bool blocked = is_service_blocked(w, t->watch, t->service);
+        bool blocked = service_has_failing_dependency(w, t->watch, t->service);
 
-        if (t->blocked && !blocked)
-                t->unblocked_at = now;
-        t->blocked = blocked;
+        if (t->dependency_failing && !blocked)
+                t->dependencies_recovered_at = now;
+        t->dependency_failing = blocked;
 }
 
 /* Returns the longest time that the service's checks need to detect a failure or, if `rise` is set, a
@@ -92,7 +92,7 @@ static span max_detection_time(const struct config_service *s, bool rise)
 
 static span dependency_detection_time(const struct watches *w, int watch, int service);
 
-static span max_detection_time_in_list(const struct watches *w, char *const *depends)
+static span dependency_list_detection_time(const struct watches *w, char *const *depends)
 {
         int watch, service, host;
         span most = SPAN_ZERO;
@@ -112,8 +112,8 @@ static span dependency_detection_time(const struct watches *w, int watch, int se
 {
         const struct config_watch *c = &w->config->watch[watch];
 
-        return span_max(max_detection_time_in_list(w, c->depends),
-                        max_detection_time_in_list(w, c->service[service].depends));
+        return span_max(dependency_list_detection_time(w, c->depends),
+                        dependency_list_detection_time(w, c->service[service].depends));
 }
 
 /* Returns the time from which the service's failure may be notified, because by then it is certain that no
@@ -133,8 +133,8 @@ static instant earliest_notification_time(const struct watches *w, const struct 
 
         if (to_fail.us == 0) /* The service has no dependencies. */
                 return at;
-        if (t->unblocked_at.us != 0)
-                at = instant_max(at, instant_add(t->unblocked_at, to_rise));
+        if (t->dependencies_recovered_at.us != 0)
+                at = instant_max(at, instant_add(t->dependencies_recovered_at, to_rise));
         if (instant_before(t->since, t->checked_since) && instant_before(t->checked_since, at))
                 at = instant_max(at, instant_add(t->checked_since, span_max(to_fail, to_rise)));
         return at;
@@ -274,7 +274,7 @@ static bool was_any_alert_notified(const struct watch_target *t)
 
 /* Sends the notifications that are due for one service. Returns true if the service must be evaluated again
  * soon. */
-static bool evaluate_target(const struct notify_context *s, struct watch_target *t)
+static bool send_due_target_notifications(const struct notify_context *s, struct watch_target *t)
 {
         struct watches *w = s->w;
         const struct config_service *c = &w->config->watch[t->watch].service[t->service];
@@ -285,11 +285,11 @@ static bool evaluate_target(const struct notify_context *s, struct watch_target 
                 return false;
         bool quiet = watches_find_suppression(w, t, SUPPRESSION_DISABLED, now) != NULL ||
                      watches_find_suppression(w, t, SUPPRESSION_SILENCED, now) != NULL;
-        detect_flapping(s, t, quiet || t->blocked);
+        detect_flapping(s, t, quiet || t->dependency_failing);
         if (t->flapping)
                 return true;
         if (watch_target_is_failing(t) &&
-            (quiet || t->blocked || !instant_reached(now, earliest_notification_time(w, t)) ||
+            (quiet || t->dependency_failing || !instant_reached(now, earliest_notification_time(w, t)) ||
              !period_list_contains(c->period, c->period_count, s->time->weekday, s->time->minute)))
                 return true;
         notify_matching_alerts(s, t, watches_find_suppression(w, t, SUPPRESSION_ACKNOWLEDGED, now) != NULL);
@@ -304,9 +304,9 @@ instant watches_send_due_notifications(struct watches *w, const struct watch_tim
 
         memset(w->blocked, DEPENDENCY_UNEVALUATED, sizeof(w->blocked));
         for (size_t i = 0; i < w->count; i++) {
-                update_blocked_state(w, &w->targets[i], time->now);
+                update_dependency_state(w, &w->targets[i], time->now);
                 if (w->runs_locally[w->targets[i].watch])
-                        pending |= evaluate_target(&s, &w->targets[i]);
+                        pending |= send_due_target_notifications(&s, &w->targets[i]);
         }
-        return pending ? instant_add(time->now, TICK_INTERVAL) : INSTANT_NEVER;
+        return pending ? instant_add(time->now, NOTIFY_RECHECK_INTERVAL) : INSTANT_NEVER;
 }

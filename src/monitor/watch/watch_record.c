@@ -90,7 +90,7 @@ size_t watch_encode_target(const struct watches *w, size_t i, uint8_t bytes[stat
                                      alert_entry_id(&w->config->alert[a], t->notify_state[a].uncheckable),
                                      t->notify_state[a].ack_notified ? FLAG_ACK_NOTIFIED : 0,
                                      t->notify_state[a].reminder_count, t->notify_state[a].notified_at);
-        if (watches_max_alert_threshold(w, i) > 0 && watch_target_failure_streak(t) > 0)
+        if (watches_max_failures_before_alert(w, i) > 0 && watch_target_failure_streak(t) > 0)
                 encode_entry(&out, t, text_hash(ENTRY_FAILURES), 0, (uint32_t)watch_target_failure_streak(t),
                              t->since);
         for (int k = 0; k < t->transition_count; k++)
@@ -160,7 +160,7 @@ int watch_apply_target_record(struct watches *w, const uint8_t *bytes, size_t n,
          * dependency was failing a moment ago. Assume that one was, which delays the notification until the
          * service has had time to recover. */
         if (watch_target_is_failing(&fresh) && !watch_target_is_failing(t))
-                fresh.unblocked_at = time->now;
+                fresh.dependencies_recovered_at = time->now;
         text_copy(fresh.text, sizeof(fresh.text), text);
         decode_entries(w, &fresh, &r, time);
         if (r.failed)
@@ -169,7 +169,7 @@ int watch_apply_target_record(struct watches *w, const uint8_t *bytes, size_t n,
         return i;
 }
 
-void watch_reset_target(struct watches *w, size_t i, const struct watch_time *time)
+void watch_reset_target_to_up(struct watches *w, size_t i, const struct watch_time *time)
 {
         struct watch_target *t = &w->targets[i];
 

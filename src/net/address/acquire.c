@@ -12,7 +12,8 @@
 #include <string.h>
 
 /* Returns the message for an error, with a more specific explanation where strerror() would mislead. */
-static const char *error_text(const struct address *a, int error, char text[static PRIVILEGE_TEXT_SIZE])
+static const char *describe_add_address_error(const struct address *a, int error,
+                                              char text[static PRIVILEGE_TEXT_SIZE])
 {
         if (a->ip.family == AF_INET6 && error == -EACCES)
                 return "IPv6 is disabled on this interface (sysctl net.ipv6.conf.*.disable_ipv6)";
@@ -29,7 +30,7 @@ static const char *error_text(const struct address *a, int error, char text[stat
 static int add_to_kernel(struct address *a, instant now)
 {
         struct vip_manager *t = a->manager;
-        int r = t->gate_required && !t->gated ? -ENOTRECOVERABLE : 0;
+        int r = t->gate_required && !t->gate_fully_attached ? -ENOTRECOVERABLE : 0;
 
         if (r == 0)
                 r = vip_gate_add_address(t, &a->ip, a->prefix, true);
@@ -88,10 +89,10 @@ void vip_acquire_now(struct address *a, instant now)
                 char cause[PRIVILEGE_TEXT_SIZE];
 
                 address_fail_acquire(a, ADDRESS_ABSENT, "cannot add %s to %s: %s", ip_format(&a->ip, ip),
-                                     a->device, error_text(a, r, cause));
+                                     a->device, describe_add_address_error(a, r, cause));
                 return;
         }
-        a->acquiring = a->verify_reported = a->foreign = false;
+        a->acquiring = a->verify_reported = a->duplicate_found = false;
         a->removals = 0;
         vmac_select_endpoint(a, true);
         address_set_state(a, ADDRESS_HELD, "assigned to %s, not yet verified", a->device);
@@ -119,7 +120,7 @@ void vip_acquire_continue(struct address *a)
                 a->probed_at = INSTANT_LONG_AGO;
                 if (a->state == ADDRESS_DUPLICATE) {
                         a->acquiring = false;
-                        a->foreign = true;
+                        a->duplicate_found = true;
                         address_emit_event(a, ADDRESS_EV_REFUSED, "%s", a->text);
                 } else {
                         vip_acquire_now(a, now);
@@ -136,9 +137,9 @@ void vip_acquire_continue(struct address *a)
 void address_acquire(struct address *a, bool probe, instant lease_end)
 {
         a->lease_end = lease_end;
-        a->lapsed = false;
+        a->lease_lapsed = false;
         a->acquiring = true;
-        a->needs_probe = (probe || a->foreign) && !a->skip_probe;
+        a->needs_probe = (probe || a->duplicate_found) && !a->skip_probe;
         if (a->vmac.wanted) /* Bring the macvlan interface up while the duplicate address probe runs. */
                 vmac_schedule_update(a->manager);
         vip_acquire_continue(a);
@@ -156,7 +157,7 @@ void address_start_early_probe(struct address *a)
 
 void address_cancel_early_probe(struct address *a)
 {
-        bool refused_early = a->state == ADDRESS_DUPLICATE && !a->foreign;
+        bool refused_early = a->state == ADDRESS_DUPLICATE && !a->duplicate_found;
 
         a->probed_at = INSTANT_LONG_AGO;
         if ((a->state == ADDRESS_PROBING && a->probe_early) || refused_early) {
@@ -191,7 +192,7 @@ void address_adopt(struct address *a, instant lease_end)
                 return;
         }
         a->lease_end = lease_end;
-        a->lapsed = false;
+        a->lease_lapsed = false;
         int r = vip_is_lease_expired(a, now) ? -ETIME
                                              : vip_gate_add_address(a->manager, &a->ip, a->prefix, true);
         if (r == 0)
@@ -202,7 +203,7 @@ void address_adopt(struct address *a, instant lease_end)
                 address_fail_acquire(a, ADDRESS_ABSENT, "cannot keep %s on %s: %s", ip_format(&a->ip, ip),
                                      a->device,
                                      r == -ETIME ? "this node's permission to run groups (lease) has expired"
-                                                 : error_text(a, r, cause));
+                                                 : describe_add_address_error(a, r, cause));
                 return;
         }
         a->verify_reported = false;

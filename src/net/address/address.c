@@ -47,7 +47,8 @@ void address_emit_event(struct address *a, enum address_event event, const char 
 static void cancel_tasks_and_listening(struct address *a)
 {
         for (enum vip_task due = 0; due < VIP_TASK_COUNT; due++)
-                if (due != VIP_TASK_SYNC || a->ifindex) /* Without an interface, keep looking for one. */
+                if (due != VIP_TASK_SYNC_WITH_INTERFACE ||
+                    a->ifindex) /* Without an interface, keep looking for one. */
                         address_schedule_task(a, due, INSTANT_NEVER);
         if (a->endpoint)
                 neighbor_set_listen_mode(a->endpoint, NEIGHBOR_LISTEN_NONE);
@@ -56,12 +57,12 @@ static void cancel_tasks_and_listening(struct address *a)
 
 /* If no held virtual IP uses this virtual MAC address any more, blocks the MAC address in the eBPF lease
  * filter and schedules its macvlan interface to be set down. */
-static void release_mac(const struct address *a)
+static void release_virtual_mac(const struct address *a)
 {
         if (!a->vmac.wanted)
                 return;
         /* The result is ignored, because updating an existing filter entry cannot fail. */
-        vmac_block_if_idle(a->manager, a->vmac.ifindex);
+        vmac_block_if_unused(a->manager, a->vmac.ifindex);
         vmac_schedule_update(a->manager);
 }
 
@@ -71,12 +72,12 @@ void address_fail_acquire(struct address *a, enum address_state state, const cha
 
         cancel_tasks_and_listening(a);
         a->acquiring = false;
-        a->foreign |= state == ADDRESS_DUPLICATE;
+        a->duplicate_found |= state == ADDRESS_DUPLICATE;
         a->state = state;
         va_start(args, format);
         vsnprintf(a->text, sizeof(a->text), format, args);
         va_end(args);
-        release_mac(a);
+        release_virtual_mac(a);
         address_emit_event(a, ADDRESS_EV_REFUSED, "%s", a->text);
 }
 
@@ -95,7 +96,7 @@ void address_reset(struct address *a, enum address_state state, const char *why)
         vip_routes_remove(a);
         address_mark_removed_in_gate(a);
         address_set_state(a, state, "%s", why);
-        release_mac(a);
+        release_virtual_mac(a);
 }
 
 static void on_timer(uv_timer_t *timer);
@@ -133,15 +134,15 @@ void address_schedule_task(struct address *a, enum vip_task due, instant at)
 static void run_task(struct address *a, enum vip_task due, instant now)
 {
         switch (due) {
-        case VIP_TASK_SYNC: address_sync_with_interface(a); break;
+        case VIP_TASK_SYNC_WITH_INTERFACE: address_sync_with_interface(a); break;
         case VIP_TASK_ACQUIRE: vip_acquire_continue(a); break;
         case VIP_TASK_PROBE: vip_probe_step(a, now); break;
-        case VIP_TASK_ANNOUNCE: vip_announce_step(a, now); break;
+        case VIP_TASK_ANNOUNCE: vip_announce_send_next(a, now); break;
         case VIP_TASK_PERIODIC_ANNOUNCE: vip_announce_periodic(a, now); break;
         case VIP_TASK_VERIFY: vip_verify_send_requests(a); break;
         case VIP_TASK_VERIFY_TIMEOUT: vip_verify_on_timeout(a); break;
         case VIP_TASK_RESTORE: vip_restore_if_missing(a, now); break;
-        case VIP_TASK_REORDER: vip_order_after_host_address(a); break;
+        case VIP_TASK_ORDER_AFTER_HOST_IP: vip_order_after_host_address(a); break;
         case VIP_TASK_REPORT_ROUTES: vip_routes_report(a); break;
         case VIP_TASK_REFRESH_LIFETIME: vip_lifetime_refresh(a, now); break;
         case VIP_TASK_REPORT_ISOLATION: reachability_report_isolation(a); break;
@@ -152,7 +153,7 @@ static void run_task(struct address *a, enum vip_task due, instant now)
 /* Returns true for the tasks that add the address or keep it in the kernel. */
 static bool is_urgent_task(enum vip_task due)
 {
-        return due == VIP_TASK_SYNC || due == VIP_TASK_ACQUIRE || due == VIP_TASK_PROBE ||
+        return due == VIP_TASK_SYNC_WITH_INTERFACE || due == VIP_TASK_ACQUIRE || due == VIP_TASK_PROBE ||
                due == VIP_TASK_REFRESH_LIFETIME;
 }
 
@@ -210,7 +211,7 @@ void address_on_neighbor_event(void *user, const struct neighbor_event *heard)
         case ADDRESS_VERIFIED:
                 /* The kernel answers other hosts' duplicate address probes. haven must react only if another
                  * host claims to have the address. */
-                if (heard->type == NEIGHBOR_EVENT_CLAIM && !conflict_is_repeated(a, heard))
+                if (heard->type == NEIGHBOR_EVENT_CLAIM && !conflict_is_known_reply(a, heard))
                         vip_defend_address(a, heard, instant_now());
                 else if (heard->type == NEIGHBOR_EVENT_CONFIRMATION && a->state == ADDRESS_HELD)
                         vip_verify_on_reply(a, &heard->neighbour, instant_now());
@@ -262,7 +263,7 @@ int address_new(struct vip_manager *t, const struct address_spec *want, address_
                 a->verify[a->verify_count++] = want->verify[i];
         for (size_t i = 0; i < VIP_TASK_COUNT; i++)
                 a->due[i] = INSTANT_NEVER;
-        a->burst_at = a->reordered_at = INSTANT_LONG_AGO;
+        a->last_counted_removal_at = a->reordered_at = INSTANT_LONG_AGO;
         int r = a->vmac.wanted ? vmac_worker_start(t) : 0;
         if (r == 0)
                 r = address_table_add(&t->vips, &(struct local_address){.ip = a->ip});
@@ -301,12 +302,12 @@ void address_free(struct address *a)
         neighbor_endpoint_free(a->endpoint);
         a->endpoint = NULL;
         uv_timer_stop(&a->timer);
-        uv_close((uv_handle_t *)&a->timer, loop_free_data);
+        uv_close((uv_handle_t *)&a->timer, loop_free_handle_data);
 }
 
 void address_renew_lease(struct address *a, instant lease_end)
 {
-        if (a->lapsed)
+        if (a->lease_lapsed)
                 return;
         bool limits = a->lease_end.us == INSTANT_NEVER.us && lease_end.us != INSTANT_NEVER.us;
         a->lease_end = limits ? lease_end : instant_max(a->lease_end, lease_end);
@@ -318,10 +319,10 @@ void address_renew_lease(struct address *a, instant lease_end)
 
 void address_expire_lease(struct address *a)
 {
-        a->lapsed = true;
+        a->lease_lapsed = true;
         a->lease_end = INSTANT_LONG_AGO;
         a->acquiring = a->probe_early = false;
-        release_mac(a);
+        release_virtual_mac(a);
         if (address_is_held(a))
                 vip_gate_add_address(a->manager, &a->ip, a->prefix, false);
         else if (a->state == ADDRESS_PROBING)
@@ -409,7 +410,7 @@ int address_release(struct address *a)
                 address_set_state(a, ADDRESS_ABSENT, "not assigned: released");
         else
                 address_set_state(a, ADDRESS_WAITING, "%s", a->carrier_text);
-        release_mac(a);
+        release_virtual_mac(a);
         address_emit_event(a, ADDRESS_EV_RELEASED, "%s was removed from %s", ip_format(&a->ip, ip),
                            a->ifindex ? a->device : "this host");
         return 0;

@@ -25,7 +25,7 @@
 
 /* The maximum number of times per minute that haven restores an address that other software has removed
  * (restore.c). */
-#define RESTORE_LIMIT 5
+#define RESTORES_PER_MINUTE_MAX 5
 
 /* The minimum interval at which an address is defended, that is, announced again because another host claims
  * it. The limit keeps two hosts that both insist on the address from flooding the network (RFC 5227 2.4
@@ -36,7 +36,7 @@
 
 /* The tasks that an address can schedule on its timer. */
 enum vip_task {
-        VIP_TASK_SYNC, /* Run an address_sync_with_interface() that was deferred to let other addresses go first. */
+        VIP_TASK_SYNC_WITH_INTERFACE, /* Run an address_sync_with_interface() that was deferred to let other addresses go first. */
         /* Try again to add the address, after waiting for the lease, the packet filter or an interface. */
         VIP_TASK_ACQUIRE,
         VIP_TASK_PROBE,             /* Send the next duplicate address probe, or evaluate the result. */
@@ -47,7 +47,7 @@ enum vip_task {
         VIP_TASK_RESTORE,        /* Restore the address after a pause, because it was removed repeatedly. */
         /* Add the address again so that it comes after the node's own address on the interface
          * (source_address.c). This was deferred because the last such reordering was too recent. */
-        VIP_TASK_REORDER,
+        VIP_TASK_ORDER_AFTER_HOST_IP,
         VIP_TASK_REPORT_ROUTES,    /* Report the result of adding the routes. */
         VIP_TASK_REFRESH_LIFETIME, /* Renew the kernel's lifetime of the address, half of which has passed. */
         /* Report that the node has become cut off from the address's clients, or no longer is
@@ -61,8 +61,9 @@ struct conflict_check {
         /* A query for other hosts that use the address was sent in the current round of the periodic network
          * checks (reachability.c). */
         bool probe_sent;
-        unsigned rounds; /* The number of consecutive checks in which another host replied for the address. */
-        struct mac mac;  /* The MAC address of the conflicting host. */
+        unsigned
+                consecutive_conflicts; /* The number of consecutive checks in which another host replied for the address. */
+        struct mac mac;                /* The MAC address of the conflicting host. */
         instant seen_at, due;
 };
 
@@ -140,20 +141,20 @@ struct address {
         TAILQ_ENTRY(address) queued;
 
         instant lease_end;
-        instant refresh_at; /* When half of the lifetime that was given to the kernel has passed. */
-        instant kernel_end; /* Until when the kernel is certain to keep the address. */
+        instant refresh_at;          /* When half of the lifetime that was given to the kernel has passed. */
+        instant kernel_lifetime_end; /* Until when the kernel is certain to keep the address. */
         /* Lifetime updates are rate-limited by giving each a time slot (lifetime.c). True if this address has
          * reserved a slot and VIP_TASK_REFRESH_LIFETIME is scheduled for it. */
         bool has_refresh_slot;
         /* The node's lease expired before the address was released (address_expire_lease()). Lease renewals
          * are ignored until the address is acquired again. */
-        bool lapsed;
+        bool lease_lapsed;
 
         bool acquiring;   /* address_acquire() was called, but the address is not held yet. */
         bool needs_probe; /* A duplicate address probe must precede adding the address. */
         /* The last attempt to add the address found another host using it, so the next attempt must probe for
          * duplicates first. */
-        bool foreign;
+        bool duplicate_found;
 
         unsigned probes_sent;
         /* The duplicate address probe was started ahead of address_acquire(), so its result is stored for
@@ -171,7 +172,7 @@ struct address {
         unsigned announce_step;
         /* The address was already in the kernel when haven-core started, so its reachability is verified
          * without announcing it. */
-        bool silent;
+        bool skip_announcements;
         bool verify_reported; /* The verification has been reported, and is not reported again. */
         struct ip queried[VERIFY_NEIGHBORS_MAX];
         size_t queried_count;
@@ -197,11 +198,11 @@ struct address {
         struct conflict_check conflict;
 
         /* A ring buffer of the times at which other software removed the address. */
-        instant removed_at[RESTORE_LIMIT];
+        instant removed_at[RESTORES_PER_MINUTE_MAX];
         unsigned removals;
         /* The time of the last removal that was counted in `removals`. Further removals shortly afterward are
          * not counted. */
-        instant burst_at;
+        instant last_counted_removal_at;
         /* The promote_secondaries sysctl is enabled on the interface (select_interface.c). */
         bool promote_secondaries;
         /* When the address was last added again so that it comes after the node's own address
@@ -260,12 +261,12 @@ struct vip_manager {
         /* Name patterns of the interfaces that get no eBPF lease filter, or NULL. Each pattern ends with a
          * NUL, and an empty pattern ends the list. */
         char *gate_exclude;
-        bool gated; /* The lease filter is attached to every interface. */
+        bool gate_fully_attached; /* The lease filter is attached to every interface. */
         bool gate_required;
         struct neighbor_cache neighbours[2]; /* For IPv4 and IPv6. */
         /* The latest time slot reserved for renewing an address's kernel lifetime. The slots limit the rate
          * of renewals (lifetime.c). */
-        instant write_at;
+        instant last_lifetime_slot;
         uint8_t stagger; /* A wrapping counter that spreads out lifetime updates (lifetime.c). */
         /* When this struct was created. Everything in `interfaces` was read from the kernel after this
          * time. */
@@ -275,12 +276,12 @@ struct vip_manager {
         struct vip_scheduler *scheduler;
         struct reachability_state reachability;
         /* The buffer for the result of vip_verify_status_text(). */
-        char aged_text[VIP_STATUS_TEXT_SIZE + 40];
+        char verify_status_buffer[VIP_STATUS_TEXT_SIZE + 40];
         struct local_address *own; /* A cache of the node's own addresses (source_address.c). */
         size_t own_count;
         /* The value of `interfaces.own_changes` + 1 at the time when `own` was filled. 0 means that the cache
          * is invalid. */
-        uint64_t own_seen;
+        uint64_t own_cache_version;
         /* When the current time budget for resetting the TCP connections of released addresses began. */
         instant resets_started;
         /* The expiry of the node's lease. The `lease_end` of an individual address can be later. */
@@ -357,7 +358,7 @@ void vip_lifetime_make_finite(struct address *a, instant now);
 bool vip_is_lease_expired(const struct address *a, instant now);
 
 /* Handles a held address that has disappeared from the kernel (restore.c). */
-void vip_handle_removal(struct address *a);
+void vip_handle_missing_address(struct address *a);
 void vip_restore_if_missing(struct address *a, instant now);
 
 /* Adds the routes of an address that is in the kernel with a lifetime of `valid_s` seconds (routes.c). */
@@ -386,7 +387,7 @@ int vmac_allow_traffic(struct address *a);
  * `ip`. With `leased`, traffic passes until the lease expires. */
 int vmac_register_in_gate(struct vip_manager *t, const struct ip *ip, bool leased);
 /* Blocks the MAC address of a macvlan interface, unless an address is held on that interface. */
-int vmac_block_if_idle(struct vip_manager *t, unsigned ifindex);
+int vmac_block_if_unused(struct vip_manager *t, unsigned ifindex);
 void vmac_block_all(struct vip_manager *t);
 
 /* Defined in vmac_worker.c. */
@@ -413,7 +414,7 @@ void vip_announce_start(struct address *a, instant now, bool silent);
 /* Restarts the announcements of a held address. Even the first announcement is sent later, from the timer,
  * because sending for thousands of addresses at once would block the event loop. */
 void vip_announce_restart(struct address *a, instant now);
-void vip_announce_step(struct address *a, instant now);
+void vip_announce_send_next(struct address *a, instant now);
 void vip_announce_stop(struct address *a);
 /* Schedules the next periodic announcement, if the address has any. */
 void vip_announce_schedule_periodic(struct address *a, instant now);
@@ -440,13 +441,13 @@ void reachability_free(struct reachability_state *survey);
 
 /* Defined in conflict.c. */
 void conflict_queue_probe(struct address *a, instant now);
-void conflict_evaluate(struct address *a, instant now);
+void conflict_evaluate_replies(struct address *a, instant now);
 /* Records that the host `mac` also uses the address, as found by the duplicate address probe before adding
  * it. The conflict counts as confirmed immediately. */
-void conflict_confirm(struct address *a, struct mac mac, instant now);
+void conflict_record_confirmed(struct address *a, struct mac mac, instant now);
 /* Returns true if `heard` is merely another reply to the periodic duplicate address check, from a host whose
  * conflict has already been recorded. Such a reply needs no new announcement. */
-bool conflict_is_repeated(const struct address *a, const struct neighbor_event *heard);
+bool conflict_is_known_reply(const struct address *a, const struct neighbor_event *heard);
 /* Describes a confirmed duplicate address conflict in `text`. Leaves `text` unchanged if there is none. */
 void conflict_describe(const struct address *a, char text[static REACHABILITY_TEXT_SIZE]);
 

@@ -12,7 +12,7 @@ void vip_announce_start(struct address *a, instant now, bool silent)
 {
         a->announce_start = now;
         a->announce_step = 0;
-        a->silent = silent;
+        a->skip_announcements = silent;
         if (!a->endpoint || !a->carrier) {
                 /* The interface has no neighbors or no carrier, so an announcement would reach nobody.
                  * Announcing restarts when the carrier returns. */
@@ -33,7 +33,7 @@ void vip_announce_restart(struct address *a, instant now)
 {
         a->announce_start = now;
         a->announce_step = 0;
-        a->silent = false;
+        a->skip_announcements = false;
         if (!a->endpoint || !a->carrier) {
                 vip_announce_stop(a);
                 return;
@@ -52,13 +52,13 @@ void vip_announce_stop(struct address *a)
         address_schedule_task(a, VIP_TASK_VERIFY_TIMEOUT, INSTANT_NEVER);
 }
 
-void vip_announce_step(struct address *a, instant now)
+void vip_announce_send_next(struct address *a, instant now)
 {
         if (vip_is_lease_expired(a, now)) {
                 address_schedule_task(a, VIP_TASK_ANNOUNCE, instant_add(now, span_ms(LEASE_RECHECK_MS)));
                 return;
         }
-        if (!a->silent) {
+        if (!a->skip_announcements) {
                 neighbor_refresh_router_flag(a->endpoint);
                 neighbor_send_announcement(a->endpoint);
         }
@@ -68,7 +68,7 @@ void vip_announce_step(struct address *a, instant now)
         }
         a->announce_step++;
         bool proven = a->state == ADDRESS_VERIFIED;
-        if (proven && (a->silent || a->announce_step >= ANNOUNCE_INITIAL_STEPS)) {
+        if (proven && (a->skip_announcements || a->announce_step >= ANNOUNCE_INITIAL_COUNT)) {
                 address_schedule_task(a, VIP_TASK_ANNOUNCE, INSTANT_NEVER);
                 neighbor_set_listen_mode(a->endpoint, NEIGHBOR_LISTEN_CLAIMS);
                 return;

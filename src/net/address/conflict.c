@@ -14,8 +14,8 @@
 /* A duplicate address is reported only if it is seen in this many consecutive checks. While a group moves,
  * this node can briefly be wrong about which node is active, and so mistake that node's reply for a
  * conflict. */
-#define ROUNDS_TO_CONFIRM 3
-#define RESULT_MAX_AGE    span_s(50)
+#define CHECKS_TO_CONFIRM_CONFLICT 3
+#define CONFLICT_REPORT_MAX_AGE    span_s(50)
 
 void address_set_skip_probe(struct address *a, bool skip)
 {
@@ -28,8 +28,8 @@ void address_set_role(struct address *a, const struct address_role *role)
 {
         if (role->holder != a->role.holder || !ip_equal(&role->peer, &a->role.peer)) {
                 a->conflict.probe_sent = false;
-                if (a->conflict.rounds < ROUNDS_TO_CONFIRM)
-                        a->conflict.rounds = 0;
+                if (a->conflict.consecutive_conflicts < CHECKS_TO_CONFIRM_CONFLICT)
+                        a->conflict.consecutive_conflicts = 0;
         }
         a->role = *role;
 }
@@ -49,7 +49,7 @@ void conflict_queue_probe(struct address *a, instant now)
                         segment_add_query(a->segment, &a->ip, holder == HOLDER_SELF);
 }
 
-static bool has_mac(const struct neighbor_query *q, struct mac mac)
+static bool query_has_reply_from(const struct neighbor_query *q, struct mac mac)
 {
         for (size_t i = 0; q && i < q->mac_count; i++)
                 if (mac_equal(q->mac[i], mac))
@@ -57,7 +57,7 @@ static bool has_mac(const struct neighbor_query *q, struct mac mac)
         return false;
 }
 
-void conflict_evaluate(struct address *a, instant now)
+void conflict_evaluate_replies(struct address *a, instant now)
 {
         struct conflict_check *c = &a->conflict;
         const struct neighbor_query *q =
@@ -72,27 +72,29 @@ void conflict_evaluate(struct address *a, instant now)
                 a->role.holder == HOLDER_PEER ? segment_find_query(a->segment, &a->role.peer) : NULL;
         bool comparable = a->role.holder != HOLDER_PEER || (peer && peer->mac_count > 0);
         for (size_t i = 0; comparable && i < q->mac_count; i++)
-                if (!has_mac(peer, q->mac[i]) &&
+                if (!query_has_reply_from(peer, q->mac[i]) &&
                     !(peer && a->vmac.wanted && mac_equal(q->mac[i], a->vmac.mac)))
                         other = &q->mac[i];
-        c->rounds = other ? c->rounds + 1 : 0;
+        c->consecutive_conflicts = other ? c->consecutive_conflicts + 1 : 0;
         if (other) {
                 c->mac = *other;
                 c->seen_at = now;
         }
-        if (!other || c->rounds >= ROUNDS_TO_CONFIRM)
+        if (!other || c->consecutive_conflicts >= CHECKS_TO_CONFIRM_CONFLICT)
                 c->due = instant_add(now,
                                      span_s(interval_s > CHECK_INTERVAL_S ? interval_s : CHECK_INTERVAL_S));
 }
 
-void conflict_confirm(struct address *a, struct mac mac, instant now)
+void conflict_record_confirmed(struct address *a, struct mac mac, instant now)
 {
-        a->conflict = (struct conflict_check){.rounds = ROUNDS_TO_CONFIRM, .mac = mac, .seen_at = now};
+        a->conflict = (struct conflict_check){
+                .consecutive_conflicts = CHECKS_TO_CONFIRM_CONFLICT, .mac = mac, .seen_at = now};
 }
 
-bool conflict_is_repeated(const struct address *a, const struct neighbor_event *heard)
+bool conflict_is_known_reply(const struct address *a, const struct neighbor_event *heard)
 {
-        return a->conflict.probe_sent && a->conflict.rounds > 0 && mac_equal(a->conflict.mac, heard->mac);
+        return a->conflict.probe_sent && a->conflict.consecutive_conflicts > 0 &&
+               mac_equal(a->conflict.mac, heard->mac);
 }
 
 void conflict_describe(const struct address *a, char text[static REACHABILITY_TEXT_SIZE])
@@ -100,8 +102,8 @@ void conflict_describe(const struct address *a, char text[static REACHABILITY_TE
         const struct conflict_check *c = &a->conflict;
         char ip[IP_TEXT_SIZE], mac[MAC_TEXT_SIZE];
 
-        if (c->rounds >= ROUNDS_TO_CONFIRM &&
-            instant_before(instant_now(), instant_add(c->seen_at, RESULT_MAX_AGE)))
+        if (c->consecutive_conflicts >= CHECKS_TO_CONFIRM_CONFLICT &&
+            instant_before(instant_now(), instant_add(c->seen_at, CONFLICT_REPORT_MAX_AGE)))
                 text_format(
                         text, REACHABILITY_TEXT_SIZE,
                         "the host with MAC address %s, which is not the active node, replies for %s on %s; while it replies, no node can take the address over",

@@ -47,7 +47,7 @@ void vip_probe_start_early(struct address *a, instant now)
 void vip_probe_step(struct address *a, instant now)
 {
         if (a->probes_sent < PROBE_COUNT) {
-                int r = neighbor_send_probe(a->endpoint, a->probe_early);
+                int r = neighbor_send_duplicate_probe(a->endpoint, a->probe_early);
                 if (r < 0)
                         a->probe_error = r;
                 a->probes_sent++;
@@ -99,7 +99,7 @@ void vip_probe_on_conflict(struct address *a, const struct neighbor_event *heard
                 return;
         }
         if (heard->type == NEIGHBOR_EVENT_CLAIM && heard->has_mac)
-                conflict_confirm(a, heard->mac, now);
+                conflict_record_confirmed(a, heard->mac, now);
         address_fail_acquire(a, ADDRESS_DUPLICATE, "%s; not assigned", text);
 }
 

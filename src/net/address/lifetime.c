@@ -18,20 +18,21 @@ bool vip_is_lease_expired(const struct address *a, instant now)
 }
 
 /* If the lease filter is in effect, the lifetime of an address is extended by one second for every
- * ADDRESSES_PER_EXTRA_SECOND addresses, so that it needs fewer updates. The more addresses an interface has,
+ * ADDRESSES_PER_EXTRA_LIFETIME_S addresses, so that it needs fewer updates. The more addresses an interface has,
  * the longer Linux takes for each update: half a millisecond with a thousand IPv6 addresses. Addresses with
  * routes get no extension, because their lifetime updates also serve to restore missing routes. */
-#define ADDRESSES_PER_EXTRA_SECOND 32
+#define ADDRESSES_PER_EXTRA_LIFETIME_S 32
 
 static bool can_extend_lifetime(const struct address *a)
 {
-        return a->manager->gated && !a->table && !a->route_count;
+        return a->manager->gate_fully_attached && !a->table && !a->route_count;
 }
 
 static span lifetime_extension(const struct address *a)
 {
-        return span_s(can_extend_lifetime(a) ? (int64_t)(a->manager->vips.count / ADDRESSES_PER_EXTRA_SECOND)
-                                             : 0);
+        return span_s(can_extend_lifetime(a)
+                              ? (int64_t)(a->manager->vips.count / ADDRESSES_PER_EXTRA_LIFETIME_S)
+                              : 0);
 }
 
 /* Returns a different fraction of `whole` on each call, so that addresses whose lifetimes were set at the
@@ -48,7 +49,7 @@ static uint32_t lifetime_seconds(const struct address *a, instant now)
 {
         int64_t us = span_between(now, a->lease_end).us;
 
-        if (a->manager->gated && us > 0)
+        if (a->manager->gate_fully_attached && us > 0)
                 us = us > INT64_MAX / 4 ? us : 2 * us + 1000000 + lifetime_extension(a).us;
         int64_t s = us <= 0 ? 1 : (us - 1) / 1000000 + 1;
 
@@ -92,26 +93,27 @@ int vip_write_to_kernel(struct address *a, instant now)
         vip_routes_add(a, wanted.valid_s);
         address_schedule_task(a, VIP_TASK_REFRESH_LIFETIME, INSTANT_NEVER);
         if (wanted.valid_s == NETLINK_INFINITE_LIFETIME) {
-                a->refresh_at = a->kernel_end = INSTANT_NEVER;
+                a->refresh_at = a->kernel_lifetime_end = INSTANT_NEVER;
                 return 0;
         }
         span life = span_s(wanted.valid_s);
         a->refresh_at =
                 instant_add(now, span_us(life.us / 2 - next_stagger_offset(t, lifetime_extension(a)).us / 4));
-        a->kernel_end = instant_add(now, span_sub(life, span_ms(KERNEL_EXPIRY_MARGIN_MS)));
+        a->kernel_lifetime_end = instant_add(now, span_sub(life, span_ms(KERNEL_EXPIRY_MARGIN_MS)));
         return 0;
 }
 
 /* The maximum number of lifetime updates per millisecond, so that thousands of them cannot run in one
  * burst. */
-#define UPDATES_PER_MS 5
+#define LIFETIME_UPDATES_PER_MS 5
 
 /* Reserves and returns the next free time for renewing an address's lifetime. The times are spaced to allow
- * UPDATES_PER_MS renewals per millisecond. */
-static instant reserve_update_slot(struct vip_manager *t, instant now)
+ * LIFETIME_UPDATES_PER_MS renewals per millisecond. */
+static instant reserve_lifetime_update_slot(struct vip_manager *t, instant now)
 {
-        t->write_at = instant_max(now, instant_add(t->write_at, span_us(1000 / UPDATES_PER_MS)));
-        return t->write_at;
+        t->last_lifetime_slot =
+                instant_max(now, instant_add(t->last_lifetime_slot, span_us(1000 / LIFETIME_UPDATES_PER_MS)));
+        return t->last_lifetime_slot;
 }
 
 /* Renews the address's lifetime in the kernel once half of it has passed, which leaves the other half as a
@@ -125,12 +127,12 @@ void vip_lifetime_refresh(struct address *a, instant now)
                 return;
         }
         if (!instant_reached(now, a->refresh_at)) {
-                if (instant_before(a->kernel_end, a->lease_end))
+                if (instant_before(a->kernel_lifetime_end, a->lease_end))
                         address_schedule_task(a, VIP_TASK_REFRESH_LIFETIME, a->refresh_at);
                 return;
         }
         if (!a->has_refresh_slot) {
-                instant turn = reserve_update_slot(a->manager, now);
+                instant turn = reserve_lifetime_update_slot(a->manager, now);
                 a->has_refresh_slot = true;
                 if (instant_before(instant_add(now, span_ms(1)), turn) || vip_should_yield(a->manager)) {
                         address_schedule_task(a, VIP_TASK_REFRESH_LIFETIME, turn);
@@ -161,9 +163,10 @@ int vip_lifetime_adopt(struct address *a, instant now)
         if (!can_extend_lifetime(a) || !here || here->valid_s == NETLINK_INFINITE_LIFETIME ||
             !vip_should_yield(t))
                 return vip_write_to_kernel(a, now);
-        a->kernel_end = instant_max(now, instant_add(t->created_at, span_s((int64_t)here->valid_s - 1)));
-        a->refresh_at =
-                instant_add(now, span_us(next_stagger_offset(t, span_between(now, a->kernel_end)).us / 2));
+        a->kernel_lifetime_end =
+                instant_max(now, instant_add(t->created_at, span_s((int64_t)here->valid_s - 1)));
+        a->refresh_at = instant_add(
+                now, span_us(next_stagger_offset(t, span_between(now, a->kernel_lifetime_end)).us / 2));
         vip_lifetime_refresh(a, now);
         return 0;
 }
@@ -181,7 +184,7 @@ void vip_lifetime_invalidate_all(struct vip_manager *t)
 void vip_lifetime_make_finite(struct address *a, instant now)
 {
         a->refresh_at = now;
-        if (a->manager->gated)
+        if (a->manager->gate_fully_attached)
                 vip_lifetime_refresh(a, now);
         else
                 vip_write_to_kernel(a, now);

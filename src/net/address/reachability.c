@@ -8,8 +8,8 @@
 
 /* The minimum time between two batches (rounds) of requests to the neighbors. The caller runs once a second,
  * and this value is slightly less, so that timer jitter does not make a call skip its round. */
-#define ROUND_DURATION_MIN span_ms(900)
-#define PROBE_INTERVAL     span_s(10)
+#define PROBE_ROUND_DURATION_MIN span_ms(900)
+#define PROBE_INTERVAL           span_s(10)
 /* When a neighbor has left this many consecutive requests unanswered, an address no longer counts as
  * verified. */
 #define MISSES_UNTIL_UNVERIFIED 3
@@ -58,10 +58,10 @@ static struct neighbor *add_neighbor_dependency(struct address *a, struct networ
 
 static void refresh_gateway(struct vip_manager *t, struct network_segment *s, instant now)
 {
-        if (!instant_reached(now, s->gateway_due))
+        if (!instant_reached(now, s->gateway_refresh_at))
                 return;
         const struct neighbor *before = find_neighbor(t, s->ifindex, &s->gateway);
-        s->gateway_due = instant_add(now, PROBE_INTERVAL);
+        s->gateway_refresh_at = instant_add(now, PROBE_INTERVAL);
         /* If the default route is gone, forget the gateway, unless this node is cut off from it. A node that
          * is cut off eventually loses a default route that came from DHCP or a router advertisement.
          * Forgetting the gateway would then make it seem that the node had recovered. */
@@ -70,7 +70,7 @@ static void refresh_gateway(struct vip_manager *t, struct network_segment *s, in
                 s->gateway.family = 0;
 }
 
-static void find_dependencies(struct address *a, instant now)
+static void register_neighbors_to_probe(struct address *a, instant now)
 {
         struct vip_manager *t = a->manager;
         struct neighbor *named[VERIFY_NEIGHBORS_MAX];
@@ -84,7 +84,7 @@ static void find_dependencies(struct address *a, instant now)
                 return;
         a->segment->used = true;
         if (!a->carrier) {
-                a->segment->gateway_due = INSTANT_LONG_AGO;
+                a->segment->gateway_refresh_at = INSTANT_LONG_AGO;
                 return;
         }
         refresh_gateway(t, a->segment, now);
@@ -115,7 +115,7 @@ static void free_unused_neighbors(struct reachability_state *survey)
         segment_free_unused(&survey->segments);
 }
 
-static void count_reply(struct neighbor *n, bool round_over, instant asked_at)
+static void record_reply_or_miss(struct neighbor *n, bool round_over, instant asked_at)
 {
         const struct neighbor_query *q = n->probe_sent ? segment_find_query(n->segment, &n->ip) : NULL;
 
@@ -134,11 +134,12 @@ struct neighbor *reachability_collect_replies(struct vip_manager *t, instant now
 {
         struct reachability_state *survey = &t->reachability;
 
-        survey->round_over = instant_reached(now, instant_add(survey->round_started, ROUND_DURATION_MIN));
+        survey->round_over =
+                instant_reached(now, instant_add(survey->round_started, PROBE_ROUND_DURATION_MIN));
         for (struct network_segment *s = survey->segments; s; s = s->next)
                 segment_receive_replies(s, t);
         for (struct neighbor *n = survey->neighbors; n; n = n->next)
-                count_reply(n, survey->round_over, survey->round_started);
+                record_reply_or_miss(n, survey->round_over, survey->round_started);
         if (!survey->round_over)
                 return survey->neighbors;
         for (struct neighbor *n = survey->neighbors; n; n = n->next) {
@@ -146,8 +147,8 @@ struct neighbor *reachability_collect_replies(struct vip_manager *t, instant now
                 n->is_gateway = n->is_essential = n->has_active_vip = n->has_unverified_vip = false;
         }
         for (struct address *a = t->first; a; a = a->next) {
-                find_dependencies(a, now);
-                conflict_evaluate(a, now);
+                register_neighbors_to_probe(a, now);
+                conflict_evaluate_replies(a, now);
         }
         free_unused_neighbors(survey);
         return survey->neighbors;
@@ -260,7 +261,7 @@ void address_set_isolation_callback(struct address *a, address_isolation_fn *on_
         a->on_isolation = on_cut_off;
 }
 
-void address_get_findings(const struct address *a, struct address_findings *ret_findings)
+void address_get_problems(const struct address *a, struct address_problems *ret_findings)
 {
         const struct net_interface *link = interfaces_by_index(&a->manager->interfaces, a->ifindex);
         char ip[IP_TEXT_SIZE], neighbor[IP_TEXT_SIZE];

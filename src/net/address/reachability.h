@@ -52,7 +52,7 @@ struct address_role {
 
 /* The problems that the periodic checks have found for an address. Each member is a description, or "" if
  * there is no such problem. */
-struct address_findings {
+struct address_problems {
         char conflict[REACHABILITY_TEXT_SIZE]; /* Another host replies for the address. */
         /* The gateway or a `verify` host is reachable, but does not answer requests from the virtual IP. */
         char unverified[REACHABILITY_TEXT_SIZE];
@@ -70,7 +70,7 @@ void address_set_isolation_callback(struct address *a, address_isolation_fn *on_
 /* Turns all duplicate address detection off or on. */
 void address_set_skip_probe(struct address *a, bool skip);
 void address_set_role(struct address *a, const struct address_role *role);
-void address_get_findings(const struct address *a, struct address_findings *ret_findings);
+void address_get_problems(const struct address *a, struct address_problems *ret_findings);
 
 /* Reads the replies to the requests that reachability_send_probes() sent. Returns the list of neighbors,
  * which is valid until the next call. */

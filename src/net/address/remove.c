@@ -14,9 +14,9 @@ static int remove_from_all_interfaces(struct vip_remover *r, const struct ip *ip
 {
         const struct local_address *a = NULL;
 
-        if (!r->read)
+        if (!r->addresses_loaded)
                 r->read_error = netlink_dump(&r->requests, RTM_GETADDR, interfaces_on_message, &r->all);
-        r->read = true;
+        r->addresses_loaded = true;
         int error = r->read_error;
         while ((a = address_table_find(&r->all.addresses, ip, a)) != NULL) {
                 int failed = a->prefix == prefix

@@ -15,7 +15,7 @@ struct vip_remover {
         /* All addresses of the host. They are read only once, the first time that an address is not on the
          * expected interface. */
         struct interfaces all;
-        bool read;
+        bool addresses_loaded;
         int read_error;
 };
 

@@ -7,7 +7,7 @@
 
 /* More than REMOVALS_MAX removals within REMOVAL_WINDOW_S seconds indicate a network manager that will keep
  * removing the address. The group is then better off on another node. */
-#define REMOVALS_MAX     RESTORE_LIMIT
+#define REMOVALS_MAX     RESTORES_PER_MINUTE_MAX
 #define REMOVAL_WINDOW_S 60
 
 /* `ip addr flush`, and thus every network restart, repeats its removals until no address is left. All
@@ -57,7 +57,7 @@ static void handle_external_removal(struct address *a, instant now)
 {
         char why[VIP_STATUS_TEXT_SIZE];
 
-        if (instant_before(now, instant_add(a->burst_at, REMOVAL_BURST_WINDOW))) {
+        if (instant_before(now, instant_add(a->last_counted_removal_at, REMOVAL_BURST_WINDOW))) {
                 address_schedule_task(a, VIP_TASK_RESTORE, instant_add(now, RESTORE_DELAY));
                 return;
         }
@@ -70,15 +70,15 @@ static void handle_external_removal(struct address *a, instant now)
                 report_address_lost(a, why);
                 return;
         }
-        a->burst_at = now;
+        a->last_counted_removal_at = now;
         if (restore_address(a, now))
                 address_emit_event(
-                        a, ADDRESS_EV_REMOVED,
+                        a, ADDRESS_EV_REMOVED_AND_RESTORED,
                         "another program removed the address from %s; haven restored it (%u time%s so far)",
                         a->device, a->removals, a->removals == 1 ? "" : "s");
 }
 
-void vip_handle_removal(struct address *a)
+void vip_handle_missing_address(struct address *a)
 {
         instant now = instant_now();
 
@@ -90,11 +90,11 @@ void vip_handle_removal(struct address *a)
                 address_emit_event(
                         a, ADDRESS_EV_RELEASED,
                         "this node's permission to run groups (lease) expired, and the kernel removed the address");
-        } else if (instant_before(now, a->kernel_end)) {
+        } else if (instant_before(now, a->kernel_lifetime_end)) {
                 handle_external_removal(a, now);
         } else if (restore_address(a, now)) {
                 address_emit_event(
-                        a, ADDRESS_EV_REMOVED,
+                        a, ADDRESS_EV_REMOVED_AND_RESTORED,
                         "the kernel removed the address from %s because haven renewed its lifetime (valid_lft) too "
                         "late. haven restored the address; check whether this node is overloaded",
                         a->device);

@@ -22,7 +22,7 @@ static struct netlink_route to_netlink_route(const struct address *a, size_t i, 
                                       .valid_s = valid_s};
 }
 
-static const char *error_text(int error)
+static const char *describe_route_error(int error)
 {
         switch (error) {
         case 0: return "set";
@@ -49,10 +49,10 @@ static void record_route_result(struct address *a, int error, const char *what)
 void vip_routes_report(struct address *a)
 {
         if (a->route_error < 0)
-                address_emit_event(a, ADDRESS_EV_ROUTES, "cannot add %s: %s; retrying", a->route_text,
-                                   error_text(a->route_error));
+                address_emit_event(a, ADDRESS_EV_ROUTE_STATUS, "cannot add %s: %s; retrying", a->route_text,
+                                   describe_route_error(a->route_error));
         else
-                address_emit_event(a, ADDRESS_EV_ROUTES, "all of its routes have been added");
+                address_emit_event(a, ADDRESS_EV_ROUTE_STATUS, "all of its routes have been added");
 }
 
 void vip_routes_add(struct address *a, uint32_t valid_s)

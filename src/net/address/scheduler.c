@@ -38,7 +38,7 @@ static bool is_slice_used_up(struct vip_scheduler *s, instant now, span spell)
         return instant_reached(now, instant_add(s->slice_start, spell));
 }
 
-static bool must_defer_urgent(struct vip_scheduler *s, instant now)
+static bool must_defer_urgent_tasks(struct vip_scheduler *s, instant now)
 {
         if (instant_before(now, s->paused_until))
                 return true;
@@ -48,7 +48,7 @@ static bool must_defer_urgent(struct vip_scheduler *s, instant now)
         return true;
 }
 
-static bool must_defer_normal(struct vip_scheduler *s, instant now)
+static bool must_defer_normal_tasks(struct vip_scheduler *s, instant now)
 {
         return is_slice_used_up(s, now, NORMAL_TIME_SLICE) || instant_before(now, s->paused_until) ||
                instant_before(now, instant_add(s->urgent_deferred_at, NORMAL_TIME_SLICE));
@@ -56,7 +56,7 @@ static bool must_defer_normal(struct vip_scheduler *s, instant now)
 
 bool vip_should_yield(struct vip_manager *t)
 {
-        return must_defer_urgent(t->scheduler, instant_now());
+        return must_defer_urgent_tasks(t->scheduler, instant_now());
 }
 
 void vip_scheduler_dequeue(struct address *a)
@@ -66,7 +66,7 @@ void vip_scheduler_dequeue(struct address *a)
         a->queue = NULL;
 }
 
-static void run_queue_head(struct vip_work_queue *queue)
+static void run_first_queued_address(struct vip_work_queue *queue)
 {
         struct address *a = TAILQ_FIRST(queue);
 
@@ -78,10 +78,10 @@ static void on_resume_timer(uv_timer_t *timer)
 {
         struct vip_scheduler *s = timer->data;
 
-        while (!TAILQ_EMPTY(&s->urgent) && !must_defer_urgent(s, instant_now()))
-                run_queue_head(&s->urgent);
-        while (!TAILQ_EMPTY(&s->normal) && !must_defer_normal(s, instant_now()))
-                run_queue_head(&s->normal);
+        while (!TAILQ_EMPTY(&s->urgent) && !must_defer_urgent_tasks(s, instant_now()))
+                run_first_queued_address(&s->urgent);
+        while (!TAILQ_EMPTY(&s->normal) && !must_defer_normal_tasks(s, instant_now()))
+                run_first_queued_address(&s->normal);
 }
 
 void vip_scheduler_submit(struct address *a, bool urgent)
@@ -93,7 +93,8 @@ void vip_scheduler_submit(struct address *a, bool urgent)
         if (a->queue == queue)
                 return;
         vip_scheduler_dequeue(a);
-        if (TAILQ_EMPTY(queue) && !(urgent ? must_defer_urgent(s, now) : must_defer_normal(s, now))) {
+        if (TAILQ_EMPTY(queue) &&
+            !(urgent ? must_defer_urgent_tasks(s, now) : must_defer_normal_tasks(s, now))) {
                 address_run_due_tasks(a);
                 return;
         }

@@ -13,26 +13,26 @@
 
 /* How often an address that is waiting for a default route looks for one. haven does not subscribe to route
  * notifications, because a router can have a million routes. */
-#define ROUTE_POLL_INTERVAL span_s(1)
-#define ROUTE_MAX_AGE       span_ms(100)
+#define ROUTE_POLL_INTERVAL         span_s(1)
+#define DEFAULT_ROUTE_CACHE_MAX_AGE span_ms(100)
 
 /* Returns true if the address may fall back to the interface of the default route when no interface is in its
  * subnet. This is allowed only for a /32 or /128 address, such as hosting providers assign. Any other address
  * must wait for an interface in its subnet, because that interface might just be starting late or have lost
  * its own address. */
-static bool follows_default_route(const struct address *a)
+static bool may_use_default_route_interface(const struct address *a)
 {
         return !a->wanted_device[0] && !a->had_subnet && a->prefix == 8 * ip_size(&a->ip);
 }
 
-static unsigned default_interface(struct vip_manager *t, sa_family_t family)
+static unsigned get_default_route_ifindex(struct vip_manager *t, sa_family_t family)
 {
         struct default_route_cache *d = &t->default_route[family == AF_INET6];
         instant now = instant_now();
 
         if (instant_reached(now, d->until))
                 *d = (struct default_route_cache){.ifindex = netlink_default_interface(&t->requests, family),
-                                                  .until = instant_add(now, ROUTE_MAX_AGE)};
+                                                  .until = instant_add(now, DEFAULT_ROUTE_CACHE_MAX_AGE)};
         return d->ifindex;
 }
 
@@ -44,14 +44,15 @@ static const struct net_interface *select_interface(struct address *a)
                 return interfaces_by_name(all, a->wanted_device);
         const struct net_interface *link = interfaces_by_subnet(all, &a->ip, vip_is_managed, a->manager);
         a->had_subnet |= link != NULL;
-        if (!follows_default_route(a))
+        if (!may_use_default_route_interface(a))
                 return link;
         /* The default route disappears while its interface is down. Keep using the previously selected
          * interface in that case. */
-        unsigned ifindex = default_interface(a->manager, a->ip.family);
+        unsigned ifindex = get_default_route_ifindex(a->manager, a->ip.family);
         link = interfaces_by_index(all, ifindex ? ifindex : a->ifindex);
         if (!link)
-                address_schedule_task(a, VIP_TASK_SYNC, instant_add(instant_now(), ROUTE_POLL_INTERVAL));
+                address_schedule_task(a, VIP_TASK_SYNC_WITH_INTERFACE,
+                                      instant_add(instant_now(), ROUTE_POLL_INTERVAL));
         return link;
 }
 
@@ -107,7 +108,7 @@ static void unbind_interface(struct address *a)
         vip_gate_recheck_interface(a->manager, ifindex);
 }
 
-static void update_link_info(struct address *a, const struct net_interface *link)
+static void update_interface_name_and_mac(struct address *a, const struct net_interface *link)
 {
         bool moved = !mac_equal(a->mac, link->mac);
 
@@ -121,7 +122,8 @@ static void update_link_info(struct address *a, const struct net_interface *link
 
 static void bind_interface(struct address *a, const struct net_interface *link)
 {
-        struct neighbor_interface place = {.ifindex = link->index, .device = link->name, .own = link->mac};
+        struct neighbor_interface place = {
+                .ifindex = link->index, .device = link->name, .own_mac = link->mac};
         int r = 0;
 
         if (a->ip.family == AF_INET)
@@ -139,10 +141,10 @@ static void bind_interface(struct address *a, const struct net_interface *link)
         }
         a->ifindex = link->index;
         vip_gate_recheck_interface(a->manager, a->ifindex);
-        update_link_info(a, link);
+        update_interface_name_and_mac(a, link);
 }
 
-static void set_carrier(struct address *a, const struct net_interface *link)
+static void update_carrier_state(struct address *a, const struct net_interface *link)
 {
         bool carrier = link && link->carrier;
         char ip[IP_TEXT_SIZE];
@@ -155,7 +157,7 @@ static void set_carrier(struct address *a, const struct net_interface *link)
         else
                 snprintf(a->carrier_text, sizeof(a->carrier_text),
                          "waiting for an interface in the subnet of %s/%u%s", ip_format(&a->ip, ip),
-                         a->prefix, follows_default_route(a) ? ", or for a default route" : "");
+                         a->prefix, may_use_default_route_interface(a) ? ", or for a default route" : "");
         if (carrier && vmac_has_fault(a, a->carrier_text))
                 carrier = false;
         if (carrier == a->carrier)
@@ -191,7 +193,7 @@ static void reselect_interface(struct address *a)
                 if (link)
                         bind_interface(a, link);
         } else {
-                update_link_info(a, link);
+                update_interface_name_and_mac(a, link);
         }
         vmac_bind_interface(a);
         if (!a->ifindex)
@@ -200,7 +202,7 @@ static void reselect_interface(struct address *a)
                 a->state = ADDRESS_WAITING;
         else if (a->state == ADDRESS_WAITING && (link->carrier || !a->acquiring))
                 address_set_state(a, ADDRESS_ABSENT, "not assigned");
-        set_carrier(a, link);
+        update_carrier_state(a, link);
         if (a->freed)
                 return;
         if (a->acquiring && vip_should_yield(a->manager))
@@ -214,7 +216,7 @@ static void reselect_interface(struct address *a)
  * has never expired, so no other node can have taken it. */
 static void handle_interface_removed(struct address *a)
 {
-        if (address_is_held(a) && !a->lapsed) {
+        if (address_is_held(a) && !a->lease_lapsed) {
                 a->acquiring = true;
                 a->needs_probe = false;
         }
@@ -239,16 +241,16 @@ void address_sync_with_interface(struct address *a)
                 handle_interface_removed(a);
                 return;
         }
-        update_link_info(a, link);
+        update_interface_name_and_mac(a, link);
         if (!address_is_held(a))
                 vmac_bind_interface(a);
-        set_carrier(a, link);
+        update_carrier_state(a, link);
         if (a->freed || !address_is_held(a))
                 return;
         if (interfaces_has_address(all, address_effective_ifindex(a), &a->ip))
                 vip_order_after_host_address(a);
         else if (vip_should_yield(a->manager))
-                address_schedule_task(a, VIP_TASK_SYNC, instant_now());
+                address_schedule_task(a, VIP_TASK_SYNC_WITH_INTERFACE, instant_now());
         else
-                vip_handle_removal(a);
+                vip_handle_missing_address(a);
 }

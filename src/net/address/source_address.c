@@ -26,7 +26,7 @@ static const struct local_address *get_host_addresses(struct vip_manager *t, siz
 {
         struct interfaces *all = &t->interfaces;
 
-        if (t->own_seen != all->own_changes + 1) {
+        if (t->own_cache_version != all->own_changes + 1) {
                 struct local_address *own = calloc(all->addresses.count + 1, sizeof(*own));
                 size_t count = 0;
                 for (size_t i = 0; own && i < all->addresses.count; i++) {
@@ -38,7 +38,7 @@ static const struct local_address *get_host_addresses(struct vip_manager *t, siz
                 free(t->own);
                 t->own = own;
                 t->own_count = count;
-                t->own_seen = all->own_changes + 1;
+                t->own_cache_version = all->own_changes + 1;
         }
         *ret_count = t->own_count;
         return t->own;
@@ -48,7 +48,7 @@ void vip_invalidate_host_addresses(struct vip_manager *t)
 {
         for (size_t i = 0; i < t->interfaces.addresses.count; i++)
                 t->interfaces.addresses.list[i].is_vip = false;
-        t->own_seen = 0;
+        t->own_cache_version = 0;
 }
 
 static bool is_in_same_subnet(const struct address *a, const struct local_address *own)
@@ -79,8 +79,8 @@ bool vip_subnet_route_exists(const struct address *a)
         if (a->vmac.wanted && !ip_is_link_local(&a->ip) && vip_is_in_host_subnet(a))
                 return true;
         if (a->ip.family == AF_INET6)
-                return interfaces_shares_network(&a->manager->interfaces, address_effective_ifindex(a),
-                                                 &a->ip, a->prefix);
+                return interfaces_has_other_ip_in_subnet(&a->manager->interfaces,
+                                                         address_effective_ifindex(a), &a->ip, a->prefix);
         const struct local_address *own = get_host_addresses(a->manager, &count);
         for (size_t i = 0; i < count; i++)
                 if (own[i].prefix < a->prefix && is_in_same_subnet(a, &own[i]))
@@ -118,7 +118,7 @@ void vip_order_after_host_address(struct address *a)
             (!precedes_host_address(a, here) && here->no_route == vip_subnet_route_exists(a)))
                 return;
         if (!instant_reached(now, next)) {
-                address_schedule_task(a, VIP_TASK_REORDER, next);
+                address_schedule_task(a, VIP_TASK_ORDER_AFTER_HOST_IP, next);
                 return;
         }
         a->reordered_at = now;

@@ -18,7 +18,7 @@
 #include <sys/socket.h>
 
 /* The buffer size for one batch of about a hundred connections. The deadline is checked after each batch. */
-#define REPLY_SIZE 16384
+#define SOCK_DIAG_REPLY_SIZE 16384
 #define CONNECTED_TCP_STATES                                                                                 \
         (1u << TCP_ESTABLISHED | 1u << TCP_SYN_SENT | 1u << TCP_FIN_WAIT1 | 1u << TCP_FIN_WAIT2 |            \
          1u << TCP_CLOSE_WAIT | 1u << TCP_LAST_ACK | 1u << TCP_CLOSING)
@@ -45,7 +45,7 @@ static struct mnl_socket *open_socket(void)
         return s;
 }
 
-static struct inet_diag_req_v2 *put_request(struct nlmsghdr *message, uint16_t type, uint16_t flags)
+static struct inet_diag_req_v2 *put_sock_diag_request(struct nlmsghdr *message, uint16_t type, uint16_t flags)
 {
         message->nlmsg_type = type;
         message->nlmsg_flags = (uint16_t)(NLM_F_REQUEST | flags);
@@ -57,7 +57,7 @@ static struct inet_diag_req_v2 *put_request(struct nlmsghdr *message, uint16_t t
 /* Adds a filter, in inet_diag bytecode, that selects the sockets whose local address is `local`. The program
  * is a single instruction, followed by its condition and then by the address. A socket that does not match is
  * rejected by a jump past the end of the program. */
-static void put_filter(struct nlmsghdr *message, const struct ip *local)
+static void put_local_address_filter(struct nlmsghdr *message, const struct ip *local)
 {
         const size_t at = sizeof(struct inet_diag_bc_op) + sizeof(struct inet_diag_hostcond);
         const size_t size = at + ip_size(local);
@@ -77,11 +77,11 @@ static int request_socket_dump(struct mnl_socket *list, uint8_t family, const st
 {
         _Alignas(struct nlmsghdr) char buffer[256];
         struct nlmsghdr *message = mnl_nlmsg_put_header(buffer);
-        struct inet_diag_req_v2 *r = put_request(message, SOCK_DIAG_BY_FAMILY, NLM_F_DUMP);
+        struct inet_diag_req_v2 *r = put_sock_diag_request(message, SOCK_DIAG_BY_FAMILY, NLM_F_DUMP);
 
         r->sdiag_family = family;
         r->idiag_states = CONNECTED_TCP_STATES;
-        put_filter(message, local);
+        put_local_address_filter(message, local);
         return mnl_socket_sendto(list, message, message->nlmsg_len) == -1 ? -errno : 0;
 }
 
@@ -89,7 +89,7 @@ static int request_socket_dump(struct mnl_socket *list, uint8_t family, const st
  * call, which returns when the kernel has sent all TCP resets. */
 static void destroy_listed_sockets(struct reset_context *s, const char *reply, int left)
 {
-        _Alignas(struct nlmsghdr) char orders[REPLY_SIZE];
+        _Alignas(struct nlmsghdr) char orders[SOCK_DIAG_REPLY_SIZE];
         size_t size = 0;
 
         for (const struct nlmsghdr *m = (const struct nlmsghdr *)reply; mnl_nlmsg_ok(m, left);
@@ -101,7 +101,7 @@ static void destroy_listed_sockets(struct reset_context *s, const char *reply, i
                 if (m->nlmsg_type != SOCK_DIAG_BY_FAMILY)
                         continue;
                 struct nlmsghdr *order = mnl_nlmsg_put_header(orders + size);
-                struct inet_diag_req_v2 *r = put_request(order, SOCK_DESTROY, 0);
+                struct inet_diag_req_v2 *r = put_sock_diag_request(order, SOCK_DESTROY, 0);
                 r->sdiag_family = found->idiag_family;
                 r->id = found->id;
                 size += order->nlmsg_len;
@@ -114,7 +114,7 @@ static void destroy_listed_sockets(struct reset_context *s, const char *reply, i
 static void reset_family_connections(struct reset_context *s, uint8_t family, const struct ip *local,
                                      instant until)
 {
-        _Alignas(struct nlmsghdr) char reply[REPLY_SIZE];
+        _Alignas(struct nlmsghdr) char reply[SOCK_DIAG_REPLY_SIZE];
 
         s->list = open_socket();
         s->error = s->list ? request_socket_dump(s->list, family, local) : -errno;
@@ -148,9 +148,9 @@ int tcp_reset_connections(const struct ip *local, instant until)
  * the operation. */
 int tcp_reset_check_support(void)
 {
-        _Alignas(struct nlmsghdr) char buffer[REPLY_SIZE];
+        _Alignas(struct nlmsghdr) char buffer[SOCK_DIAG_REPLY_SIZE];
         struct nlmsghdr *message = mnl_nlmsg_put_header(buffer);
-        struct inet_diag_req_v2 *r = put_request(message, SOCK_DESTROY, NLM_F_ACK);
+        struct inet_diag_req_v2 *r = put_sock_diag_request(message, SOCK_DESTROY, NLM_F_ACK);
         struct mnl_socket *s = open_socket();
         int error = 0;
 

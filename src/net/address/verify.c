@@ -31,7 +31,7 @@ void vip_verify_start(struct address *a, instant now)
         address_schedule_task(a, VIP_TASK_VERIFY_TIMEOUT, instant_add(now, span_s(VERIFY_TIMEOUT_S)));
 }
 
-static void add_neighbor(struct address *a, const struct ip *ip)
+static void add_neighbor_to_query(struct address *a, const struct ip *ip)
 {
         struct vip_manager *t = a->manager;
         bool multicast = ip->family == AF_INET6 ? ip->bytes[0] == 0xff : ip->bytes[0] >= 224;
@@ -65,24 +65,24 @@ static const struct neighbor_cache *get_cached_neighbors(const struct address *a
 
 /* Selects the neighbors that are asked to confirm the address. The selection is repeated each time requests
  * are sent, because the kernel might have learned a gateway meanwhile. */
-static void choose_neighbors(struct address *a, instant now)
+static void choose_neighbors_to_query(struct address *a, instant now)
 {
         const struct neighbor_cache *n = get_cached_neighbors(a, now);
         const struct ip *own_gateway = vip_routes_default_gateway(a);
 
         a->queried_count = 0;
         if (own_gateway)
-                add_neighbor(a, own_gateway);
+                add_neighbor_to_query(a, own_gateway);
         /* Require a reply from the default gateway only if the address is in one of the node's own networks.
          * A gateway in another network might ignore requests from the address. */
         else if (vip_is_in_host_subnet(a))
-                add_neighbor(a, &n->gateway);
+                add_neighbor_to_query(a, &n->gateway);
         for (size_t i = 0; i < a->verify_count; i++)
-                add_neighbor(a, &a->verify[i]);
+                add_neighbor_to_query(a, &a->verify[i]);
         a->required_count = a->queried_count;
-        add_neighbor(a, &n->gateway);
+        add_neighbor_to_query(a, &n->gateway);
         for (size_t i = 0; i < n->count; i++)
-                add_neighbor(a, &n->known[i]);
+                add_neighbor_to_query(a, &n->known[i]);
 }
 
 bool vip_verify_has_replied(const struct address *a, const struct ip *neighbor)
@@ -117,7 +117,7 @@ void vip_verify_send_requests(struct address *a)
                 /* Without a lease, no request may be sent, because a request changes the neighbors' caches
                  * just as an announcement does. */
                 return;
-        choose_neighbors(a, now);
+        choose_neighbors_to_query(a, now);
         for (size_t i = 0; i < a->queried_count; i++)
                 neighbor_send_verify_request(a->endpoint, &a->queried[i]);
         if (a->queried_count == 0)
@@ -137,7 +137,7 @@ void vip_verify_on_timeout(struct address *a)
                 return;
         /* An address that was kept across a restart of haven-core is normally not announced. Start announcing
          * it now, because some neighbors have not replied. */
-        a->silent = a->verify_reported = false;
+        a->skip_announcements = a->verify_reported = false;
         address_set_state(a, ADDRESS_HELD, "assigned to %s, not verified: no reply from %s", a->device, text);
         address_emit_event(
                 a, ADDRESS_EV_UNVERIFIED,
@@ -156,7 +156,7 @@ static void set_verified(struct address *a, const struct ip *by, instant now)
         address_schedule_task(a, VIP_TASK_VERIFY_TIMEOUT, INSTANT_NEVER);
         address_set_state(a, ADDRESS_VERIFIED, "verified by %s after %s", ip_format(by, ip),
                           duration_format(taken, time));
-        if (a->silent || a->due[VIP_TASK_ANNOUNCE].us == INSTANT_NEVER.us) {
+        if (a->skip_announcements || a->due[VIP_TASK_ANNOUNCE].us == INSTANT_NEVER.us) {
                 address_schedule_task(a, VIP_TASK_ANNOUNCE, INSTANT_NEVER);
                 neighbor_set_listen_mode(a->endpoint, NEIGHBOR_LISTEN_CLAIMS);
         }
@@ -173,7 +173,7 @@ void vip_verify_on_reply(struct address *a, const struct ip *by, instant now)
         /* A neighbor has sent traffic before this node's first request, so the neighbors to ask are not
          * selected yet. */
         if (a->queried_count == 0)
-                choose_neighbors(a, now);
+                choose_neighbors_to_query(a, now);
         for (size_t i = 0; i < a->required_count; i++)
                 is_news |= ip_equal(&a->queried[i], by) && !vip_verify_has_replied(a, by);
         if (is_news && a->replied_count < VERIFY_NEIGHBORS_MAX)
@@ -194,10 +194,11 @@ const char *vip_verify_status_text(const struct address *a)
         char time[SPAN_TEXT_SIZE];
 
         if (age.us > VERIFIED_MAX_AGE.us)
-                text_format(t->aged_text, sizeof(t->aged_text), "assigned to %s, last verified %s ago",
-                            a->device, duration_format(span_s(age.us / 60000000 * 60), time));
+                text_format(t->verify_status_buffer, sizeof(t->verify_status_buffer),
+                            "assigned to %s, last verified %s ago", a->device,
+                            duration_format(span_s(age.us / 60000000 * 60), time));
         else
-                text_format(t->aged_text, sizeof(t->aged_text), "%s, confirmed %d s ago", a->text,
-                            (int)(age.us / 1000000));
-        return t->aged_text;
+                text_format(t->verify_status_buffer, sizeof(t->verify_status_buffer),
+                            "%s, confirmed %d s ago", a->text, (int)(age.us / 1000000));
+        return t->verify_status_buffer;
 }

@@ -41,14 +41,14 @@ enum address_event {
          * `text` names a neighbor and the time that this took. */
         ADDRESS_EV_VERIFIED,
         ADDRESS_EV_UNVERIFIED, /* Not verified within VERIFY_TIMEOUT_S; the announcements continue. */
-        ADDRESS_EV_REMOVED,    /* Other software or the kernel removed the address, and it was restored. */
+        ADDRESS_EV_REMOVED_AND_RESTORED, /* Other software or the kernel removed the address, and it was restored. */
         /* The address is gone, because other software removed it too often or it cannot be added again. */
         ADDRESS_EV_LOST,
         /* Another host claims the address that this node holds, and haven has announced it again in response.
          * `text` contains that host's MAC address. */
         ADDRESS_EV_CONFLICT,
         /* A route cannot be added and will be retried, or all routes have now been added. */
-        ADDRESS_EV_ROUTES,
+        ADDRESS_EV_ROUTE_STATUS,
         /* The interface is down, has no carrier, or is gone. This is reported even if the address is not
          * held. If the address was being acquired, or was held on an interface that has disappeared, it is
          * added automatically as soon as possible. */
@@ -180,7 +180,7 @@ bool vip_find_interface(struct vip_manager *t, const struct ip *local, char name
 
 /* The following functions manage the eBPF lease filter (lease_gate/gate.h), with which the kernel itself
  * blocks a held address once the lease has expired. At startup, call them in this order:
- * vip_gate_remove_leftovers(), vip_gate_load(), vip_gate_add_address() for each address that is already held,
+ * vip_gate_remove_leftover_addresses(), vip_gate_load(), vip_gate_add_address() for each address that is already held,
  * and vip_gate_attach_all(). A restarted haven-core must skip the first call, which would remove the
  * addresses that it is about to adopt. The last call atomically replaces the filter of an earlier haven-core
  * on each interface. Addresses that are taken or released later are registered automatically. `instance`
@@ -188,7 +188,7 @@ bool vip_find_interface(struct vip_manager *t, const struct ip *local, char name
 #define VIP_GATE_TEXT_SIZE 200 /* Equal to LEASE_GATE_ERROR_SIZE. */
 /* Removes from the kernel the virtual IPs that a previous havend left behind. They are found in that havend's
  * eBPF lease filter, which is still attached. */
-void vip_gate_remove_leftovers(struct vip_manager *t, uint32_t instance);
+void vip_gate_remove_leftover_addresses(struct vip_manager *t, uint32_t instance);
 /* Loads a new eBPF lease filter, which replaces any that this process has loaded before. Returns 0, or a
  * negative errno with a message in `reason`; in that case nothing has changed. */
 int vip_gate_load(struct vip_manager *t, uint32_t instance, char reason[static VIP_GATE_TEXT_SIZE]);

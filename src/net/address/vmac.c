@@ -56,7 +56,7 @@ void vmac_bind_interface(struct address *a)
         if (!link)
                 return;
         const struct neighbor_interface place = {
-                .ifindex = link->index, .device = link->name, .own = a->vmac.mac};
+                .ifindex = link->index, .device = link->name, .own_mac = a->vmac.mac};
         int r = neighbor_endpoint_new(t->loop, t->sender, &t->listeners, &place, &a->ip,
                                       address_on_neighbor_event, a, &a->vmac.other_endpoint);
         if (r == 0) {
@@ -80,7 +80,7 @@ static bool is_mac_in_use(const struct address *a)
         return false;
 }
 
-static const char *find_fault(const struct address *a)
+static const char *explain_unusable_vmac(const struct address *a)
 {
         const struct net_interface *parent = interfaces_by_index(&a->manager->interfaces, a->ifindex);
 
@@ -101,7 +101,7 @@ bool vmac_has_fault(const struct address *a, char text[static VIP_STATUS_TEXT_SI
 {
         char mac[MAC_TEXT_SIZE];
         /* Report no fault for an address that this node already holds, so that it stays in service. */
-        const char *why = a->vmac.wanted && !address_is_held(a) ? find_fault(a) : NULL;
+        const char *why = a->vmac.wanted && !address_is_held(a) ? explain_unusable_vmac(a) : NULL;
 
         if (!why)
                 return false;
@@ -143,14 +143,14 @@ int vmac_register_in_gate(struct vip_manager *t, const struct ip *ip, bool lease
         return r;
 }
 
-int vmac_block_if_idle(struct vip_manager *t, unsigned ifindex)
+int vmac_block_if_unused(struct vip_manager *t, unsigned ifindex)
 {
         const struct net_interface *link = interfaces_by_index(&t->interfaces, ifindex);
 
         if (!t->gate || !link)
                 return 0;
         for (const struct address *a = t->first; a; a = a->next)
-                if (a->vmac.ifindex == ifindex && address_is_held(a) && !a->lapsed)
+                if (a->vmac.ifindex == ifindex && address_is_held(a) && !a->lease_lapsed)
                         return 0;
         return lease_gate_add_mac(t->gate, ifindex, link->mac, false);
 }

@@ -12,7 +12,7 @@
 
 /* The name of a macvlan interface is "hv", four hex digits of the havend instance ID, and eight hex digits of
  * a hash. This is the length of the part before the hash. */
-#define PREFIX_LENGTH 6
+#define NAME_PREFIX_LENGTH 6
 
 void vmac_link_name(uint32_t instance, unsigned parent, struct mac mac, char name[static IFNAMSIZ])
 {
@@ -29,10 +29,10 @@ bool vmac_link_is_ours(uint32_t instance, const struct net_interface *link)
         if (!link->macvlan)
                 return false;
         vmac_link_name(instance, 0, link->mac, sample);
-        return strncmp(link->name, sample, PREFIX_LENGTH) == 0 && strlen(link->name) == strlen(sample);
+        return strncmp(link->name, sample, NAME_PREFIX_LENGTH) == 0 && strlen(link->name) == strlen(sample);
 }
 
-bool vmac_link_is_used(const struct interfaces *all, const struct net_interface *link)
+bool vmac_link_has_ip_address(const struct interfaces *all, const struct net_interface *link)
 {
         for (size_t i = 0; i < all->addresses.count; i++)
                 if (all->addresses.list[i].ifindex == link->index)
@@ -121,7 +121,7 @@ static int change_link(struct netlink *n, uint16_t type, const struct ifinfomsg 
         return r == -ENODEV ? 0 : r;
 }
 
-int vmac_link_set_up(struct netlink *n, unsigned ifindex, bool up)
+int vmac_link_set_admin_state(struct netlink *n, unsigned ifindex, bool up)
 {
         return change_link(n, RTM_SETLINK,
                            &(struct ifinfomsg){.ifi_index = (int)ifindex,

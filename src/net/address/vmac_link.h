@@ -11,7 +11,7 @@ void vmac_link_name(uint32_t instance, unsigned parent, struct mac mac, char nam
 /* Returns true if the interface is a macvlan that this havend instance has created. */
 bool vmac_link_is_ours(uint32_t instance, const struct net_interface *link);
 /* Returns true if the interface has any IP address. */
-bool vmac_link_is_used(const struct interfaces *all, const struct net_interface *link);
+bool vmac_link_has_ip_address(const struct interfaces *all, const struct net_interface *link);
 
 /* Creates the macvlan interface and leaves it down. Succeeds if the interface already exists. */
 int vmac_link_create(struct netlink *n, const char *name, unsigned parent, struct mac mac);
@@ -19,5 +19,5 @@ int vmac_link_create(struct netlink *n, const char *name, unsigned parent, struc
  * keeps the parent interface from answering for those addresses or using them as the sender of its ARP
  * requests. */
 int vmac_link_configure(const char *name, const char *parent, bool ipv4);
-int vmac_link_set_up(struct netlink *n, unsigned ifindex, bool up);
+int vmac_link_set_admin_state(struct netlink *n, unsigned ifindex, bool up);
 int vmac_link_delete(struct netlink *n, unsigned ifindex);

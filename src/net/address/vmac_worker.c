@@ -36,7 +36,7 @@ struct vmac_worker {
         struct vmac_job job;
         /* After setting an interface down or deleting it has failed, neither is tried again before this
          * time. */
-        instant release_at;
+        instant cleanup_retry_at;
 };
 
 static void run_job(void *user)
@@ -50,7 +50,7 @@ static void run_job(void *user)
         if (r == 0 && (j->action == ACTION_CREATE || j->action == ACTION_UP))
                 r = vmac_link_configure(j->name, j->parent_name, j->ipv4);
         if (r == 0 && (j->action == ACTION_UP || j->action == ACTION_DOWN))
-                r = vmac_link_set_up(&k->requests, j->ifindex, j->action == ACTION_UP);
+                r = vmac_link_set_admin_state(&k->requests, j->ifindex, j->action == ACTION_UP);
         if (j->action == ACTION_DELETE)
                 r = vmac_link_delete(&k->requests, j->ifindex);
         j->error = r;
@@ -63,13 +63,13 @@ static bool uses_macvlan(const struct address *a, const char *name)
 
 static bool needs_macvlan_up(const struct address *a)
 {
-        return a->carrier && !a->lapsed && (a->acquiring || address_is_held(a));
+        return a->carrier && !a->lease_lapsed && (a->acquiring || address_is_held(a));
 }
 
 /* Returns the change that the address's macvlan interface needs, if any. ACTION_CREATE also sets the sysctls,
  * so it runs once even for an interface that already exists. It runs again after each failure, to find out
  * whether the failure persists. */
-static struct vmac_job job_for_address(const struct address *a, instant now)
+static struct vmac_job setup_job_for_address(const struct address *a, instant now)
 {
         const struct net_interface *link = interfaces_by_index(&a->manager->interfaces, a->vmac.ifindex);
         struct vmac_job j = {.ifindex = a->vmac.ifindex, .parent = a->ifindex, .mac = a->vmac.mac};
@@ -85,12 +85,12 @@ static struct vmac_job job_for_address(const struct address *a, instant now)
         return j;
 }
 
-static struct vmac_job job_for_link(const struct vip_manager *t, const struct net_interface *link)
+static struct vmac_job cleanup_job_for_macvlan(const struct vip_manager *t, const struct net_interface *link)
 {
         struct vmac_job j = {.ifindex = link->index, .mac = link->mac};
         bool known = false;
 
-        if (!vmac_link_is_ours(t->instance, link) || vmac_link_is_used(&t->interfaces, link))
+        if (!vmac_link_is_ours(t->instance, link) || vmac_link_has_ip_address(&t->interfaces, link))
                 return j;
         for (const struct address *a = t->first; a; a = a->next) {
                 if (uses_macvlan(a, link->name) && needs_macvlan_up(a))
@@ -108,11 +108,11 @@ static struct vmac_job most_urgent_job(const struct vmac_worker *k, instant now)
         struct vmac_job best = {0};
 
         for (const struct address *a = t->first; a; a = a->next) {
-                struct vmac_job j = job_for_address(a, now);
+                struct vmac_job j = setup_job_for_address(a, now);
                 best = j.action > best.action ? j : best;
         }
-        for (size_t i = 0; i < t->interfaces.link_count && instant_reached(now, k->release_at); i++) {
-                struct vmac_job j = job_for_link(t, &t->interfaces.links[i]);
+        for (size_t i = 0; i < t->interfaces.link_count && instant_reached(now, k->cleanup_retry_at); i++) {
+                struct vmac_job j = cleanup_job_for_macvlan(t, &t->interfaces.links[i]);
                 best = j.action > best.action ? j : best;
         }
         for (const struct address *a = t->first; a; a = a->next)
@@ -120,12 +120,12 @@ static struct vmac_job most_urgent_job(const struct vmac_worker *k, instant now)
         return best;
 }
 
-static bool has_failure(const struct vmac_worker *k, instant now)
+static bool has_failed_job_to_retry(const struct vmac_worker *k, instant now)
 {
         for (const struct address *a = k->manager->first; a; a = a->next)
                 if (a->vmac.error)
                         return true;
-        return instant_before(now, k->release_at);
+        return instant_before(now, k->cleanup_retry_at);
 }
 
 static void on_job_done(void *user);
@@ -140,14 +140,14 @@ static void on_timer(uv_timer_t *timer)
                 return;
         k->job = most_urgent_job(k, now);
         if (k->job.action == ACTION_UP)
-                k->job.error = vmac_block_if_idle(t, k->job.ifindex);
+                k->job.error = vmac_block_if_unused(t, k->job.ifindex);
         if (k->job.action == ACTION_DELETE && t->gate)
                 lease_gate_remove_mac(t->gate, k->job.ifindex, k->job.mac);
         if (k->job.error)
                 on_job_done(k);
         else if (k->job.action != ACTION_NONE)
                 worker_request_run(k->thread);
-        else if (has_failure(k, now))
+        else if (has_failed_job_to_retry(k, now))
                 uv_timer_start(&k->timer, on_timer, (uint64_t)span_to_ms(VMAC_RETRY_DELAY), 0);
 }
 
@@ -162,7 +162,7 @@ static void on_job_done(void *user)
         uv_timer_start(&k->timer, on_timer, 1, 0);
         if (j->action == ACTION_DOWN || j->action == ACTION_DELETE) {
                 if (j->error)
-                        k->release_at = instant_add(now, VMAC_RETRY_DELAY);
+                        k->cleanup_retry_at = instant_add(now, VMAC_RETRY_DELAY);
                 return;
         }
         for (struct address *a = k->manager->first; a; a = a->next) {
@@ -171,7 +171,7 @@ static void on_job_done(void *user)
                 a->vmac.error = j->error;
                 a->vmac.configured = j->error == 0;
                 a->vmac.retry_at = j->error ? instant_add(now, VMAC_RETRY_DELAY) : INSTANT_LONG_AGO;
-                address_schedule_task(a, VIP_TASK_SYNC, now);
+                address_schedule_task(a, VIP_TASK_SYNC_WITH_INTERFACE, now);
         }
 }
 
@@ -221,5 +221,5 @@ void vmac_worker_free(struct vmac_worker *k)
                 return;
         worker_free(k->thread);
         netlink_close(&k->requests);
-        uv_close((uv_handle_t *)&k->timer, loop_free_data);
+        uv_close((uv_handle_t *)&k->timer, loop_free_handle_data);
 }

@@ -101,7 +101,7 @@ static bool query_sessions(struct bgp_query *q)
 /* Reads BIRD's reply to `show route ... export`. If this node's route is exported to the session, counts the
  * session in `export` and checks the route's MED. A route that BIRD has learned by BGP leads to another node,
  * so it does not count. BIRD 2 and BIRD 3 label the attributes differently. */
-static bool read_export(struct bgp_query *q, uint32_t med, struct bgp_route_export *export)
+static bool read_exported_route(struct bgp_query *q, uint32_t med, struct bgp_route_export *export)
 {
         bool found = false, learned = false, has_med = false;
         struct reply_line l = {0};
@@ -134,7 +134,7 @@ static bool query_route(struct bgp_query *q, const struct ip *ip, uint32_t med,
                         continue;
                 text_format(command, sizeof(command), "show route %s/%zu export '%s' all",
                             ip_format(ip, text), 8 * ip_size(ip), s->name);
-                if (!bgp_query_send(q, command, '\n') || !read_export(q, med, ret_export))
+                if (!bgp_query_send(q, command, '\n') || !read_exported_route(q, med, ret_export))
                         return false;
         }
         return true;

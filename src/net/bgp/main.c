@@ -25,7 +25,7 @@
 #define POLL_INTERVAL_NORMAL  span_ms(250)
 /* The pause between queries lasts at least this many times as long as the last query took, which limits the
  * load on the daemon. */
-#define POLL_INTERVAL_FACTOR 20
+#define PAUSE_TO_QUERY_TIME_RATIO 20
 
 enum { ARG_DAEMON = 1, ARG_SOCKET, ARG_SESSIONS, ARG_HASH, ARG_ROUTES };
 
@@ -77,14 +77,14 @@ static int connect_to(const char *path)
         return error;
 }
 
-static bool must_report(const struct bgp_query *q, const struct monitor_request *r)
+static bool is_report_changed_or_due(const struct bgp_query *q, const struct monitor_request *r)
 {
         return bgp_report_hash(&q->report) != r->hash || instant_reached(instant_now(), r->until);
 }
 
 /* Tries repeatedly to connect to the routing daemon, and returns the socket. Returns -1 if haven-core does
  * not know of this failure yet, or if the next periodic report is due. */
-static int await_daemon(struct bgp_query *q, const struct monitor_request *r)
+static int connect_to_daemon_with_retry(struct bgp_query *q, const struct monitor_request *r)
 {
         int fd;
 
@@ -97,7 +97,7 @@ static int await_daemon(struct bgp_query *q, const struct monitor_request *r)
                 else
                         bgp_report_fail(&q->report, BGP_STATUS_ERROR, "cannot connect to %s at %s: %s",
                                         q->daemon, r->socket, strerror(-fd));
-                if (must_report(q, r))
+                if (is_report_changed_or_due(q, r))
                         return -1;
                 poll(NULL, 0, (int)span_to_ms(POLL_INTERVAL_NORMAL));
         }
@@ -114,10 +114,10 @@ static void poll_until_change(struct bgp_query *q, const struct monitor_request 
         for (span pause = POLL_INTERVAL_INITIAL;;
              pause = span_min(span_multiply(pause, 2), POLL_INTERVAL_NORMAL)) {
                 instant began = instant_now();
-                if (!bgp_query_run(q, r->daemon, r->ip, r->med, r->count) || must_report(q, r))
+                if (!bgp_query_run(q, r->daemon, r->ip, r->med, r->count) || is_report_changed_or_due(q, r))
                         return;
-                span rest = span_max(pause,
-                                     span_multiply(span_between(began, instant_now()), POLL_INTERVAL_FACTOR));
+                span rest = span_max(
+                        pause, span_multiply(span_between(began, instant_now()), PAUSE_TO_QUERY_TIME_RATIO));
                 bool waits = strchr(q->report.routes, BGP_ROUTE_MISSING) != NULL;
                 rest = span_min(waits ? rest : span_max(rest, POLL_INTERVAL_NORMAL), BGP_REPORT_INTERVAL);
                 poll(&closed, 1, (int)span_to_ms(rest));
@@ -127,7 +127,7 @@ static void poll_until_change(struct bgp_query *q, const struct monitor_request 
 static void connect_and_monitor(struct bgp_query *q, const struct monitor_request *r)
 {
         char cause[PRIVILEGE_TEXT_SIZE];
-        int fd = await_daemon(q, r);
+        int fd = connect_to_daemon_with_retry(q, r);
 
         if (fd < 0)
                 return;

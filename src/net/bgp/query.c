@@ -46,14 +46,15 @@ bool bgp_query_add_session(struct bgp_query *q, const char *name, int family, bo
         return true;
 }
 
-static void append_name(char names[static BGP_NAMES_SIZE], const char *name)
+static void append_name(char names[static BGP_SESSION_LIST_SIZE], const char *name)
 {
         size_t used = strlen(names);
 
-        text_format(names + used, BGP_NAMES_SIZE - used, "%s%s", used ? ", " : "", name);
+        text_format(names + used, BGP_SESSION_LIST_SIZE - used, "%s%s", used ? ", " : "", name);
 }
 
-static enum bgp_route_status classify_export(const struct bgp_route_export *export, size_t established)
+static enum bgp_route_status route_status_from_export(const struct bgp_route_export *export,
+                                                      size_t established)
 {
         if (export->sessions == 0)
                 return BGP_ROUTE_MISSING;
@@ -62,8 +63,8 @@ static enum bgp_route_status classify_export(const struct bgp_route_export *expo
         return export->sessions < established ? BGP_ROUTE_PARTLY_EXPORTED : BGP_ROUTE_EXPORTED;
 }
 
-static bool run_once(struct bgp_query *q, const struct bgp_daemon_ops *daemon, const struct ip *ip,
-                     const uint32_t *med, size_t count)
+static bool query_sessions_and_routes(struct bgp_query *q, const struct bgp_daemon_ops *daemon,
+                                      const struct ip *ip, const uint32_t *med, size_t count)
 {
         size_t established[2] = {0};
 
@@ -82,7 +83,8 @@ static bool run_once(struct bgp_query *q, const struct bgp_daemon_ops *daemon, c
                 struct bgp_route_export export = {0};
                 if (!daemon->route(q, &ip[i], med[i], &export))
                         return false;
-                q->report.routes[i] = (char)classify_export(&export, established[bgp_family_index(&ip[i])]);
+                q->report.routes[i] =
+                        (char)route_status_from_export(&export, established[bgp_family_index(&ip[i])]);
         }
         return true;
 }
@@ -94,7 +96,7 @@ static bool run_once(struct bgp_query *q, const struct bgp_daemon_ops *daemon, c
 bool bgp_query_run(struct bgp_query *q, const struct bgp_daemon_ops *daemon, const struct ip *ip,
                    const uint32_t *med, size_t count)
 {
-        for (int tries = 1; !run_once(q, daemon, ip, med, count); tries++)
+        for (int tries = 1; !query_sessions_and_routes(q, daemon, ip, med, count); tries++)
                 if (!q->refused || tries == QUERY_ATTEMPTS_MAX)
                         return false;
         return true;

@@ -7,12 +7,12 @@
 
 #include <stdio.h>
 
-#define QUERY_SESSIONS_MAX 64
-#define QUERY_NAME_SIZE    65
+#define QUERY_SESSIONS_MAX    64
+#define BGP_SESSION_NAME_SIZE 65
 
 /* One BGP session for one address family. A session that carries both IPv4 and IPv6 has two entries. */
 struct bgp_session {
-        char name[QUERY_NAME_SIZE];
+        char name[BGP_SESSION_NAME_SIZE];
         int family; /* 0 for IPv4 and 1 for IPv6, as from bgp_family_index(). */
         bool established;
 };

@@ -49,8 +49,8 @@ bool bgp_report_parse(const char *text, struct bgp_report *ret_report)
                 return false;
         ret_report->status = (enum bgp_daemon_status)contact[0];
         for (size_t i = 0; i < ARRAY_SIZE(ret_report->sessions); i++)
-                if (!copy_next_line(&text, ret_report->sessions[i].up, BGP_NAMES_SIZE) ||
-                    !copy_next_line(&text, ret_report->sessions[i].down, BGP_NAMES_SIZE))
+                if (!copy_next_line(&text, ret_report->sessions[i].up, BGP_SESSION_LIST_SIZE) ||
+                    !copy_next_line(&text, ret_report->sessions[i].down, BGP_SESSION_LIST_SIZE))
                         return false;
         return copy_next_line(&text, ret_report->routes, sizeof(ret_report->routes)) &&
                ret_report->routes[strspn(ret_report->routes, "-mp+")] == '\0';

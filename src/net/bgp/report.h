@@ -4,9 +4,9 @@
 #include "base/instant.h"
 #include "config/config.h"
 
-#define BGP_ROUTES_MAX  (GROUPS_MAX * RESOURCES_MAX)
-#define BGP_NAMES_SIZE  128
-#define BGP_REPORT_SIZE (BGP_ROUTES_MAX + 1024)
+#define BGP_ROUTES_MAX        (GROUPS_MAX * RESOURCES_MAX)
+#define BGP_SESSION_LIST_SIZE 128
+#define BGP_REPORT_SIZE       (BGP_ROUTES_MAX + 1024)
 
 /* haven-bgp prints a report and exits after this time even if nothing has changed, so that haven-core knows
  * that the monitoring still works. */
@@ -30,8 +30,8 @@ enum bgp_route_status {
 
 /* The names of the sessions of one address family, separated by commas. Long lists are truncated. */
 struct bgp_session_names {
-        char up[BGP_NAMES_SIZE];
-        char down[BGP_NAMES_SIZE];
+        char up[BGP_SESSION_LIST_SIZE];
+        char down[BGP_SESSION_LIST_SIZE];
 };
 
 struct bgp_report {

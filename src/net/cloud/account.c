@@ -12,10 +12,10 @@
 #include <sys/socket.h>
 
 /* haven-cloud is killed if its reply is this much later than its own time limit. */
-#define REPLY_GRACE span_s(5)
+#define REPLY_TIMEOUT_MARGIN span_s(5)
 /* The largest count of API calls that is accepted in a reply. The count is validated because haven-cloud is
  * not trusted. */
-#define REPLY_CALLS_MAX 200
+#define API_CALLS_PER_REPLY_MAX 200
 /* A haven-cloud process of this age is restarted before a periodic check. The process reads the credentials
  * file only once, and the check should test the current contents. */
 #define HELPER_MAX_AGE span_s(600)
@@ -63,7 +63,7 @@ static void finish_request(struct cloud_account *c, const struct cloud_reply *re
         c->requester = NULL;
         cloud_budget_spend(&c->budget, now, c->step.urgent, reply->calls);
         if (reply->result == CLOUD_THROTTLED)
-                cloud_budget_throttle(&c->budget, now, span_s(reply->retry_after_s));
+                cloud_budget_pause_after_throttle(&c->budget, now, span_s(reply->retry_after_s));
         else
                 c->budget.throttles = 0;
         /* Stop haven-cloud if it asks for that or the provider refused the request. The next process reads
@@ -96,7 +96,7 @@ static void send_message(struct cloud_account *c, const void *message, size_t si
                 handle_helper_failure(c, "cannot be reached: ", strerror(-error));
 }
 
-static void send_permission(struct cloud_account *c)
+static void answer_permission_request(struct cloud_account *c)
 {
         const struct cloud_address *a = c->requester;
         bool permitted = a && c->step.operation == CLOUD_ASSIGN && a->state.wanted && !a->state.passive;
@@ -111,7 +111,8 @@ static bool sanitize_reply(struct cloud_reply *reply)
         text_sanitize(reply->holder);
         text_sanitize(reply->error);
         return (unsigned)reply->result <= CLOUD_NEEDS_PERMISSION &&
-               (unsigned)reply->location <= CLOUD_ASSIGNMENT_PENDING && reply->calls <= REPLY_CALLS_MAX;
+               (unsigned)reply->location <= CLOUD_ASSIGNMENT_PENDING &&
+               reply->calls <= API_CALLS_PER_REPLY_MAX;
 }
 
 static void on_helper_readable(void *user, int events)
@@ -125,7 +126,7 @@ static void on_helper_readable(void *user, int events)
         if (n != sizeof(reply) || !c->busy || !sanitize_reply(&reply))
                 handle_helper_failure(c, "sent an invalid reply; after an upgrade, run 'haven restart'", "");
         else if (reply.result == CLOUD_NEEDS_PERMISSION)
-                send_permission(c);
+                answer_permission_request(c);
         else
                 finish_request(c, &reply);
 }
@@ -159,8 +160,8 @@ static void send_request(struct cloud_account *c, struct cloud_address *a, struc
         c->step = step;
         c->sent = instant_now();
         a->request.operation = step.operation;
-        set_timer(c, span_add(is_long ? s->timeout : CLOUD_REQUEST_TIMEOUT, REPLY_GRACE));
-        bool is_old = step.operation == CLOUD_CHECK && !step.urgent &&
+        set_timer(c, span_add(is_long ? s->timeout : CLOUD_REQUEST_TIMEOUT, REPLY_TIMEOUT_MARGIN));
+        bool is_old = step.operation == CLOUD_CHECK_ASSIGNABLE && !step.urgent &&
                       instant_reached(c->sent, instant_add(c->helper.started, HELPER_MAX_AGE));
         int error = c->helper.socket >= 0 && !is_old ? 0 : start_helper(c);
         if (error)
@@ -170,7 +171,7 @@ static void send_request(struct cloud_account *c, struct cloud_address *a, struc
 }
 
 /* Moves the address to the end of the list, so that addresses with equally urgent requests take turns. */
-static void move_to_end(struct cloud_account *c, struct cloud_address *a)
+static void move_address_to_list_end(struct cloud_account *c, struct cloud_address *a)
 {
         struct cloud_address **at = &c->first;
 
@@ -200,7 +201,7 @@ static void send_next_request(struct cloud_account *c)
                 }
         }
         if (best) {
-                move_to_end(c, best);
+                move_address_to_list_end(c, best);
                 send_request(c, best, best_step);
         } else if (next.us != INSTANT_NEVER.us) {
                 set_timer(c, span_between(now, next));
@@ -254,7 +255,7 @@ int cloud_address_register(struct cloud_address *a, const struct cloud_setup *se
         if (a->account != c) {
                 cloud_address_unregister(a);
                 a->account = c;
-                move_to_end(c, a);
+                move_address_to_list_end(c, a);
                 c->count++;
         }
         text_copy(c->program, sizeof(c->program), setup->program);
@@ -275,8 +276,8 @@ static void free_account(struct cloud_account *c)
                 at = &(*at)->next;
         *at = c->next;
         stop_helper(c);
-        supervised_done(&c->helper);
-        uv_close((uv_handle_t *)&c->timer, loop_free_data);
+        supervised_destroy(&c->helper);
+        uv_close((uv_handle_t *)&c->timer, loop_free_handle_data);
 }
 
 void cloud_address_unregister(struct cloud_address *a)
@@ -304,5 +305,5 @@ void cloud_address_reschedule(struct cloud_address *a)
 
 span cloud_address_poll_interval(const struct cloud_address *a, span wanted)
 {
-        return span_max(wanted, cloud_budget_min_interval(&a->account->budget, a->account->count));
+        return span_max(wanted, cloud_budget_min_poll_interval(&a->account->budget, a->account->count));
 }

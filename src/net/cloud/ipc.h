@@ -12,8 +12,8 @@
 #define CLOUD_IPC_FD      3
 #define CLOUD_IPC_VERSION 1 /* Changes with the layout of the messages. */
 
-#define CLOUD_HOLDER_SIZE 64
-#define CLOUD_ERROR_SIZE  200
+#define CLOUD_MACHINE_NAME_SIZE 64
+#define CLOUD_ERROR_SIZE        200
 
 /* The time limit of a request in haven-cloud. When a user's script assigns the address, the setting
  * `provider-timeout` applies instead. */
@@ -48,10 +48,10 @@ struct cloud_vip {
 };
 
 enum cloud_operation {
-        CLOUD_READ, /* Finds out where the provider sends the traffic. */
-        /* Like CLOUD_READ, but also tests, without changing anything, whether the address could be assigned
+        CLOUD_READ_ASSIGNMENT, /* Finds out where the provider sends the traffic. */
+        /* Like CLOUD_READ_ASSIGNMENT, but also tests, without changing anything, whether the address could be assigned
          * to this node. */
-        CLOUD_CHECK,
+        CLOUD_CHECK_ASSIGNABLE,
         CLOUD_ASSIGN, /* Begins to move the address to this node, or takes the next step of that move. */
 };
 
@@ -85,12 +85,12 @@ enum cloud_location {
 
 struct cloud_reply {
         enum cloud_result result;
-        /* Where the address is assigned. Set whenever that could be read, even if a later step of CLOUD_CHECK
+        /* Where the address is assigned. Set whenever that could be read, even if a later step of CLOUD_CHECK_ASSIGNABLE
          * failed. */
         enum cloud_location location;
         uint32_t calls;         /* The number of API calls that were made. */
         uint32_t retry_after_s; /* The pause that the provider has asked for, or 0. */
         uint32_t restart;       /* Nonzero if haven-cloud must be killed, together with its children. */
-        char holder[CLOUD_HOLDER_SIZE]; /* The provider's name for the machine that has the address. */
+        char holder[CLOUD_MACHINE_NAME_SIZE]; /* The provider's name for the machine that has the address. */
         char error[CLOUD_ERROR_SIZE];
 };

@@ -5,8 +5,8 @@
 #define THROTTLE_BACKOFF_MAX span_s(16)
 #define RETRY_AFTER_MAX      span_s(300)
 /* The average number of API calls per address and polling interval. The assignment is read in every interval,
- * and a CLOUD_CHECK runs in every second one. */
-#define CALLS_PER_INTERVAL 2
+ * and a CLOUD_CHECK_ASSIGNABLE runs in every second one. */
+#define API_CALLS_PER_POLL_INTERVAL 2
 
 static const struct {
         int64_t burst, refill_ms;
@@ -27,7 +27,7 @@ void cloud_budget_set_limits(struct cloud_budget *b, enum provider_type kind, si
 
         b->urgent.refill = span_multiply(refill, 2);
         b->periodic.refill = span_multiply(refill, 2 * (int64_t)nodes);
-        b->urgent.depth = b->periodic.depth = span_multiply(refill, rate_limits[kind].burst);
+        b->urgent.fill_time = b->periodic.fill_time = span_multiply(refill, rate_limits[kind].burst);
 }
 
 instant cloud_budget_next_allowed(const struct cloud_budget *b, bool urgent)
@@ -35,7 +35,7 @@ instant cloud_budget_next_allowed(const struct cloud_budget *b, bool urgent)
         const struct cloud_token_bucket *bucket = urgent ? &b->urgent : &b->periodic;
 
         return instant_max(b->paused_until,
-                           instant_sub(instant_add(bucket->full_at, bucket->refill), bucket->depth));
+                           instant_sub(instant_add(bucket->full_at, bucket->refill), bucket->fill_time));
 }
 
 void cloud_budget_spend(struct cloud_budget *b, instant now, bool urgent, unsigned calls)
@@ -46,16 +46,16 @@ void cloud_budget_spend(struct cloud_budget *b, instant now, bool urgent, unsign
                 instant_add(instant_max(bucket->full_at, now), span_multiply(bucket->refill, calls));
 }
 
-void cloud_budget_throttle(struct cloud_budget *b, instant now, span retry_after)
+void cloud_budget_pause_after_throttle(struct cloud_budget *b, instant now, span retry_after)
 {
         span pause = cloud_backoff(++b->throttles, THROTTLE_BACKOFF_MIN, THROTTLE_BACKOFF_MAX);
 
         b->paused_until = instant_add(now, span_max(pause, span_min(retry_after, RETRY_AFTER_MAX)));
 }
 
-span cloud_budget_min_interval(const struct cloud_budget *b, size_t addresses)
+span cloud_budget_min_poll_interval(const struct cloud_budget *b, size_t addresses)
 {
-        return span_multiply(b->periodic.refill, CALLS_PER_INTERVAL * (int64_t)addresses);
+        return span_multiply(b->periodic.refill, API_CALLS_PER_POLL_INTERVAL * (int64_t)addresses);
 }
 
 span cloud_backoff(unsigned failures, span first, span most)

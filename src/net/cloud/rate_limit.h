@@ -10,7 +10,7 @@
 struct cloud_token_bucket {
         /* The time that the bucket takes to gain a token for one more API call; zero for no limit. */
         span refill;
-        span depth;      /* The time in which the empty bucket fills. */
+        span fill_time;  /* The time in which the empty bucket fills. */
         instant full_at; /* When the bucket is full again. */
 };
 
@@ -27,9 +27,9 @@ void cloud_budget_set_limits(struct cloud_budget *b, enum provider_type kind, si
 instant cloud_budget_next_allowed(const struct cloud_budget *b, bool urgent);
 void cloud_budget_spend(struct cloud_budget *b, instant now, bool urgent, unsigned calls);
 /* Pauses all requests after a throttled one: for `retry_after`, or longer if the throttling persists. */
-void cloud_budget_throttle(struct cloud_budget *b, instant now, span retry_after);
+void cloud_budget_pause_after_throttle(struct cloud_budget *b, instant now, span retry_after);
 /* Returns the shortest polling interval that keeps the periodic API calls for `addresses` virtual IPs within
  * the rate limit. */
-span cloud_budget_min_interval(const struct cloud_budget *b, size_t addresses);
+span cloud_budget_min_poll_interval(const struct cloud_budget *b, size_t addresses);
 /* Returns the pause after `failures` consecutive failures, which doubles from `first` up to `most`. */
 span cloud_backoff(unsigned failures, span first, span most);

@@ -4,8 +4,8 @@
 #include "base/text.h"
 #include "net/cloud/rate_limit.h"
 
-#define FOLLOW_UP_DELAY_MIN span_s(1)
-#define RETRY_DELAY_MIN     span_ms(500)
+#define RECHECK_DELAY_MIN span_s(1)
+#define RETRY_DELAY_MIN   span_ms(500)
 /* The longest retry delay while the address is not yet confirmed on this node. */
 #define RETRY_DELAY_MAX   span_s(8)
 #define POLL_INTERVAL_MIN span_ms(200)
@@ -27,7 +27,7 @@ static void reset_attempts(struct reconcile_state *r)
 {
         r->missing_since = INSTANT_NEVER;
         r->assign_next = false;
-        r->writes = 0;
+        r->accepted_assign_count = 0;
         r->written_at = r->rewrite_at = INSTANT_LONG_AGO;
         r->reading = r->writing = (struct reconcile_failures){0};
 }
@@ -48,12 +48,12 @@ void reconcile_acquire(struct reconcile_state *r, instant now)
 
 void reconcile_force_recheck(struct reconcile_state *r, instant now)
 {
-        r->follow_up = FOLLOW_UP_DELAY_MIN;
+        r->recheck_delay = RECHECK_DELAY_MIN;
         r->invalidated_at = now;
         r->due = instant_min(r->due, now);
 }
 
-static bool is_delayed(const struct reconcile_state *r)
+static bool is_assignment_stalled(const struct reconcile_state *r)
 {
         return r->reading.count > 0 ||
                instant_before(instant_add(r->missing_since, POLL_INTERVAL_MAX), r->due);
@@ -62,14 +62,16 @@ static bool is_delayed(const struct reconcile_state *r)
 struct reconcile_step reconcile_next_step(const struct reconcile_state *r)
 {
         bool urgent = r->wanted && !r->confirmed && !r->passive;
-        struct reconcile_step step = {.operation = r->assign_next && !r->passive ? CLOUD_ASSIGN : CLOUD_READ,
+        struct reconcile_step step = {.operation = r->assign_next && !r->passive ? CLOUD_ASSIGN
+                                                                                 : CLOUD_READ_ASSIGNMENT,
                                       .due = r->wanted ? r->due : INSTANT_NEVER,
                                       .urgent = urgent};
 
-        /* Send a requested CLOUD_CHECK in place of the next CLOUD_READ. A check takes longer, so while the
+        /* Send a requested CLOUD_CHECK_ASSIGNABLE in place of the next CLOUD_READ_ASSIGNMENT. A check takes longer, so while the
          * address is being moved here, do this only if the move is already stalled. */
-        if (r->check_requested && step.operation == CLOUD_READ && (!urgent || is_delayed(r))) {
-                step.operation = CLOUD_CHECK;
+        if (r->check_requested && step.operation == CLOUD_READ_ASSIGNMENT &&
+            (!urgent || is_assignment_stalled(r))) {
+                step.operation = CLOUD_CHECK_ASSIGNABLE;
                 step.urgent |= r->check_urgent;
                 step.due = urgent ? step.due : INSTANT_LONG_AGO;
         }
@@ -96,16 +98,17 @@ static void on_assign_reply(struct reconcile_state *r, instant now, const struct
         }
         r->writing = (struct reconcile_failures){0};
         r->written_at = r->due = now;
-        r->rewrite_at = instant_add(now, cloud_backoff(++r->writes, REASSIGN_DELAY_MIN, REASSIGN_DELAY_MAX));
+        r->rewrite_at = instant_add(
+                now, cloud_backoff(++r->accepted_assign_count, REASSIGN_DELAY_MIN, REASSIGN_DELAY_MAX));
 }
 
 static void on_assignment_confirmed(struct reconcile_state *r, instant now)
 {
         r->confirmed = true;
         reset_attempts(r);
-        r->follow_up = span_min(r->follow_up, r->interval);
-        r->due = instant_add(now, r->follow_up);
-        r->follow_up = span_multiply(r->follow_up, 2);
+        r->recheck_delay = span_min(r->recheck_delay, r->interval);
+        r->due = instant_add(now, r->recheck_delay);
+        r->recheck_delay = span_multiply(r->recheck_delay, 2);
 }
 
 /* Schedules the next request after the provider has reported that the address is not on this node. `freed`
@@ -146,7 +149,7 @@ void reconcile_handle_reply(struct reconcile_state *r, enum cloud_operation oper
 {
         bool freed = reply->location == CLOUD_UNASSIGNED && r->location != CLOUD_UNASSIGNED;
 
-        if (operation == CLOUD_CHECK)
+        if (operation == CLOUD_CHECK_ASSIGNABLE)
                 r->check_requested = r->check_urgent = false;
         if (reply->location != CLOUD_LOCATION_UNKNOWN) {
                 r->location = reply->location;
@@ -161,7 +164,7 @@ void reconcile_handle_reply(struct reconcile_state *r, enum cloud_operation oper
                 on_read_reply(r, now, reply, freed);
 }
 
-bool reconcile_is_refused(const struct reconcile_state *r)
+bool reconcile_has_too_many_refusals(const struct reconcile_state *r)
 {
         return r->reading.refusals >= REFUSALS_MAX || r->writing.refusals >= REFUSALS_MAX;
 }

@@ -19,12 +19,12 @@ struct reconcile_failures {
 struct reconcile_state {
         span interval; /* How often the provider is polled while the address is assigned to this node. */
         bool passive;  /* The address is in maintenance, so its assignment is polled but never changed. */
-        bool check_requested; /* The caller wants a CLOUD_CHECK. Cleared by its reply. */
+        bool check_requested; /* The caller wants a CLOUD_CHECK_ASSIGNABLE. Cleared by its reply. */
         bool check_urgent;
 
         /* Where the provider has the address assigned, as of the latest successful query. */
         enum cloud_location location;
-        char holder[CLOUD_HOLDER_SIZE];
+        char holder[CLOUD_MACHINE_NAME_SIZE];
         instant read_at;
 
         bool wanted; /* The address must be assigned to this node. */
@@ -41,10 +41,10 @@ struct reconcile_state {
         bool assign_next; /* The next request is CLOUD_ASSIGN. */
         /* The delay until a confirmed assignment is polled again. It starts short and doubles until it
          * reaches `interval`. */
-        span follow_up;
+        span recheck_delay;
         /* The number of assign requests that the provider has accepted without the address arriving at this
          * node. */
-        unsigned writes;
+        unsigned accepted_assign_count;
         instant written_at, rewrite_at;
         struct reconcile_failures reading, writing;
 };
@@ -69,6 +69,6 @@ struct reconcile_step reconcile_next_step(const struct reconcile_state *r);
 void reconcile_handle_reply(struct reconcile_state *r, enum cloud_operation operation, instant sent,
                             instant now, const struct cloud_reply *reply);
 /* Returns true if the provider has refused so often that further attempts are pointless. */
-bool reconcile_is_refused(const struct reconcile_state *r);
+bool reconcile_has_too_many_refusals(const struct reconcile_state *r);
 /* Returns the latest error from querying or changing the address's assignment, or "". */
 const char *reconcile_error(const struct reconcile_state *r);

@@ -53,7 +53,7 @@ static int relay_get_error(const struct medium *m, int node, int link)
         return ((const struct disk_relay *)m)->error;
 }
 
-void disk_relay_bind(struct medium *m, disk_relay_send_fn *send, void *user)
+void disk_relay_set_send_callback(struct medium *m, disk_relay_send_fn *send, void *user)
 {
         to_disk_relay(m)->send = send;
         to_disk_relay(m)->user = user;

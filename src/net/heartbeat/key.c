@@ -206,7 +206,8 @@ const char *key_rotate(struct keyring *keys)
         return "step 3 of 3: removed the old key";
 }
 
-void key_derive_replication_password(const struct keyring *keys, char ret_text[static KEY_PASSWORD_SIZE])
+void key_derive_replication_password(const struct keyring *keys,
+                                     char ret_text[static KEY_REPLICATION_PASSWORD_SIZE])
 {
         static const char about[] = "haven: databases among each other";
         const struct key *oldest = &keys->key[0];
@@ -217,6 +218,6 @@ void key_derive_replication_password(const struct keyring *keys, char ret_text[s
                         oldest = &keys->key[i];
         crypto_generichash(secret, sizeof(secret), (const uint8_t *)about, sizeof(about), oldest->secret,
                            sizeof(oldest->secret));
-        sodium_bin2hex(ret_text, KEY_PASSWORD_SIZE, secret, sizeof(secret));
+        sodium_bin2hex(ret_text, KEY_REPLICATION_PASSWORD_SIZE, secret, sizeof(secret));
         sodium_memzero(secret, sizeof(secret));
 }

@@ -46,7 +46,8 @@ void key_wipe(struct keyring *keys);
 
 /* The buffer size, including the NUL, for the password that authenticates database replication and file
  * mirroring between nodes. */
-#define KEY_PASSWORD_SIZE (2 * KEY_BYTES + 1)
+#define KEY_REPLICATION_PASSWORD_SIZE (2 * KEY_BYTES + 1)
 /* Derives the password for databases and mirrors from the cluster key, as a hexadecimal string. If there are
  * two keys, the older one is used, because some nodes may have only that key during a rotation. */
-void key_derive_replication_password(const struct keyring *keys, char ret_text[static KEY_PASSWORD_SIZE]);
+void key_derive_replication_password(const struct keyring *keys,
+                                     char ret_text[static KEY_REPLICATION_PASSWORD_SIZE]);

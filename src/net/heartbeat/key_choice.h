@@ -17,14 +17,14 @@
 
 /* While a peer is not known to have this node's preferred (first) key, one in this many messages uses that
  * key as a trial, about every 5 s. The message is lost if the peer lacks the key. */
-#define KEY_CHOICE_TRIAL_INTERVAL 50
+#define KEY_CHOICE_MESSAGES_PER_TRIAL 50
 
 /* What this node knows about the cluster keys that one peer has. All zeros means that nothing is known about
  * the peer. */
 struct key_choice {
         bool heard;
-        uint32_t key;   /* ID of the key of the peer's last message */
-        bool has_first; /* the peer can decrypt packets that use this node's first key */
+        uint32_t key;            /* ID of the key of the peer's last message */
+        bool peer_has_first_key; /* the peer can decrypt packets that use this node's first key */
         /* Sequence number of the last message that tested whether the peer has the first key. */
         uint32_t trial_seq;
         uint32_t until_trial; /* Number of messages until the first key is tried again. */

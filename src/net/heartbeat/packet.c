@@ -47,7 +47,7 @@ static const char *const result_names[PACKET_RESULT_COUNT] = {
         [PACKET_BAD_VALUE] = "value out of range",
         [PACKET_BAD_DOCUMENT] = "bad document",
         [PACKET_UNKNOWN_SECTION] = "unknown section required",
-        [PACKET_OTHER_MEMBERSHIP] = "other membership",
+        [PACKET_NODE_LIST_MISMATCH] = "other membership",
         [PACKET_FROM_SELF] = "from self",
         [PACKET_UNKNOWN_SENDER] = "unknown sender",
         [PACKET_WRONG_SENDER] = "wrong sender",
@@ -64,13 +64,13 @@ const char *packet_result_name(enum packet_result refusal)
 
 /* --- Encoding --- */
 
-static void put_span(struct writer *w, span s)
+static void encode_span(struct writer *w, span s)
 {
         assert(s.us >= 0 && s.us <= SPAN_FOREVER.us);
         writer_put_u64(w, (uint64_t)s.us);
 }
 
-static void put_fixed_part(struct writer *w, const struct message *m)
+static void encode_fixed_part(struct writer *w, const struct message *m)
 {
         unsigned flags = 0;
 
@@ -99,7 +99,7 @@ static void put_fixed_part(struct writer *w, const struct message *m)
         version_put(w, m->newest);
 }
 
-static void put_node_ids(struct writer *w, const struct message *m)
+static void encode_node_ids(struct writer *w, const struct message *m)
 {
         if (m->from_id == 0)
                 return;
@@ -109,7 +109,7 @@ static void put_node_ids(struct writer *w, const struct message *m)
         writer_end_part(w, content);
 }
 
-static void put_echo(struct writer *w, const struct message_echo *e)
+static void encode_echo(struct writer *w, const struct message_echo *e)
 {
         if (e->incarnation.boot == 0 && e->incarnation.core == 0 && e->seq == 0)
                 return;
@@ -120,7 +120,7 @@ static void put_echo(struct writer *w, const struct message_echo *e)
         writer_end_part(w, content);
 }
 
-static void put_committed_version(struct writer *w, const struct message *m)
+static void encode_committed_version(struct writer *w, const struct message *m)
 {
         if (version_equal(m->committed, m->newest))
                 return;
@@ -129,7 +129,7 @@ static void put_committed_version(struct writer *w, const struct message *m)
         writer_end_part(w, content);
 }
 
-static void put_ack(struct writer *w, const struct heartbeat_ack *a)
+static void encode_ack(struct writer *w, const struct heartbeat_ack *a)
 {
         if (!a->present)
                 return;
@@ -139,18 +139,18 @@ static void put_ack(struct writer *w, const struct heartbeat_ack *a)
         writer_end_part(w, content);
 }
 
-static void put_grant(struct writer *w, const struct lease_grant *g)
+static void encode_lease_grant(struct writer *w, const struct lease_grant *g)
 {
         if (!g->present)
                 return;
         uint8_t *content = writer_begin_field(w, SECTION_GRANT);
         writer_put_u32(w, g->seq);
-        put_span(w, g->length);
+        encode_span(w, g->length);
         version_put(w, g->version);
         writer_end_part(w, content);
 }
 
-static void put_ballot(struct writer *w, const struct ballot *b)
+static void encode_ballot(struct writer *w, const struct ballot *b)
 {
         if (b->type == BALLOT_NONE)
                 return;
@@ -159,11 +159,11 @@ static void put_ballot(struct writer *w, const struct ballot *b)
         writer_put_u8(w,
                       (uint8_t)((b->reply ? BALLOT_FLAG_REPLY : 0) | (b->granted ? BALLOT_FLAG_GRANTED : 0)));
         writer_put_u32(w, b->term);
-        put_span(w, b->age);
+        encode_span(w, b->age);
         writer_end_part(w, content);
 }
 
-static void put_command(struct writer *w, const struct cluster_command *o)
+static void encode_command(struct writer *w, const struct cluster_command *o)
 {
         if (o->type == COMMAND_NONE)
                 return;
@@ -172,13 +172,13 @@ static void put_command(struct writer *w, const struct cluster_command *o)
         writer_put_u32(w, o->id);
         writer_put_u32(w, o->group);
         writer_put_u8(w, o->node);
-        put_span(w, o->duration);
+        encode_span(w, o->duration);
         if (command_is_scoped_maintenance(o->type))
                 writer_put_u32(w, o->resource);
         writer_end_part(w, content);
 }
 
-static void put_command_result(struct writer *w, const struct cluster_command_result *result)
+static void encode_command_result(struct writer *w, const struct cluster_command_result *result)
 {
         if (result->id == 0)
                 return;
@@ -188,7 +188,7 @@ static void put_command_result(struct writer *w, const struct cluster_command_re
         writer_end_part(w, content);
 }
 
-static void put_document(struct writer *w, const struct message *m)
+static void encode_replicated_state(struct writer *w, const struct message *m)
 {
         if (!m->has_document)
                 return;
@@ -202,16 +202,16 @@ static void put_document(struct writer *w, const struct message *m)
         writer_end_part(w, content);
 }
 
-static void put_watchdog(struct writer *w, span watchdog)
+static void encode_watchdog_timeout(struct writer *w, span watchdog)
 {
         if (watchdog.us == 0)
                 return;
         uint8_t *content = writer_begin_field(w, SECTION_WATCHDOG);
-        put_span(w, watchdog);
+        encode_span(w, watchdog);
         writer_end_part(w, content);
 }
 
-static void put_readiness(struct writer *w, const struct message *m)
+static void encode_readiness(struct writer *w, const struct message *m)
 {
         if (m->disk_error == 0 && m->not_ready == 0)
                 return;
@@ -221,7 +221,7 @@ static void put_readiness(struct writer *w, const struct message *m)
         writer_end_part(w, content);
 }
 
-static void put_replica_reports(struct writer *w, const struct message *m)
+static void encode_replica_reports(struct writer *w, const struct message *m)
 {
         assert(m->replica_count <= DOCUMENT_GROUPS_MAX);
         if (m->replica_count == 0)
@@ -239,12 +239,12 @@ static void put_replica_reports(struct writer *w, const struct message *m)
                         continue;
                 writer_put_u64(w, k->requested);
                 writer_put_u32(w, k->serial);
-                put_epoch(w, k->epoch);
+                packet_encode_epoch(w, k->epoch);
         }
         writer_end_part(w, content);
 }
 
-static void put_penalty(struct writer *w, uint16_t penalty)
+static void encode_penalty(struct writer *w, uint16_t penalty)
 {
         if (penalty == 0)
                 return;
@@ -253,12 +253,12 @@ static void put_penalty(struct writer *w, uint16_t penalty)
         writer_end_part(w, content);
 }
 
-static void put_clamped_u32(struct writer *w, int64_t n)
+static void encode_clamped_u32(struct writer *w, int64_t n)
 {
         writer_put_u32(w, n < 0 ? 0 : n > UINT32_MAX ? UINT32_MAX : (uint32_t)n);
 }
 
-static void put_delay_report(struct writer *w, const struct delay_report *p)
+static void encode_delay_report(struct writer *w, const struct delay_report *p)
 {
         if (!p->present)
                 return;
@@ -266,27 +266,27 @@ static void put_delay_report(struct writer *w, const struct delay_report *p)
         writer_put_u8(w, (uint8_t)(p->summary.too_few_rounds | p->retransmits << 1));
         writer_put_u8(w, p->summary.source);
         writer_put_u8(w, p->summary.node);
-        put_clamped_u32(w, p->stall.us);
-        put_clamped_u32(w, p->summary.expected_max.us);
-        put_clamped_u32(w, p->summary.without_worst.us);
-        put_clamped_u32(w, p->summary.worst_delay.us);
-        put_clamped_u32(w, p->worst_age.us / 1000);
+        encode_clamped_u32(w, p->stall.us);
+        encode_clamped_u32(w, p->summary.expected_max.us);
+        encode_clamped_u32(w, p->summary.without_worst.us);
+        encode_clamped_u32(w, p->summary.worst_delay.us);
+        encode_clamped_u32(w, p->worst_age.us / 1000);
         writer_end_part(w, content);
 }
 
-static void put_restart_report(struct writer *w, const struct restart_report *report)
+static void encode_restart_report(struct writer *w, const struct restart_report *report)
 {
         if (!report->present)
                 return;
         uint8_t *content = writer_begin_field(w, SECTION_RESTART_REPORT);
         writer_put_u64(w, report->unfreezable);
         writer_put_u32(w, report->group);
-        put_clamped_u32(w, report->cost.us / 1000);
-        put_clamped_u32(w, report->gap.us / 1000);
+        encode_clamped_u32(w, report->cost.us / 1000);
+        encode_clamped_u32(w, report->gap.us / 1000);
         writer_end_part(w, content);
 }
 
-static void put_lock_request(struct writer *w, const char *name)
+static void encode_lock_request(struct writer *w, const char *name)
 {
         if (name[0] == '\0')
                 return;
@@ -300,33 +300,33 @@ int packet_encode(const struct message *m, uint8_t *body, size_t size)
         struct writer w;
 
         writer_init(&w, body, size);
-        put_fixed_part(&w, m);
-        put_echo(&w, &m->echo);
-        put_committed_version(&w, m);
-        put_ack(&w, &m->ack);
-        put_grant(&w, &m->grant);
-        put_ballot(&w, &m->ballot);
-        put_command(&w, &m->command);
-        put_command_result(&w, &m->result);
-        packet_put_group_reports(&w, m);
-        put_document(&w, m);
-        put_watchdog(&w, m->watchdog);
-        put_node_ids(&w, m);
-        put_readiness(&w, m);
-        put_replica_reports(&w, m);
-        put_penalty(&w, m->penalty);
-        put_delay_report(&w, &m->delays);
-        put_lock_request(&w, m->lock);
-        packet_put_migrations(&w, m);
-        packet_put_frozen_groups(&w, m);
-        put_restart_report(&w, &m->restart);
+        encode_fixed_part(&w, m);
+        encode_echo(&w, &m->echo);
+        encode_committed_version(&w, m);
+        encode_ack(&w, &m->ack);
+        encode_lease_grant(&w, &m->grant);
+        encode_ballot(&w, &m->ballot);
+        encode_command(&w, &m->command);
+        encode_command_result(&w, &m->result);
+        packet_encode_group_reports(&w, m);
+        encode_replicated_state(&w, m);
+        encode_watchdog_timeout(&w, m->watchdog);
+        encode_node_ids(&w, m);
+        encode_readiness(&w, m);
+        encode_replica_reports(&w, m);
+        encode_penalty(&w, m->penalty);
+        encode_delay_report(&w, &m->delays);
+        encode_lock_request(&w, m->lock);
+        packet_encode_migrations(&w, m);
+        packet_encode_frozen_groups(&w, m);
+        encode_restart_report(&w, &m->restart);
         return w.failed ? -EMSGSIZE : (int)(w.at - body);
 }
 
 /* --- Decoding. The reader records missing bytes, and `good` records invalid values. Length errors take
  * precedence. --- */
 
-static struct version get_version(struct reader *r, bool *good)
+static struct version decode_version(struct reader *r, bool *good)
 {
         struct version v = version_get(r);
 
@@ -334,7 +334,7 @@ static struct version get_version(struct reader *r, bool *good)
         return v;
 }
 
-static span get_span(struct reader *r, bool *good)
+static span decode_span(struct reader *r, bool *good)
 {
         uint64_t us = reader_get_u64(r);
 
@@ -342,7 +342,7 @@ static span get_span(struct reader *r, bool *good)
         return span_us((int64_t)us);
 }
 
-static uint8_t get_node(struct reader *r, bool *good)
+static uint8_t decode_node_index(struct reader *r, bool *good)
 {
         uint8_t node = reader_get_u8(r);
 
@@ -350,7 +350,7 @@ static uint8_t get_node(struct reader *r, bool *good)
         return node;
 }
 
-static uint8_t get_node_or_none(struct reader *r, bool *good)
+static uint8_t decode_node_index_or_none(struct reader *r, bool *good)
 {
         uint8_t node = reader_get_u8(r);
 
@@ -358,10 +358,10 @@ static uint8_t get_node_or_none(struct reader *r, bool *good)
         return node;
 }
 
-static void get_fixed_part(struct reader *r, struct message *m, bool *good)
+static void decode_fixed_part(struct reader *r, struct message *m, bool *good)
 {
-        m->from = get_node(r, good);
-        m->to = get_node(r, good);
+        m->from = decode_node_index(r, good);
+        m->to = decode_node_index(r, good);
         m->incarnation.boot = reader_get_u64(r);
         m->incarnation.core = reader_get_u32(r);
         m->seq = reader_get_u32(r);
@@ -380,34 +380,34 @@ static void get_fixed_part(struct reader *r, struct message *m, bool *good)
         m->left = (flags & FLAG_LEFT) != 0;
         m->detached = (flags & FLAG_DETACHED) != 0;
         m->term = reader_get_u32(r);
-        m->leader = get_node_or_none(r, good);
-        m->newest = get_version(r, good);
+        m->leader = decode_node_index_or_none(r, good);
+        m->newest = decode_version(r, good);
         m->committed = m->newest;
 }
 
-static void get_echo(struct reader *r, struct message *m)
+static void decode_echo(struct reader *r, struct message *m)
 {
         m->echo.incarnation.boot = reader_get_u64(r);
         m->echo.incarnation.core = reader_get_u32(r);
         m->echo.seq = reader_get_u32(r);
 }
 
-static void get_ack(struct reader *r, struct message *m)
+static void decode_ack(struct reader *r, struct message *m)
 {
         m->ack.present = true;
         m->ack.term = reader_get_u32(r);
         m->ack.seq = reader_get_u32(r);
 }
 
-static void get_grant(struct reader *r, struct message *m, bool *good)
+static void decode_lease_grant(struct reader *r, struct message *m, bool *good)
 {
         m->grant.present = true;
         m->grant.seq = reader_get_u32(r);
-        m->grant.length = get_span(r, good);
-        m->grant.version = get_version(r, good);
+        m->grant.length = decode_span(r, good);
+        m->grant.version = decode_version(r, good);
 }
 
-static void get_ballot(struct reader *r, struct message *m, bool *good)
+static void decode_ballot(struct reader *r, struct message *m, bool *good)
 {
         uint8_t kind = reader_get_u8(r);
         uint8_t flags = reader_get_u8(r);
@@ -418,10 +418,10 @@ static void get_ballot(struct reader *r, struct message *m, bool *good)
         m->ballot.reply = (flags & BALLOT_FLAG_REPLY) != 0;
         m->ballot.granted = (flags & BALLOT_FLAG_GRANTED) != 0;
         m->ballot.term = reader_get_u32(r);
-        m->ballot.age = get_span(r, good);
+        m->ballot.age = decode_span(r, good);
 }
 
-static void get_command(struct reader *r, struct message *m, bool *good)
+static void decode_command(struct reader *r, struct message *m, bool *good)
 {
         uint8_t kind = reader_get_u8(r);
 
@@ -429,19 +429,19 @@ static void get_command(struct reader *r, struct message *m, bool *good)
         m->command.type = kind;
         m->command.id = reader_get_u32(r);
         m->command.group = reader_get_u32(r);
-        m->command.node = get_node_or_none(r, good);
-        m->command.duration = get_span(r, good);
+        m->command.node = decode_node_index_or_none(r, good);
+        m->command.duration = decode_span(r, good);
         m->command.resource = command_is_scoped_maintenance(m->command.type) ? reader_get_u32(r) : 0;
 }
 
-static void get_command_result(struct reader *r, struct message *m, bool *good)
+static void decode_command_result(struct reader *r, struct message *m, bool *good)
 {
         m->result.id = reader_get_u32(r);
         m->result.error = (int8_t)reader_get_u8(r);
         *good = *good && m->result.id != 0;
 }
 
-static void get_replica_reports(struct reader *r, struct message *m, bool *good)
+static void decode_replica_reports(struct reader *r, struct message *m, bool *good)
 {
         while (*good && !r->failed && reader_remaining(r) > 0) {
                 if (m->replica_count == DOCUMENT_GROUPS_MAX) {
@@ -459,19 +459,19 @@ static void get_replica_reports(struct reader *r, struct message *m, bool *good)
                         continue;
                 k->requested = reader_get_u64(r);
                 k->serial = reader_get_u32(r);
-                k->epoch = get_epoch(r);
+                k->epoch = packet_decode_epoch(r);
                 *good = *good && k->requested != 0;
         }
 }
 
-static void get_delay_report(struct reader *r, struct delay_report *p, bool *good)
+static void decode_delay_report(struct reader *r, struct delay_report *p, bool *good)
 {
         p->present = true;
         uint8_t flags = reader_get_u8(r);
         p->summary.too_few_rounds = flags & 1;
         p->retransmits = flags & 2;
         p->summary.source = reader_get_u8(r);
-        p->summary.node = get_node(r, good);
+        p->summary.node = decode_node_index(r, good);
         p->stall = span_us(reader_get_u32(r));
         p->summary.expected_max = span_us(reader_get_u32(r));
         p->summary.without_worst = span_us(reader_get_u32(r));
@@ -480,7 +480,7 @@ static void get_delay_report(struct reader *r, struct delay_report *p, bool *goo
         *good = *good && p->summary.source < DELAY_SOURCE_COUNT;
 }
 
-static void get_restart_report(struct reader *r, struct restart_report *report)
+static void decode_restart_report(struct reader *r, struct restart_report *report)
 {
         report->present = true;
         report->unfreezable = reader_get_u64(r);
@@ -489,7 +489,7 @@ static void get_restart_report(struct reader *r, struct restart_report *report)
         report->gap = span_ms(reader_get_u32(r));
 }
 
-static void get_lock_request(struct reader *r, struct message *m, bool *good)
+static void decode_lock_request(struct reader *r, struct message *m, bool *good)
 {
         size_t n = reader_remaining(r);
         const uint8_t *name = reader_get_bytes(r, n);
@@ -499,20 +499,20 @@ static void get_lock_request(struct reader *r, struct message *m, bool *good)
                 memcpy(m->lock, name, n); /* The buffer is already zeroed, which terminates the name. */
 }
 
-static enum packet_result get_section(uint8_t tag, struct reader *r, struct message *m)
+static enum packet_result decode_section(uint8_t tag, struct reader *r, struct message *m)
 {
         bool good = true;
 
         switch (tag) {
-        case SECTION_ECHO: get_echo(r, m); break;
-        case SECTION_COMMITTED: m->committed = get_version(r, &good); break;
-        case SECTION_ACK: get_ack(r, m); break;
-        case SECTION_GRANT: get_grant(r, m, &good); break;
-        case SECTION_BALLOT: get_ballot(r, m, &good); break;
-        case SECTION_COMMAND: get_command(r, m, &good); break;
-        case SECTION_COMMAND_RESULT: get_command_result(r, m, &good); break;
-        case SECTION_GROUP_REPORTS: packet_get_group_reports(r, m, &good); break;
-        case SECTION_WATCHDOG: m->watchdog = get_span(r, &good); break;
+        case SECTION_ECHO: decode_echo(r, m); break;
+        case SECTION_COMMITTED: m->committed = decode_version(r, &good); break;
+        case SECTION_ACK: decode_ack(r, m); break;
+        case SECTION_GRANT: decode_lease_grant(r, m, &good); break;
+        case SECTION_BALLOT: decode_ballot(r, m, &good); break;
+        case SECTION_COMMAND: decode_command(r, m, &good); break;
+        case SECTION_COMMAND_RESULT: decode_command_result(r, m, &good); break;
+        case SECTION_GROUP_REPORTS: packet_decode_group_reports(r, m, &good); break;
+        case SECTION_WATCHDOG: m->watchdog = decode_span(r, &good); break;
         case SECTION_NODE_IDS:
                 m->from_id = reader_get_u32(r);
                 m->to_id = reader_get_u32(r);
@@ -522,13 +522,13 @@ static enum packet_result get_section(uint8_t tag, struct reader *r, struct mess
                 m->disk_error = reader_get_u8(r);
                 m->not_ready = reader_get_u64(r);
                 break;
-        case SECTION_REPLICA_REPORTS: get_replica_reports(r, m, &good); break;
+        case SECTION_REPLICA_REPORTS: decode_replica_reports(r, m, &good); break;
         case SECTION_PENALTY: m->penalty = reader_get_u16(r); break;
-        case SECTION_DELAY_REPORT: get_delay_report(r, &m->delays, &good); break;
-        case SECTION_RESTART_REPORT: get_restart_report(r, &m->restart); break;
-        case SECTION_LOCK: get_lock_request(r, m, &good); break;
-        case SECTION_MIGRATIONS: packet_get_migrations(r, m, &good); break;
-        case SECTION_FROZEN: packet_get_frozen_groups(r, m, &good); break;
+        case SECTION_DELAY_REPORT: decode_delay_report(r, &m->delays, &good); break;
+        case SECTION_RESTART_REPORT: decode_restart_report(r, &m->restart); break;
+        case SECTION_LOCK: decode_lock_request(r, m, &good); break;
+        case SECTION_MIGRATIONS: packet_decode_migrations(r, m, &good); break;
+        case SECTION_FROZEN: packet_decode_frozen_groups(r, m, &good); break;
         case SECTION_PIGGYBACK:
         case SECTION_SIZE_TEST: return PACKET_ACCEPTED;
         case SECTION_DOCUMENT:
@@ -553,7 +553,7 @@ enum packet_result packet_decode(const uint8_t *body, size_t n, struct message *
 
         *ret_message = (struct message){.command.node = NODE_NONE};
         reader_init(&r, body, n);
-        get_fixed_part(&r, ret_message, &good);
+        decode_fixed_part(&r, ret_message, &good);
         if (r.failed)
                 return PACKET_BAD_LENGTH;
         if (!good)
@@ -566,7 +566,7 @@ enum packet_result packet_decode(const uint8_t *body, size_t n, struct message *
                 if (tag < SECTION_TAG_COUNT && seen & 1U << tag)
                         return PACKET_BAD_VALUE; /* A repeated section would be ambiguous. */
                 seen |= tag < SECTION_TAG_COUNT ? 1U << tag : 0U;
-                enum packet_result refusal = get_section(tag, &content, ret_message);
+                enum packet_result refusal = decode_section(tag, &content, ret_message);
                 if (refusal != PACKET_ACCEPTED)
                         return refusal;
         }

@@ -38,7 +38,7 @@ enum packet_result {
         PACKET_BAD_DOCUMENT,    /* the replicated state in it cannot be decoded */
         PACKET_UNKNOWN_SECTION, /* has a required section that this release does not know */
         /* The sender is configured with a different list of nodes, so its node indices do not match. */
-        PACKET_OTHER_MEMBERSHIP,
+        PACKET_NODE_LIST_MISMATCH,
         PACKET_FROM_SELF,      /* This node's own packet has come back to it. */
         PACKET_UNKNOWN_SENDER, /* from a node that the configuration does not have */
         PACKET_WRONG_SENDER,   /* created by one node, but sent from the address of another */

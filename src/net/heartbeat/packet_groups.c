@@ -15,7 +15,7 @@ enum {
         GROUP_FLAG_HAS_SEALED_EPOCH = 1U << 7,
 };
 
-void packet_put_group_reports(struct writer *w, const struct message *m)
+void packet_encode_group_reports(struct writer *w, const struct message *m)
 {
         assert(m->group_count <= DOCUMENT_GROUPS_MAX);
         if (m->group_count == 0)
@@ -30,14 +30,14 @@ void packet_put_group_reports(struct writer *w, const struct message *m)
                 state |= epoch_equal(h->epoch, h->sealed) ? 0U : GROUP_FLAG_HAS_SEALED_EPOCH;
                 writer_put_u32(w, h->group);
                 writer_put_u8(w, (uint8_t)state);
-                put_epoch(w, h->epoch);
+                packet_encode_epoch(w, h->epoch);
                 if (state & GROUP_FLAG_HAS_SEALED_EPOCH)
-                        put_epoch(w, h->sealed);
+                        packet_encode_epoch(w, h->sealed);
         }
         writer_end_part(w, content);
 }
 
-void packet_put_migrations(struct writer *w, const struct message *m)
+void packet_encode_migrations(struct writer *w, const struct message *m)
 {
         bool any = false;
 
@@ -51,12 +51,12 @@ void packet_put_migrations(struct writer *w, const struct message *m)
                         continue;
                 writer_put_u32(w, h->group);
                 writer_put_u8(w, (uint8_t)h->migration);
-                put_epoch(w, h->migration_epoch);
+                packet_encode_epoch(w, h->migration_epoch);
         }
         writer_end_part(w, content);
 }
 
-void packet_put_frozen_groups(struct writer *w, const struct message *m)
+void packet_encode_frozen_groups(struct writer *w, const struct message *m)
 {
         const struct group_report *h = m->group, *end = m->group + m->group_count;
 
@@ -81,7 +81,7 @@ static struct group_report *find_group_report(struct message *m, uint32_t group)
         return NULL;
 }
 
-void packet_get_group_reports(struct reader *r, struct message *m, bool *good)
+void packet_decode_group_reports(struct reader *r, struct message *m, bool *good)
 {
         while (*good && !r->failed && reader_remaining(r) > 0) {
                 if (m->group_count == DOCUMENT_GROUPS_MAX) {
@@ -95,19 +95,19 @@ void packet_get_group_reports(struct reader *r, struct message *m, bool *good)
                 h->degraded = (state & GROUP_FLAG_DEGRADED) != 0;
                 h->start_failed = (state & GROUP_FLAG_START_FAILED) != 0;
                 h->refused = (state & GROUP_FLAG_ADDRESS_CONFLICT) != 0;
-                h->epoch = get_epoch(r);
-                h->sealed = state & GROUP_FLAG_HAS_SEALED_EPOCH ? get_epoch(r) : h->epoch;
+                h->epoch = packet_decode_epoch(r);
+                h->sealed = state & GROUP_FLAG_HAS_SEALED_EPOCH ? packet_decode_epoch(r) : h->epoch;
                 *good = h->state <= OWNERSHIP_FAILED && !find_group_report(m, h->group);
                 m->group_count++;
         }
 }
 
-void packet_get_migrations(struct reader *r, struct message *m, bool *good)
+void packet_decode_migrations(struct reader *r, struct message *m, bool *good)
 {
         while (*good && !r->failed && reader_remaining(r) > 0) {
                 struct group_report *h = find_group_report(m, reader_get_u32(r));
                 uint8_t phase = reader_get_u8(r);
-                struct epoch epoch = get_epoch(r);
+                struct epoch epoch = packet_decode_epoch(r);
                 *good = h && !h->migration && phase != MIGRATION_NONE && phase < MIGRATION_PHASE_COUNT;
                 if (*good) {
                         h->migration = phase;
@@ -116,7 +116,7 @@ void packet_get_migrations(struct reader *r, struct message *m, bool *good)
         }
 }
 
-void packet_get_frozen_groups(struct reader *r, struct message *m, bool *good)
+void packet_decode_frozen_groups(struct reader *r, struct message *m, bool *good)
 {
         while (*good && !r->failed && reader_remaining(r) > 0) {
                 struct group_report *h = find_group_report(m, reader_get_u32(r));

@@ -5,13 +5,13 @@
 #include "base/bytes.h"
 #include "cluster/message.h"
 
-static inline void put_epoch(struct writer *w, struct epoch e)
+static inline void packet_encode_epoch(struct writer *w, struct epoch e)
 {
         writer_put_u32(w, e.term);
         writer_put_u32(w, e.n);
 }
 
-static inline struct epoch get_epoch(struct reader *r)
+static inline struct epoch packet_decode_epoch(struct reader *r)
 {
         struct epoch e;
 
@@ -22,9 +22,9 @@ static inline struct epoch get_epoch(struct reader *r)
 
 /* Each encoder writes nothing if its section would be empty. Each decoder clears `*good` on an invalid
  * value. */
-void packet_put_group_reports(struct writer *w, const struct message *m);
-void packet_put_migrations(struct writer *w, const struct message *m);
-void packet_put_frozen_groups(struct writer *w, const struct message *m);
-void packet_get_group_reports(struct reader *r, struct message *m, bool *good);
-void packet_get_migrations(struct reader *r, struct message *m, bool *good);
-void packet_get_frozen_groups(struct reader *r, struct message *m, bool *good);
+void packet_encode_group_reports(struct writer *w, const struct message *m);
+void packet_encode_migrations(struct writer *w, const struct message *m);
+void packet_encode_frozen_groups(struct writer *w, const struct message *m);
+void packet_decode_group_reports(struct reader *r, struct message *m, bool *good);
+void packet_decode_migrations(struct reader *r, struct message *m, bool *good);
+void packet_decode_frozen_groups(struct reader *r, struct message *m, bool *good);

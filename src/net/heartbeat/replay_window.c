@@ -13,7 +13,7 @@ static int incarnation_compare(struct incarnation a, struct incarnation b)
 bool replay_window_is_recent(const struct replay_window *w, struct incarnation of, uint32_t seq)
 {
         return w->heard && incarnation_compare(of, w->incarnation) == 0 &&
-               (seq >= w->seq || w->seq - seq <= WINDOW_LAG_MAX);
+               (seq >= w->seq || w->seq - seq <= WINDOW_LINK_LAG_MESSAGES_MAX);
 }
 
 enum replay_window_result replay_window_update(struct replay_window *w, unsigned link, struct incarnation of,
@@ -27,7 +27,7 @@ enum replay_window_result replay_window_update(struct replay_window *w, unsigned
                 *w = (struct replay_window){
                         .incarnation = of}; /* The sender has restarted, so its numbering starts over. */
         bool is_new = !w->heard || seq > w->seq;
-        if (!is_new && w->seq - seq > WINDOW_LAG_MAX)
+        if (!is_new && w->seq - seq > WINDOW_LINK_LAG_MESSAGES_MAX)
                 return WINDOW_REPLAYED;
         if (w->link[link].heard && seq <= w->link[link].seq)
                 return WINDOW_REPLAYED;

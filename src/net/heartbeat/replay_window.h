@@ -21,7 +21,7 @@
 /* How many messages a link may lag behind the fastest link; this is over a second at an interval of 20 ms. A
  * packet that is further behind is rejected as a replay, so that old packets cannot make a dead link look
  * alive. */
-#define WINDOW_LAG_MAX 64
+#define WINDOW_LINK_LAG_MESSAGES_MAX 64
 
 enum replay_window_result {
         WINDOW_NEW,             /* newer than every earlier packet from this sender */
@@ -40,7 +40,7 @@ struct replay_window {
         } link[WINDOW_LINKS_MAX];
 };
 
-/* Returns whether the packet belongs to the sender's current incarnation, and is at most WINDOW_LAG_MAX
+/* Returns whether the packet belongs to the sender's current incarnation, and is at most WINDOW_LINK_LAG_MESSAGES_MAX
  * behind its newest message. */
 bool replay_window_is_recent(const struct replay_window *w, struct incarnation of, uint32_t seq);
 

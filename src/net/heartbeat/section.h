@@ -8,7 +8,7 @@
  * below.
  *
  * To add a section, append it to the enum, call its encoding function from packet_encode(), and handle it in
- * get_section(). Older releases skip an unknown section, unless its tag has the bit SECTION_REQUIRED, in
+ * decode_section(). Older releases skip an unknown section, unless its tag has the bit SECTION_REQUIRED, in
  * which case they reject the whole packet. Such a section may be sent only when the cluster's feature level
  * allows it. */
 #define SECTION_REQUIRED 0x80

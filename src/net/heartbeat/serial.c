@@ -17,9 +17,9 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-#define BITS_PER_BYTE 10 /* one start bit, eight data bits, one stop bit */
-#define RETRY_MIN     span_ms(250)
-#define RETRY_MAX     span_s(5)
+#define BITS_PER_BYTE    10 /* one start bit, eight data bits, one stop bit */
+#define REOPEN_DELAY_MIN span_ms(250)
+#define REOPEN_DELAY_MAX span_s(5)
 /* The maximum number of reads per event loop iteration, so that a noisy line does not starve the timers. */
 #define READS_PER_ITERATION 4
 #define READ_SIZE           4096
@@ -267,9 +267,9 @@ static void line_open(struct serial_line *l)
                         l->device, owner);
         if (error) {
                 start_timer(l, l->retry);
-                l->retry = span_min(span_multiply(l->retry, 2), RETRY_MAX);
+                l->retry = span_min(span_multiply(l->retry, 2), REOPEN_DELAY_MAX);
         } else {
-                l->retry = RETRY_MIN;
+                l->retry = REOPEN_DELAY_MIN;
                 l->idle_at = instant_now();
                 l->next_size = l->frame_n = l->frame_written = 0;
                 frame_reader_init(l->reader, l->links->hooks.max_size);
@@ -304,7 +304,7 @@ static int line_init(struct serial_links *s, const struct config_serial *from, i
         size_t most = s->hooks.max_size;
 
         *l = (struct serial_line){
-                .links = s, .link = link, .node = node, .baud = from->baud, .retry = RETRY_MIN};
+                .links = s, .link = link, .node = node, .baud = from->baud, .retry = REOPEN_DELAY_MIN};
         memcpy(l->device, from->device, sizeof(l->device));
         int error = uv_timer_init(s->loop, &l->timer);
         if (error)

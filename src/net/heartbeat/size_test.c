@@ -10,7 +10,7 @@
 #define RETRY_INTERVAL span_s(2)
 /* A link counts as dropping large packets after this many lost test packets in a row, so that random loss is
  * not mistaken for a size limit. */
-#define MISSES_TO_CONFIRM 6
+#define LOSSES_TO_CONFIRM_SIZE_LIMIT 6
 
 static bool request_is_due(const struct size_test *t, instant now)
 {
@@ -85,7 +85,7 @@ static bool find_section(const uint8_t *body, size_t n, struct size_test_section
         return !r.failed;
 }
 
-bool size_test_is_padded(const uint8_t *body, size_t n)
+bool size_test_is_test_packet(const uint8_t *body, size_t n)
 {
         struct size_test_section section;
         size_t rest;
@@ -114,11 +114,11 @@ void size_test_receive(struct size_test *t, int link, struct incarnation peer, c
         size_t size = n + section.announcement < PACKET_BODY_MAX ? n + section.announcement : PACKET_BODY_MAX;
         t->announced = true;
         t->link[link].size = (uint16_t)(PACKET_HEADER_SIZE + size + PACKET_TAG_SIZE);
-        if (t->link[link].missed < MISSES_TO_CONFIRM)
+        if (t->link[link].missed < LOSSES_TO_CONFIRM_SIZE_LIMIT)
                 t->link[link].missed++;
 }
 
-size_t size_test_dropped_size(const struct size_test *t, int link)
+size_t size_test_dropped_packet_size(const struct size_test *t, int link)
 {
-        return t->link[link].missed == MISSES_TO_CONFIRM ? t->link[link].size : 0;
+        return t->link[link].missed == LOSSES_TO_CONFIRM_SIZE_LIMIT ? t->link[link].size : 0;
 }

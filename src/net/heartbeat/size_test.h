@@ -51,7 +51,7 @@ size_t size_test_append_section(uint8_t *body, size_t n, const struct size_test_
 size_t size_test_append_padding(uint8_t *body, size_t n, uint16_t padding);
 
 /* Returns whether a decoded body is a padded packet that tests the link's size limit. */
-bool size_test_is_padded(const uint8_t *body, size_t n);
+bool size_test_is_test_packet(const uint8_t *body, size_t n);
 /* Records that a large test packet has arrived on the link. */
 void size_test_record_success(struct size_test *t, int link);
 /* Processes the size test section in a heartbeat from the peer. A heartbeat is sent on every link, and this
@@ -59,11 +59,11 @@ void size_test_record_success(struct size_test *t, int link);
 void size_test_receive(struct size_test *t, int link, struct incarnation peer, const uint8_t *body, size_t n);
 /* If the link has dropped several test packets in a row, returns their size as UDP payload in bytes.
  * Otherwise returns 0. */
-size_t size_test_dropped_size(const struct size_test *t, int link);
+size_t size_test_dropped_packet_size(const struct size_test *t, int link);
 
 /* Requests tests of whether the links carry a heartbeat plus this many bytes. No tests are requested before
  * the first call. This function and the next are in transport.c. */
 void transport_set_test_padding(struct transport *t, size_t bytes);
 /* If the link keeps dropping the large test packets from `node`, returns their size as UDP payload in bytes.
  * Otherwise returns 0. */
-size_t transport_dropped_size(const struct transport *t, int node, int link);
+size_t transport_dropped_test_packet_size(const struct transport *t, int node, int link);

@@ -121,7 +121,7 @@ static enum packet_result check_sender_and_receiver(const struct transport *t, s
 
         if (why != PACKET_ACCEPTED && m->members != t->members)
                 /* The sender has a different list of nodes, so its node indices mean nothing to this node. */
-                return PACKET_OTHER_MEMBERSHIP;
+                return PACKET_NODE_LIST_MISMATCH;
         return why;
 }
 
@@ -140,7 +140,7 @@ static enum packet_result decode_and_validate(struct transport *t, int node, int
                 return why;
         /* A padded test packet (size_test.h) repeats a heartbeat. Keep it out of the replay detection, so
          * that it does not count as a heartbeat itself. */
-        *ret_test = size_test_is_padded(t->body, body_n);
+        *ret_test = size_test_is_test_packet(t->body, body_n);
         if (*ret_test)
                 return PACKET_ACCEPTED;
         switch (replay_window_update(&t->peer[node].window, (unsigned)link, t->in.incarnation, t->in.seq)) {
@@ -371,8 +371,8 @@ static size_t build_piggyback_packet(struct transport *t, int node, const struct
         return (size_t)sealed;
 }
 
-static void send_test_packets(struct transport *t, int node, const struct packet_cipher *seal, uint8_t *body,
-                              size_t n, uint16_t padding)
+static void send_size_test_packets(struct transport *t, int node, const struct packet_cipher *seal,
+                                   uint8_t *body, size_t n, uint16_t padding)
 {
         int sealed = cipher_encrypt(seal, body, size_test_append_padding(body, n, padding), t->extended,
                                     sizeof(t->extended));
@@ -386,8 +386,8 @@ static void send_test_packets(struct transport *t, int node, const struct packet
 
 /* Returns true if this heartbeat should request or announce a large-packet test (size_test.h). A heartbeat
  * that carries the replicated state never does, because it might itself be too large for the link. */
-static bool plan_size_test(struct transport *t, int node, const struct message *m,
-                           struct size_test_section *ret_section)
+static bool prepare_size_test_section(struct transport *t, int node, const struct message *m,
+                                      struct size_test_section *ret_section)
 {
         return !m->has_document &&
                size_test_next_section(&t->peer[node].size_test, instant_now(), t->test_padding, ret_section);
@@ -408,7 +408,7 @@ int transport_send(struct transport *t, int node, const struct message *message)
         int n = cipher_encrypt(seal, body, (size_t)length, t->packet, sizeof(t->packet));
         assert(n > 0);
         struct size_test_section test = {0};
-        size_t laden = plan_size_test(t, node, message, &test)
+        size_t laden = prepare_size_test_section(t, node, message, &test)
                                ? (size_t)cipher_encrypt(seal, body,
                                                         size_test_append_section(body, (size_t)length, &test),
                                                         t->extended, sizeof(t->extended))
@@ -429,7 +429,7 @@ int transport_send(struct transport *t, int node, const struct message *message)
                         result = error;
         }
         if (test.announcement)
-                send_test_packets(t, node, seal, body, (size_t)length, test.announcement);
+                send_size_test_packets(t, node, seal, body, (size_t)length, test.announcement);
         return result;
 }
 
@@ -438,9 +438,9 @@ void transport_set_test_padding(struct transport *t, size_t bytes)
         t->test_padding = (uint16_t)(bytes < DOCUMENT_BYTES_MAX ? bytes : DOCUMENT_BYTES_MAX);
 }
 
-size_t transport_dropped_size(const struct transport *t, int node, int link)
+size_t transport_dropped_test_packet_size(const struct transport *t, int node, int link)
 {
-        return size_test_dropped_size(&t->peer[node].size_test, link);
+        return size_test_dropped_packet_size(&t->peer[node].size_test, link);
 }
 
 /* --- Statistics --- */

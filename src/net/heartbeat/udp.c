@@ -23,7 +23,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define RETRY_MS 1000
+#define SOCKET_REOPEN_DELAY_MS 1000
 /* Limits on what is read from one socket in one event loop iteration, so that a flood does not starve the
  * timers. */
 #define ERRORS_PER_ITERATION  64
@@ -34,7 +34,7 @@ struct udp_peer {
         struct sockaddr_storage to;
         socklen_t to_size;
         int error;
-        bool from_network; /* `error` came from ICMP, and only a packet from the peer clears it */
+        bool error_from_icmp; /* `error` came from ICMP, and only a packet from the peer clears it */
 };
 
 /* An open socket. It is allocated separately from struct udp_link, because libuv closes its handle
@@ -74,7 +74,7 @@ struct udp_links {
 
 /* --- Error state of each direction --- */
 
-static void set_own_error(struct udp_link *l, int error)
+static void set_local_link_error(struct udp_link *l, int error)
 {
         if (l->error == error)
                 return;
@@ -87,7 +87,7 @@ static void set_peer_error(struct udp_link *l, int node, int error, bool from_ne
 {
         struct udp_peer *p = &l->peer[node];
 
-        p->from_network = from_network;
+        p->error_from_icmp = from_network;
         if (p->error == error)
                 return;
         p->error = error;
@@ -181,7 +181,7 @@ static bool read_packet(const struct link_socket *d)
         }
         if (node == u->self && l->endpoint.type != LINK_UDP)
                 return true; /* This is the node's own multicast or broadcast. */
-        if (l->peer[node].from_network)
+        if (l->peer[node].error_from_icmp)
                 set_peer_error(l, node, 0, false);
         u->hooks.on_packet(u->hooks.user, node, l->index, &ip, u->buffer, (size_t)n, received);
         return true;
@@ -276,7 +276,7 @@ static int link_open(struct udp_link *l)
         return error;
 }
 
-static void on_retry(uv_timer_t *timer);
+static void on_reopen_timer(uv_timer_t *timer);
 
 static void open_missing_sockets(struct udp_links *u)
 {
@@ -287,14 +287,14 @@ static void open_missing_sockets(struct udp_links *u)
                 if (!l->used)
                         continue;
                 if (!l->open)
-                        set_own_error(l, link_open(l));
+                        set_local_link_error(l, link_open(l));
                 missing = missing || !l->open;
         }
         if (missing && !u->freed)
-                uv_timer_start(&u->retry, on_retry, RETRY_MS, 0);
+                uv_timer_start(&u->retry, on_reopen_timer, SOCKET_REOPEN_DELAY_MS, 0);
 }
 
-static void on_retry(uv_timer_t *timer)
+static void on_reopen_timer(uv_timer_t *timer)
 {
         open_missing_sockets(timer->data);
 }
@@ -317,11 +317,12 @@ static void link_init(struct udp_link *l, struct udp_links *u, int index, const 
         l->used = own != NULL; /* No address: the link is not UDP, or this node is not on it. */
         if (!own)
                 return;
-        l->endpoint = (struct udp_endpoint){.type = from->type,
-                                            .local = *own,
-                                            .group = config_link_group_address(config, index, u->self),
-                                            .port = config->port,
-                                            .ttl = config->multicast_ttl};
+        l->endpoint =
+                (struct udp_endpoint){.type = from->type,
+                                      .local = *own,
+                                      .group = config_link_mcast_or_bcast_address(config, index, u->self),
+                                      .port = config->port,
+                                      .ttl = config->multicast_ttl};
         for (int i = 0; i < (int)config->node_count; i++) {
                 const struct ip *ip = config_link_ip(config, index, i);
                 if (ip)
@@ -414,19 +415,19 @@ static int send_to_peer(int fd, const struct udp_peer *p, const uint8_t *bytes, 
 static int close_and_schedule_retry(struct udp_link *l, int error)
 {
         link_close(l);
-        uv_timer_start(&l->links->retry, on_retry, RETRY_MS, 0);
-        set_own_error(l, error);
+        uv_timer_start(&l->links->retry, on_reopen_timer, SOCKET_REOPEN_DELAY_MS, 0);
+        set_local_link_error(l, error);
         return error;
 }
 
-static int send_to_all(struct udp_link *l, const uint8_t *bytes, size_t n)
+static int send_multicast_or_broadcast(struct udp_link *l, const uint8_t *bytes, size_t n)
 {
         int error = udp_socket_send_to_all(l->socket[l->links->self]->fd, &l->endpoint, bytes, n);
 
         if (error && error != -EAGAIN && error != -ENOBUFS)
                 return close_and_schedule_retry(l, udp_address_is_local(&l->endpoint.local) ? error
                                                                                             : -EADDRNOTAVAIL);
-        set_own_error(l, error);
+        set_local_link_error(l, error);
         return error;
 }
 
@@ -443,15 +444,15 @@ static int udp_send(struct medium *m, int node, int link, const uint8_t *bytes, 
             l->endpoint.vrf) /* The address has entered or left a VRF. */
                 return close_and_schedule_retry(l, -EADDRNOTAVAIL);
         if (l->endpoint.type != LINK_UDP)
-                return send_to_all(l, bytes, n);
+                return send_multicast_or_broadcast(l, bytes, n);
         int error = send_to_peer(l->socket[node]->fd, p, bytes, n);
         if (error && udp_socket_has_stale_interface(l->socket[node]->fd, &l->endpoint.local))
                 return close_and_schedule_retry(l, -EADDRNOTAVAIL);
         if (error && !udp_address_is_local(&l->endpoint.local)) {
-                set_own_error(l, -EADDRNOTAVAIL);
+                set_local_link_error(l, -EADDRNOTAVAIL);
                 return -EADDRNOTAVAIL;
         }
-        if (error == -EAGAIN && p->from_network)
+        if (error == -EAGAIN && p->error_from_icmp)
                 /* The send buffer is full of packets for a machine that does not respond. Keep reporting the
                  * ICMP error, which is the real cause. */
                 return p->error;
@@ -459,13 +460,13 @@ static int udp_send(struct medium *m, int node, int link, const uint8_t *bytes, 
                 set_peer_error(l, node, error, false);
                 return error;
         }
-        set_own_error(l, 0);
-        if (!p->from_network)
+        set_local_link_error(l, 0);
+        if (!p->error_from_icmp)
                 set_peer_error(l, node, 0, false);
         return 0;
 }
 
-static void udp_send_test(struct medium *m, int node, int link, const uint8_t *bytes, size_t n)
+static void udp_send_size_test(struct medium *m, int node, int link, const uint8_t *bytes, size_t n)
 {
         struct udp_links *u = to_udp_links(m);
         const struct udp_link *l = &u->link[link];
@@ -490,6 +491,6 @@ const struct medium_ops medium_udp = {
         .create = udp_create,
         .free = udp_free,
         .send = udp_send,
-        .send_test = udp_send_test,
+        .send_test = udp_send_size_test,
         .error = udp_get_error,
 };

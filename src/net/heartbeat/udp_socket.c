@@ -70,7 +70,7 @@ static int find_interface_index(const struct ip *ip)
         return index == 0 ? -ENODEV : index;
 }
 
-static bool needs_interface(const struct ip *ip)
+static bool is_ipv6_link_local(const struct ip *ip)
 {
         return ip->family == AF_INET6 && ip_is_link_local(ip);
 }
@@ -81,7 +81,7 @@ static int prepare_unicast(int fd, const struct udp_endpoint *p)
 {
         bool v6 = p->local.family == AF_INET6;
         int level = v6 ? IPPROTO_IPV6 : IPPROTO_IP;
-        int index = needs_interface(&p->local) ? find_interface_index(&p->local) : 0;
+        int index = is_ipv6_link_local(&p->local) ? find_interface_index(&p->local) : 0;
         int error = index < 0 ? index : set_option(fd, level, v6 ? IPV6_FREEBIND : IP_FREEBIND, 1);
 
         if (!error)
@@ -168,7 +168,7 @@ static int open_socket(const struct udp_endpoint *p, bool shares)
         int error = shares ? set_option(fd, SOL_SOCKET, SO_REUSEADDR, 1) : 0;
         if (!error)
                 error = set_common_options(fd, p->local.family);
-        if (!error && !needs_interface(&p->local) && vrf_bind(fd, p->vrf) == -1)
+        if (!error && !is_ipv6_link_local(&p->local) && vrf_bind(fd, p->vrf) == -1)
                 error = -errno;
         if (!error)
                 error = prepare_socket(fd, p);
@@ -241,7 +241,7 @@ bool udp_socket_has_stale_interface(int fd, const struct ip *own)
         int bound = 0;
         socklen_t size = sizeof(bound);
 
-        return needs_interface(own) && getsockopt(fd, SOL_SOCKET, SO_BINDTOIFINDEX, &bound, &size) == 0 &&
+        return is_ipv6_link_local(own) && getsockopt(fd, SOL_SOCKET, SO_BINDTOIFINDEX, &bound, &size) == 0 &&
                bound != find_interface_index(own);
 }
 

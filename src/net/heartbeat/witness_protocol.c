@@ -27,13 +27,15 @@
 /* Largest timeout that a request may contain: one year, in microseconds. */
 #define TIMEOUT_MAX_US (365LL * 24 * 3600 * 1000000)
 
-const char *witness_key_context(const char *cluster, char name[static WITNESS_KEY_CONTEXT_SIZE])
+const char *witness_key_derivation_name(const char *cluster,
+                                        char name[static WITNESS_KEY_DERIVATION_NAME_SIZE])
 {
-        snprintf(name, WITNESS_KEY_CONTEXT_SIZE, "%s/witness", cluster);
+        snprintf(name, WITNESS_KEY_DERIVATION_NAME_SIZE, "%s/witness", cluster);
         return name;
 }
 
-static void put_document(struct writer *w, const uint8_t *bytes, size_t n, const struct version *version)
+static void encode_replicated_state(struct writer *w, const uint8_t *bytes, size_t n,
+                                    const struct version *version)
 {
         uint8_t *content = writer_begin_field(w, FIELD_DOCUMENT);
 
@@ -43,7 +45,7 @@ static void put_document(struct writer *w, const uint8_t *bytes, size_t n, const
         writer_end_part(w, content);
 }
 
-static void put_watermark(struct writer *w, const struct arbiter_watermark *told)
+static void encode_watermark(struct writer *w, const struct arbiter_watermark *told)
 {
         uint8_t *content = writer_begin_field(w, FIELD_WATERMARK);
 
@@ -75,9 +77,9 @@ int witness_request_encode(const struct witness_request *q, uint8_t *body, size_
         writer_put_u64(&w, (uint64_t)q->election.us);
         writer_put_u64(&w, (uint64_t)q->dead.us);
         if (q->watermark.term)
-                put_watermark(&w, &q->watermark);
+                encode_watermark(&w, &q->watermark);
         if (q->version.n)
-                put_document(&w, q->document, q->document_size, &q->version);
+                encode_replicated_state(&w, q->document, q->document_size, &q->version);
         return encoded_length(&w, body);
 }
 
@@ -101,7 +103,7 @@ int witness_reply_encode(const struct witness_reply *a, uint8_t *body, size_t si
         writer_put_u64(&w, (uint64_t)a->age.us);
         version_put(&w, a->stored);
         if (a->document_size)
-                put_document(&w, a->document, a->document_size, NULL);
+                encode_replicated_state(&w, a->document, a->document_size, NULL);
         if (a->storage_error) {
                 uint8_t *content = writer_begin_field(&w, FIELD_STORAGE_ERROR);
                 writer_put_u8(&w, a->storage_error);
@@ -113,9 +115,9 @@ int witness_reply_encode(const struct witness_reply *a, uint8_t *body, size_t si
 /* Reads the optional fields that follow the fixed part of a request or an answer. For an answer, `ret_told`
  * and `ret_version` are NULL, because an answer has no FIELD_WATERMARK, and its FIELD_DOCUMENT does not begin
  * with a version. */
-static enum packet_result get_fields(struct reader *r, struct arbiter_watermark *ret_told,
-                                     struct version *ret_version, const uint8_t **ret_document,
-                                     size_t *ret_size)
+static enum packet_result decode_optional_fields(struct reader *r, struct arbiter_watermark *ret_told,
+                                                 struct version *ret_version, const uint8_t **ret_document,
+                                                 size_t *ret_size)
 {
         *ret_document = NULL;
         *ret_size = 0;
@@ -174,10 +176,10 @@ enum packet_result witness_request_decode(const uint8_t *body, size_t n, struct 
         q->type = (enum arbiter_request_type)ask;
         q->election = span_us((int64_t)election);
         q->dead = span_us((int64_t)dead);
-        return get_fields(&r, &q->watermark, &q->version, &q->document, &q->document_size);
+        return decode_optional_fields(&r, &q->watermark, &q->version, &q->document, &q->document_size);
 }
 
-static uint8_t get_storage_error(struct reader fields)
+static uint8_t decode_storage_error(struct reader fields)
 {
         while (!fields.failed && reader_remaining(&fields) > 0) {
                 struct reader content;
@@ -219,6 +221,6 @@ enum packet_result witness_reply_decode(const uint8_t *body, size_t n, struct wi
         a->state_lost = flags & REPLY_STATE_LOST;
         a->state_outdated = flags & REPLY_STATE_OUTDATED;
         a->age = span_us((int64_t)age);
-        a->storage_error = get_storage_error(r);
-        return get_fields(&r, NULL, NULL, &a->document, &a->document_size);
+        a->storage_error = decode_storage_error(r);
+        return decode_optional_fields(&r, NULL, NULL, &a->document, &a->document_size);
 }

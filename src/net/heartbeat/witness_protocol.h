@@ -1,7 +1,7 @@
 /* Encodes and decodes the bodies of the packets between a node and a witness: requests and their answers.
  *
  * These packets are encrypted and authenticated with the cluster key, like heartbeats (cipher.h). Their
- * packet key is derived with a different name than the cluster's (witness_key_context()), so that a heartbeat
+ * packet key is derived with a different name than the cluster's (witness_key_derivation_name()), so that a heartbeat
  * cannot be mistaken for one of these packets, or the reverse. docs/protocol-arbiters.md gives the exact
  * format. These functions keep no state. */
 #pragma once
@@ -10,11 +10,12 @@
 #include "config/config.h"
 #include "net/heartbeat/packet.h"
 
-#define WITNESS_KEY_CONTEXT_SIZE (NAME_SIZE + 8)
+#define WITNESS_KEY_DERIVATION_NAME_SIZE (NAME_SIZE + 8)
 
 /* Builds the name from which the key for witness packets is derived, and returns `name`. The name is
  * "CLUSTER/witness", which cannot be the name of any cluster. */
-const char *witness_key_context(const char *cluster, char name[static WITNESS_KEY_CONTEXT_SIZE]);
+const char *witness_key_derivation_name(const char *cluster,
+                                        char name[static WITNESS_KEY_DERIVATION_NAME_SIZE]);
 
 /* These functions encode a request to the witness or its reply. They return the number of bytes written, or
  * -EMSGSIZE. */

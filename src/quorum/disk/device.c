@@ -83,8 +83,9 @@ int disk_device_write(const struct disk_device *a, uint64_t at, const uint8_t *b
 
 /* Reads a record or a message of variable length at offset `at`. Reads the first block, calls `length` on
  * that block to get the total length, and then reads the rest. */
-static int read_variable_length(const struct disk_device *a, uint64_t at, uint8_t *bytes,
-                                size_t (*length)(const uint8_t block[static DISK_BLOCK_SIZE]), size_t *ret_n)
+static int read_record_or_message(const struct disk_device *a, uint64_t at, uint8_t *bytes,
+                                  size_t (*length)(const uint8_t block[static DISK_BLOCK_SIZE]),
+                                  size_t *ret_n)
 {
         int error = disk_device_read(a, at, bytes, DISK_BLOCK_SIZE);
 
@@ -101,8 +102,9 @@ static int read_both_records(const struct disk_device *a, uint8_t node, uint8_t 
         int error = 0;
 
         for (unsigned i = 0; i < 2 && !error; i++)
-                error = read_variable_length(a, disk_record_offset(node, i),
-                                             bytes + i * (size_t)DISK_RECORD_SIZE, disk_record_length, &n[i]);
+                error = read_record_or_message(a, disk_record_offset(node, i),
+                                               bytes + i * (size_t)DISK_RECORD_SIZE, disk_record_length,
+                                               &n[i]);
         return error;
 }
 
@@ -149,7 +151,7 @@ int disk_device_read_records(const struct disk_device *a, const struct disk_head
 int disk_device_read_message(const struct disk_device *a, uint8_t from, uint8_t to, uint8_t *bytes,
                              size_t *ret_n)
 {
-        return read_variable_length(a, disk_message_offset(from, to), bytes, disk_message_length, ret_n);
+        return read_record_or_message(a, disk_message_offset(from, to), bytes, disk_message_length, ret_n);
 }
 
 /* --- Recognizing foreign data --- */

@@ -19,7 +19,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#define RETRY                  span_s(1) /* Delay before haven-disk is restarted. */
+#define HELPER_RESTART_DELAY   span_s(1) /* Delay before haven-disk is restarted. */
 #define EXIT_TIMEOUT_MS        60000
 #define HANG_CHECK_INTERVAL_MS 250 /* How often a running operation is checked for a hang. */
 /* If a disk operation takes longer than this, the disk is reported to the operator as not responding. The
@@ -68,7 +68,7 @@ struct disk {
 
 static void schedule_next_operation(struct disk *d);
 
-static void set_state(struct disk *d, enum disk_fault fault, const char *text)
+static void set_disk_health(struct disk *d, enum disk_fault fault, const char *text)
 {
         bool works = fault == DISK_FAULT_NONE;
         bool same = d->reported && d->healthy == works && strcmp(d->text, text) == 0;
@@ -112,7 +112,7 @@ static void on_helper_exit(void *user, int status)
                         text, sizeof(text),
                         "is unavailable, because the helper process haven-disk exited (%s); havend's log shows why",
                         child_status_format(status, how));
-                set_state(d, DISK_FAULT_ACCESS, text);
+                set_disk_health(d, DISK_FAULT_ACCESS, text);
         }
         supervised_restart_later(&d->helper);
 }
@@ -149,7 +149,7 @@ static void start_helper(void *user)
                 text, sizeof(text),
                 "is unavailable, because haven cannot start its helper process haven-disk: %s; check haven's installation and the free memory",
                 strerror(-error));
-        set_state(d, DISK_FAULT_ACCESS, text);
+        set_disk_health(d, DISK_FAULT_ACCESS, text);
         supervised_restart_later(&d->helper);
 }
 
@@ -185,13 +185,13 @@ static bool is_message_due(const struct disk *d, instant now)
         return false;
 }
 
-static bool begin_operation(struct disk *d)
+static bool begin_disk_operation(struct disk *d)
 {
         struct voter_operation op;
         instant now = instant_now();
 
         if (is_message_due(d, now))
-                disk_voter_wake(&d->voter, now);
+                disk_voter_schedule_read_now(&d->voter, now);
         if (!disk_voter_begin_operation(&d->voter, now, &op))
                 return false;
         d->began = now;
@@ -215,7 +215,7 @@ static void schedule_next_operation(struct disk *d)
         instant now = instant_now();
         char text[64], silent[DURATION_TEXT_SIZE];
 
-        if (d->phase == DISK_IDLE && !begin_operation(d)) {
+        if (d->phase == DISK_IDLE && !begin_disk_operation(d)) {
                 instant due = disk_voter_deadline(&d->voter);
                 for (uint8_t i = 0; i < d->setup.node_count; i++)
                         if (d->message_pending[i])
@@ -228,7 +228,7 @@ static void schedule_next_operation(struct disk *d)
         if (span_between(d->began, now).us > HANG_REPORT_THRESHOLD.us && d->healthy) {
                 snprintf(text, sizeof(text), "has not responded for %s",
                          duration_format(span_s(span_between(d->began, now).us / 1000000), silent));
-                set_state(d, DISK_FAULT_ACCESS, text);
+                set_disk_health(d, DISK_FAULT_ACCESS, text);
         }
         start_timer_ms(d, HANG_CHECK_INTERVAL_MS);
 }
@@ -337,7 +337,7 @@ static void record_write_result(struct disk *d)
                 instant_add(instant_now(), d->write_error ? WRITE_TEST_RETRY : WRITE_TEST_INTERVAL);
 }
 
-static void complete_operation(struct disk *d)
+static void complete_disk_operation(struct disk *d)
 {
         static struct voter_result r; /* Static because it is large; only one thread runs this. */
         struct disk_shared_memory *x = d->shared;
@@ -351,11 +351,13 @@ static void complete_operation(struct disk *d)
         r.read_ended = (instant){x->read_ended_us};
         if (r.read)
                 decode_newest_records(d, &r);
-        r.own_stale = r.read && r.found[d->setup.self].status == DISK_OK && own_record_uses_old_key(d);
+        r.own_record_has_old_key =
+                r.read && r.found[d->setup.self].status == DISK_OK && own_record_uses_old_key(d);
         bool answered = disk_voter_complete_operation(&d->voter, &r, &answer, &asked);
         enum disk_fault fault = classify_fault(d, &r);
         record_write_result(d);
-        set_state(d, fault, fault == DISK_FAULT_NONE ? "works" : describe_failure(d, text, sizeof(text)));
+        set_disk_health(d, fault,
+                        fault == DISK_FAULT_NONE ? "works" : describe_failure(d, text, sizeof(text)));
         if (answered)
                 d->setup.on_reply(d->setup.user, &answer, asked, d->voter.text);
         if (r.read)
@@ -369,11 +371,11 @@ static void on_helper_message(struct disk *d, const struct disk_ipc_message *wor
 {
         switch (word->state) {
         case DISK_IPC_WAITING:
-                set_state(
+                set_disk_health(
                         d, DISK_FAULT_ACCESS,
                         "cannot be used yet, because a write by the previous haven-disk process has not finished; check whether the disk is hung");
                 break;
-        case DISK_IPC_OPEN_FAILED: set_state(d, DISK_FAULT_ACCESS, d->shared->error_text); break;
+        case DISK_IPC_OPEN_FAILED: set_disk_health(d, DISK_FAULT_ACCESS, d->shared->error_text); break;
         case DISK_IPC_OPEN:
                 if (d->phase != DISK_STARTING)
                         break;
@@ -385,7 +387,7 @@ static void on_helper_message(struct disk *d, const struct disk_ipc_message *wor
                 break;
         case DISK_IPC_DONE:
                 if (d->phase == DISK_BUSY && word->number == d->number)
-                        complete_operation(d);
+                        complete_disk_operation(d);
                 break;
         default: break;
         }
@@ -408,12 +410,13 @@ static void on_socket_readable(void *user, int events)
 
 static int allocate_resources(struct disk *d, uv_loop_t *loop)
 {
-        const struct supervised_setup helper = {.loop = loop,
-                                                .backoff = {.first = RETRY, .max = RETRY},
-                                                .on_socket = on_socket_readable,
-                                                .on_exit = on_helper_exit,
-                                                .on_restart = start_helper,
-                                                .user = d};
+        const struct supervised_setup helper = {
+                .loop = loop,
+                .backoff = {.first = HELPER_RESTART_DELAY, .max = HELPER_RESTART_DELAY},
+                .on_socket = on_socket_readable,
+                .on_exit = on_helper_exit,
+                .on_restart = start_helper,
+                .user = d};
         int error = supervised_init(&d->helper, &helper);
 
         if (error)
@@ -474,7 +477,7 @@ void disk_arbiter_free(struct disk *d)
         if (!d)
                 return;
         supervised_stop(&d->helper, EXIT_TIMEOUT_MS); /* haven-disk exits when its socket is closed. */
-        supervised_done(&d->helper);
+        supervised_destroy(&d->helper);
         if (d->timer)
                 uv_close((uv_handle_t *)d->timer, loop_free_handle);
         if (d->shared != MAP_FAILED)
@@ -485,7 +488,7 @@ void disk_arbiter_free(struct disk *d)
         free(d);
 }
 
-void disk_arbiter_set_interval(struct disk *d, span interval)
+void disk_arbiter_set_read_interval(struct disk *d, span interval)
 {
         d->setup.interval = d->voter.interval = interval;
 }

@@ -53,7 +53,7 @@ uint8_t disk_arbiter_slot_count(const struct disk *d);
  * finished. */
 void disk_arbiter_free(struct disk *d);
 /* Changes how often the arbiter disk is read. */
-void disk_arbiter_set_interval(struct disk *d, span interval);
+void disk_arbiter_set_read_interval(struct disk *d, span interval);
 
 /* Replaces the keys. The first key authenticates new records, and all keys are accepted when reading. This
  * node's records on the disk are rewritten with the first key. */

@@ -209,7 +209,7 @@ static bool is_auth_tag_valid(const uint8_t *bytes, size_t n, const struct disk_
         return keys->count == 0;
 }
 
-static void get_record_fields(struct reader *r, struct disk_record *to)
+static void decode_record_fields(struct reader *r, struct disk_record *to)
 {
         to->kind = reader_get_u8(r);
         to->writer.boot = reader_get_u64(r);
@@ -246,7 +246,7 @@ enum disk_decode_result disk_record_decode(const uint8_t *bytes, size_t n,
                 return DISK_FOREIGN_DATA;
         if (!is_auth_tag_valid(bytes, n, keys))
                 return DISK_AUTH_FAILED;
-        get_record_fields(&r, &record);
+        decode_record_fields(&r, &record);
         if (r.failed || record.kind < DISK_BALLOT || record.kind > DISK_RENEWAL || record.seq == 0 ||
             record.document_n > DOCUMENT_BYTES_MAX)
                 return DISK_BAD_VALUE;

@@ -89,7 +89,7 @@ static int read_records_and_messages(struct disk *d)
         return error;
 }
 
-static void perform_operation(struct disk *d)
+static void perform_writes_and_read(struct disk *d)
 {
         static _Alignas(DISK_BLOCK_SIZE) uint8_t zeros[DISK_BLOCK_SIZE];
         struct disk_shared_memory *x = d->x;
@@ -127,7 +127,7 @@ static int serve_requests(struct disk *d)
                         continue;
                 if (n != (ssize_t)sizeof(number))
                         return 0; /* haven-core has gone away. */
-                perform_operation(d);
+                perform_writes_and_read(d);
                 if (!send_status(DISK_IPC_DONE, number))
                         return 0;
         }

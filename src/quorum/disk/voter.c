@@ -76,7 +76,7 @@ static uint32_t highest_known_term(const struct disk_voter *v)
 
 /* Returns the latest time at which any node, including this one, can have renewed its lease. This is the time
  * at which a record was last seen to change, because every renewal changes a record. */
-static instant last_record_change(const struct disk_voter *v)
+static instant last_record_change_time(const struct disk_voter *v)
 {
         instant at = INSTANT_LONG_AGO;
 
@@ -133,7 +133,7 @@ static void cache_record(struct voter_peer *p, const struct disk_record *r)
         p->promise_duration = r->promise_duration;
 }
 
-static void track_newest_document(struct disk_voter *v, const struct disk_record *r)
+static void track_newest_replicated_state(struct disk_voter *v, const struct disk_record *r)
 {
         if (!r->document_n || version_compare(r->version, v->newest) <= 0)
                 return;
@@ -155,14 +155,14 @@ static void restore_from_own_record(struct disk_voter *v, const struct disk_reco
         memcpy(v->stored, r->document, r->document_n);
 }
 
-static bool process_own_record(struct disk_voter *v, const struct voter_result *result)
+static bool check_own_record(struct disk_voter *v, const struct voter_result *result)
 {
         const struct disk_record *r = &result->found[v->self].record;
         const struct voter_peer *own = &v->node[v->self];
         bool there = result->found[v->self].status == DISK_OK;
 
         if (there)
-                track_newest_document(v, r);
+                track_newest_replicated_state(v, r);
         /* Until this run of haven-core has written a record, reload this node's state from the disk at every
          * read. The last write of the previous run may reach the disk late. */
         if (!v->written) {
@@ -185,7 +185,7 @@ static bool process_own_record(struct disk_voter *v, const struct voter_result *
         return true;
 }
 
-static void process_peer_record(struct disk_voter *v, uint8_t node, const struct voter_result *result)
+static void track_peer_record_change(struct disk_voter *v, uint8_t node, const struct voter_result *result)
 {
         const struct disk_record *r = &result->found[node].record;
         struct voter_peer *p = &v->node[node];
@@ -203,12 +203,12 @@ static void process_peer_record(struct disk_voter *v, uint8_t node, const struct
         if (r->kind == DISK_RENEWAL && v->ready)
                 p->renewed = result->read_ended;
         cache_record(p, r);
-        track_newest_document(v, r);
+        track_newest_replicated_state(v, r);
 }
 
 /* Updates the cached state of each node from the records just read. Returns false if a record is invalid or
  * this node's own record is not what it wrote. No vote may be derived from the read in that case. */
-static bool process_all_records(struct disk_voter *v, const struct voter_result *result)
+static bool validate_and_cache_records(struct disk_voter *v, const struct voter_result *result)
 {
         for (uint8_t i = 0; i < v->node_count; i++)
                 if (result->found[i].status != DISK_OK && result->found[i].status != DISK_BLANK) {
@@ -216,11 +216,11 @@ static bool process_all_records(struct disk_voter *v, const struct voter_result 
                                         disk_decode_result_text(result->found[i].status));
                         return false;
                 }
-        if (!process_own_record(v, result))
+        if (!check_own_record(v, result))
                 return false;
         for (uint8_t i = 0; i < v->node_count; i++)
                 if (!is_self(v, i))
-                        process_peer_record(v, i, result);
+                        track_peer_record_change(v, i, result);
         v->ready = true;
         return true;
 }
@@ -258,7 +258,7 @@ static bool request_needs_write(const struct disk_voter *v, const struct arbiter
         return false;
 }
 
-static void store_request_document(struct disk_voter *v)
+static void keep_request_state_for_record(struct disk_voter *v)
 {
         if (!v->request_document_n || version_compare(v->request.newest, v->stored_version) < 0)
                 return;
@@ -267,7 +267,7 @@ static void store_request_document(struct disk_voter *v)
         v->stored_version = v->request.newest;
 }
 
-static void make_record(struct disk_voter *v, enum disk_record_type kind, uint32_t term)
+static void prepare_own_record(struct disk_voter *v, enum disk_record_type kind, uint32_t term)
 {
         v->written = true;
         v->op.record = (struct disk_record){.node = v->self,
@@ -281,7 +281,7 @@ static void make_record(struct disk_voter *v, enum disk_record_type kind, uint32
                                             .document = v->stored};
 }
 
-void disk_voter_wake(struct disk_voter *v, instant now)
+void disk_voter_schedule_read_now(struct disk_voter *v, instant now)
 {
         v->read_due = instant_min(v->read_due, now);
 }
@@ -300,9 +300,9 @@ bool disk_voter_begin_operation(struct disk_voter *v, instant now, struct voter_
                 v->op.request = v->request;
                 v->op.wrote = request_needs_write(v, &v->request, now);
                 if (v->op.wrote) {
-                        store_request_document(v);
-                        make_record(v, v->request.type == ARBITER_VOTE ? DISK_BALLOT : DISK_RENEWAL,
-                                    v->request.term);
+                        keep_request_state_for_record(v);
+                        prepare_own_record(v, v->request.type == ARBITER_VOTE ? DISK_BALLOT : DISK_RENEWAL,
+                                           v->request.term);
                 }
                 v->request.type = ARBITER_NO_REQUEST;
         } else if (v->needs_rekey && v->usable) {
@@ -310,7 +310,7 @@ bool disk_voter_begin_operation(struct disk_voter *v, instant now, struct voter_
                  * and the new key. If the record is a renewal, the other nodes mistake it for a new renewal.
                  * That is safe, because it only makes them wait longer before they take over. */
                 v->op.wrote = true;
-                make_record(v, v->node[v->self].kind, v->node[v->self].term);
+                prepare_own_record(v, v->node[v->self].kind, v->node[v->self].term);
                 v->op.record.promise_duration = v->node[v->self].promise_duration;
         }
         *ret_operation = (struct voter_operation){
@@ -318,8 +318,8 @@ bool disk_voter_begin_operation(struct disk_voter *v, instant now, struct voter_
         return true;
 }
 
-static bool evaluate_request(struct disk_voter *v, const struct voter_result *result,
-                             struct arbiter_reply *answer)
+static bool decide_grant_from_records(struct disk_voter *v, const struct voter_result *result,
+                                      struct arbiter_reply *answer)
 {
         const struct arbiter_request *q = &v->op.request;
         const char *in_the_way = find_denial_reason(v, q);
@@ -333,7 +333,8 @@ static bool evaluate_request(struct disk_voter *v, const struct voter_result *re
                     has_active_leader(v, q, result->read_began))
                         in_the_way =
                                 "the arbiter disk shows that a cluster leader is still active, so this node cannot take over yet";
-                answer->age = span_max(SPAN_ZERO, span_between(last_record_change(v), result->read_began));
+                answer->age =
+                        span_max(SPAN_ZERO, span_between(last_record_change_time(v), result->read_began));
                 answer->lease_remaining = remaining_lease_wait(v, result->read_began);
                 break;
         case ARBITER_RENEW: answer->vote_conflict = highest_peer_term(v) >= q->term; break;
@@ -350,7 +351,7 @@ static void on_write_succeeded(struct disk_voter *v)
         cache_record(&v->node[v->self], &v->op.record);
         if (v->op.record.kind == DISK_RENEWAL)
                 v->node[v->self].changed = v->op.began;
-        track_newest_document(v, &v->op.record);
+        track_newest_replicated_state(v, &v->op.record);
         v->next_index = !v->next_index;
 }
 
@@ -364,8 +365,8 @@ bool disk_voter_complete_operation(struct disk_voter *v, const struct voter_resu
         v->read_due = instant_add(v->op.began, v->interval);
         if (v->op.wrote && result->wrote)
                 on_write_succeeded(v);
-        v->usable = result->read && process_all_records(v, result);
-        v->needs_rekey = result->own_stale;
+        v->usable = result->read && validate_and_cache_records(v, result);
+        v->needs_rekey = result->own_record_has_old_key;
         if (!v->usable || (v->op.wrote && !result->wrote)) {
                 /* Wait for a full interval after a failure. */
                 v->read_due = instant_max(v->read_due, instant_add(result->read_ended, v->interval));
@@ -376,7 +377,7 @@ bool disk_voter_complete_operation(struct disk_voter *v, const struct voter_resu
                 return false;
         *ret_answer = (struct arbiter_reply){
                 .type = q->type, .term = q->term, .highest_term = highest_known_term(v), .stored = v->newest};
-        ret_answer->granted = evaluate_request(v, result, ret_answer);
+        ret_answer->granted = decide_grant_from_records(v, result, ret_answer);
         if (q->type == ARBITER_RENEW && !v->op.wrote)
                 /* No renewal was written, because find_denial_reason() forbade it when the operation began.
                  * Without a write before the read the lease is not renewed, even if find_denial_reason() has

@@ -103,10 +103,10 @@ struct voter_operation {
 
 /* The result of a disk operation (struct voter_operation), which the caller reports back. */
 struct voter_result {
-        bool wrote;         /* The write is on the disk. A failed write may or may not have reached it. */
-        bool read;          /* The records of all nodes were read successfully, after any write. */
-        bool own_stale;     /* One of this node's records uses a key that is being retired. */
-        instant read_began; /* When the read began. It must begin only after the write has ended. */
+        bool wrote; /* The write is on the disk. A failed write may or may not have reached it. */
+        bool read;  /* The records of all nodes were read successfully, after any write. */
+        bool own_record_has_old_key; /* One of this node's records uses a key that is being retired. */
+        instant read_began;          /* When the read began. It must begin only after the write has ended. */
         instant read_ended;
         struct
         /* The record that was read for each node, including this one. The data must stay valid during
@@ -135,7 +135,7 @@ void disk_voter_submit_request(struct disk_voter *v, const struct arbiter_reques
 bool disk_voter_begin_operation(struct disk_voter *v, instant now, struct voter_operation *ret_operation);
 
 /* Makes the next disk operation due at once, even if there is no request. */
-void disk_voter_wake(struct disk_voter *v, instant now);
+void disk_voter_schedule_read_now(struct disk_voter *v, instant now);
 
 /* Reports the result of the disk operation. Returns true if this answers a request. `ret_answer` then
  * receives the answer, and `ret_asked` the time at which the operation began. The replicated state in the

@@ -93,7 +93,7 @@ static int64_t get_int64_member(const json_t *object, const char *name)
 }
 
 /* Writes the current endpoint, without its password, to reply.text. Returns the length. */
-static size_t write_masked_endpoint(struct etcd_client *a)
+static size_t format_endpoint_without_password(struct etcd_client *a)
 {
         const char *url = a->endpoints[a->endpoint];
         FILE *to = fmemopen(a->reply.text, sizeof(a->reply.text), "w");
@@ -108,7 +108,7 @@ static size_t write_masked_endpoint(struct etcd_client *a)
 
 static int set_reply_error(struct etcd_client *a, const char *what)
 {
-        size_t n = write_masked_endpoint(a);
+        size_t n = format_endpoint_without_password(a);
 
         text_format(a->reply.text + n, sizeof(a->reply.text) - n, ": %s", what);
         text_sanitize(a->reply.text);
@@ -365,7 +365,7 @@ static void perform_request(struct etcd_client *a)
         if (error)
                 a->reply.result = ETCD_FAILED;
         else
-                write_masked_endpoint(a);
+                format_endpoint_without_password(a);
 }
 
 /* Loads a certificate or key file. Must be called before privileges are dropped, because only root can read a

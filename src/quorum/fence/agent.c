@@ -25,8 +25,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define AGENT_DIRECTORY "/usr/sbin"
-#define EXIT_IS_OFF     2
+#define AGENT_DIRECTORY      "/usr/sbin"
+#define EXIT_STATUS_NODE_OFF 2
 /* The most bytes of an agent's output that are read. The limit is high because the action "list" can name
  * thousands of virtual machines. */
 #define OUTPUT_MAX (1 << 20)
@@ -80,13 +80,13 @@ static bool append_parameter(struct fence_agent *a, const char *name, size_t nam
 /* Adds the parameters of haven-fence-disk, the agent that writes a poison pill to the shared disk. They are
  * the device, the slots of this node and the target node, and the keys that authenticate the pill. Returns
  * false if they do not fit. */
-static bool add_pill_parameters(struct fence_agent *a, const struct config *c, int node,
-                                const struct fencer_pill_params *pill)
+static bool add_poison_pill_parameters(struct fence_agent *a, const struct config *c, int node,
+                                       const struct fencer_pill_params *pill)
 {
         char hex[2 * DISK_KEY_SIZE + 1];
-        bool fits =
-                append_input(a, "device=%s\ncluster=%s\nnodes=%zu\nself=%d\nslot=%d\nlock=%s\n",
-                             config_pill_device(c), c->cluster, c->node_count, pill->self, node, pill->lock);
+        bool fits = append_input(a, "device=%s\ncluster=%s\nnodes=%zu\nself=%d\nslot=%d\nlock=%s\n",
+                                 config_poison_pill_device(c), c->cluster, c->node_count, pill->self, node,
+                                 pill->lock);
 
         /* Tell the agent a timeout one second shorter than the real one, so that it can withdraw the poison
          * pill and exit before it is killed. */
@@ -107,7 +107,7 @@ void fence_agent_cache_key(const struct config_fence *f, const struct fencer_pil
         struct fence_cache_key *n = ret_needs;
 
         memset(n, 0, sizeof(*n)); /* Clear all bytes, because fence_cache_find() uses memcmp(). */
-        if (config_fence_is_pill(f) && pill)
+        if (config_fence_is_poison_pill(f) && pill)
                 text_copy(n->program, sizeof(n->program), pill->program);
         else if (fence_agent_plugin(f->agent))
                 text_copy(n->program, sizeof(n->program), STONITH_PROGRAM);
@@ -123,15 +123,15 @@ static void configure_stonith_plugin(struct fence_agent *a, const char *plugin)
         text_copy(a->plugin, sizeof(a->plugin), plugin);
         a->resets = a->reboot;
         a->reboot = a->confirm = false;
-        a->must_list = true;
+        a->must_list_node = true;
 }
 
 static bool add_node_parameters(struct fence_agent *a, const struct config_fence *f, const char *name)
 {
-        const char *plug = config_fence_find_value(f->plug, name),
-                   *option = config_fence_find_value(f->option, "plug");
+        const char *plug = config_fence_option_value(f->plug, name),
+                   *option = config_fence_option_value(f->option, "plug");
 
-        option = option ? option : config_fence_find_value(f->option, "port");
+        option = option ? option : config_fence_option_value(f->option, "port");
         if (a->plugin[0])
                 return text_copy(a->plug, sizeof(a->plug), plug ? plug : name);
         if (!plug && !option && f->list_nodes)
@@ -140,7 +140,7 @@ static bool add_node_parameters(struct fence_agent *a, const struct config_fence
                               plug     ? plug
                               : option ? option
                                        : name) ||
-                    !a->must_list;
+                    !a->must_list_node;
         return fits && (!plug || append_input(a, "plug=%s\n", plug)) &&
                append_input(a, "nodename=%s\n", name);
 }
@@ -149,11 +149,11 @@ static bool configure_scsi_reservations(struct fence_agent *a, const struct conf
                                         const struct config_fence *f, int node)
 {
         bool mpath = strcmp(fence_agent_name(f->agent), "fence_mpath") == 0;
-        const char *disks = config_fence_find_value(f->option, "devices");
+        const char *disks = config_fence_option_value(f->option, "devices");
         const char *tool =
-                config_fence_find_value(f->option, mpath ? "mpathpersist_path" : "sg_persist_path");
+                config_fence_option_value(f->option, mpath ? "mpathpersist_path" : "sg_persist_path");
         char generated[UNFENCE_KEY_SIZE];
-        const char *key = config_fence_find_value(f->option, "key")
+        const char *key = config_fence_option_value(f->option, "key")
                                   ? NULL
                                   : config_reservation_key(c, f, node, generated);
 
@@ -179,17 +179,17 @@ int fence_agent_prepare(const struct config *c, const struct config_fence *f, in
         a->reboot = f->action == FENCE_ACTION_REBOOT && !f->unfence;
         a->unfences = f->unfence;
         a->level = f->level;
-        a->must_list = a->may_omit = f->list_nodes;
+        a->must_list_node = a->may_omit_node = f->list_nodes;
         if (fence_agent_plugin(f->agent))
                 configure_stonith_plugin(a, fence_agent_plugin(f->agent));
-        if (config_fence_is_pill(f) && !pill) {
+        if (config_fence_is_poison_pill(f) && !pill) {
                 snprintf(
                         text, FENCE_AGENT_TEXT_SIZE,
                         "cannot send a reset request (poison pill) through the shared disk from this node, because the program haven-fence-disk or the cluster key is unavailable");
                 return -ENOSYS;
         }
-        if (config_fence_is_pill(f))
-                fits = add_pill_parameters(a, c, node, pill);
+        if (config_fence_is_poison_pill(f))
+                fits = add_poison_pill_parameters(a, c, node, pill);
         for (char **o = f->option; o && *o; o++)
                 fits &= strchr(*o, '=') ? append_parameter(a, *o, strcspn(*o, "="), strchr(*o, '=') + 1)
                                         : append_input(a, "%s\n", *o);
@@ -298,7 +298,7 @@ static char *read_output(const struct fence_agent_call *call)
 
 /* Returns whether a line of `list`, the output of the action "list", begins with `name`. Case is ignored. The
  * name must be followed by one of the `delimiters` or by the end of the list. */
-static bool is_listed(const char *list, const char *name, size_t length, const char *delimiters)
+static bool list_output_has_name(const char *list, const char *name, size_t length, const char *delimiters)
 {
         for (const char *line = list; *line; line += strcspn(line, "\n"), line += *line == '\n')
                 if (strncasecmp(line, name, length) == 0 && strchr(delimiters, line[length]))
@@ -317,7 +317,7 @@ static void finish_list_call(struct fence_agent_call *call)
         }
         for (const char *plug = a->plug; *plug && !text[0]; plug += strspn(plug, ",")) {
                 size_t n = strcspn(plug, ",");
-                if (!is_listed(list, plug, n, a->plugin[0] ? "\n" : ",; \t\r\n"))
+                if (!list_output_has_name(list, plug, n, a->plugin[0] ? "\n" : ",; \t\r\n"))
                         text_format(text, sizeof(text), "the device does not list %.*s", (int)n, plug);
                 plug += n;
         }
@@ -361,9 +361,9 @@ static void on_exit_status(void *user, int status)
         call->child = NULL;
         if (WIFEXITED(status) && WEXITSTATUS(status) == 0)
                 result = AGENT_DONE;
-        else if (WIFEXITED(status) && WEXITSTATUS(status) == EXIT_IS_OFF && call->action == AGENT_STATUS &&
-                 !call->agent->plugin[0])
-                result = AGENT_IS_OFF;
+        else if (WIFEXITED(status) && WEXITSTATUS(status) == EXIT_STATUS_NODE_OFF &&
+                 call->action == AGENT_STATUS && !call->agent->plugin[0])
+                result = AGENT_NODE_IS_OFF;
         if (result == AGENT_DONE && call->action == AGENT_METADATA) {
                 finish_metadata_call(call);
                 return;
@@ -453,7 +453,7 @@ static int spawn_agent(struct fence_agent_call *call, uv_loop_t *loop, int input
                                      a->readiness_check ? "HAVEN_READINESS_CHECK=1" : NULL, NULL};
         struct stonith_call legacy;
 
-        if (call->action == AGENT_RESERVATION)
+        if (call->action == AGENT_VERIFY_RESERVATION)
                 return spawn_as_agent_user(call, loop, input, "/bin/sh",
                                            (char *[]){"-c", (char *)verify_reservation_script,
                                                       (char *)a->reservation_tool, (char *)a->disks, NULL},

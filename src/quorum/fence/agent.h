@@ -10,16 +10,29 @@
 
 #include <uv.h>
 
-enum fence_agent_action { AGENT_OFF, AGENT_ON, AGENT_STATUS, AGENT_METADATA, AGENT_LIST, AGENT_RESERVATION };
+enum fence_agent_action {
+        AGENT_OFF,
+        AGENT_ON,
+        AGENT_STATUS,
+        AGENT_METADATA,
+        AGENT_LIST,
+        AGENT_VERIFY_RESERVATION
+};
 const char *fence_agent_action_name(enum fence_agent_action action);
 
 /* The result of running a fence agent. Some actions give it a special meaning:
  * - AGENT_METADATA is AGENT_DONE if the agent switches power, and AGENT_NOT_POWER_DEVICE if its metadata says that
  *   it does not.
  * - AGENT_LIST is AGENT_DONE if the device lists every plug of the node, and otherwise AGENT_NOT_LISTED.
- * - AGENT_RESERVATION is AGENT_DONE if each of the `disks` rejects writes from nodes without a registered SCSI reservation key.
+ * - AGENT_VERIFY_RESERVATION is AGENT_DONE if each of the `disks` rejects writes from nodes without a registered SCSI reservation key.
  * - For a STONITH plugin (stonith.h), AGENT_STATUS tests the device and says nothing about the node. */
-enum fence_agent_result { AGENT_DONE, AGENT_IS_OFF, AGENT_NOT_POWER_DEVICE, AGENT_NOT_LISTED, AGENT_FAILED };
+enum fence_agent_result {
+        AGENT_DONE,
+        AGENT_NODE_IS_OFF,
+        AGENT_NOT_POWER_DEVICE,
+        AGENT_NOT_LISTED,
+        AGENT_FAILED
+};
 
 #define FENCE_AGENT_TEXT_SIZE  FENCE_CACHE_TEXT_SIZE
 #define FENCE_AGENT_INPUT_SIZE 16384
@@ -37,10 +50,10 @@ struct fence_agent {
         /* a successful "off" is proof enough, and needs no status query (true for a poison pill) */
         bool self_confirming;
         bool readiness_check; /* the call is a periodic check, not part of fencing */
-        bool must_list;       /* The device may be used only if its "list" action names the node. */
+        bool must_list_node;  /* The device may be used only if its "list" action names the node. */
         /* It is not reported as an error if the device's "list" action omits the node (setting
          * `list-nodes`). */
-        bool may_omit;
+        bool may_omit_node;
         bool resets; /* AGENT_OFF resets the node instead of powering it off. */
         /* The device fences by cutting access to storage. Only the fenced node itself may run AGENT_ON, to
          * unfence itself. */

@@ -82,7 +82,7 @@ static int read_password(struct fence_cache_entry *k)
         return -EINVAL;
 }
 
-static int read_user(struct fence_cache_entry *k)
+static int look_up_agent_user(struct fence_cache_entry *k)
 {
         char room[4096];
         struct passwd entry, *user = NULL;
@@ -101,7 +101,7 @@ static int read_user(struct fence_cache_entry *k)
         return error ? -error : -ENOENT;
 }
 
-static int find_program(struct fence_cache_entry *k)
+static int check_agent_is_executable(struct fence_cache_entry *k)
 {
         if (access(k->key.program, X_OK) == 0)
                 return 0;
@@ -112,7 +112,7 @@ static int find_program(struct fence_cache_entry *k)
         return -error;
 }
 
-static void load_entries(void *user)
+static void load_credentials_in_worker(void *user)
 {
         struct entry_list *l = ((struct refresh_job *)user)->list;
 
@@ -121,9 +121,9 @@ static void load_entries(void *user)
                 if (one->key.password_file[0])
                         one->error = read_password(one);
                 if (!one->error && one->key.user[0])
-                        one->error = read_user(one);
+                        one->error = look_up_agent_user(one);
                 if (!one->error)
-                        one->error = find_program(one);
+                        one->error = check_agent_is_executable(one);
         }
 }
 
@@ -157,7 +157,7 @@ static int start_refresh(struct fence_cache *k)
         r->cache = k;
         error = worker_new(&(struct worker_setup){.loop = k->loop,
                                                   .policy = SCHED_OTHER,
-                                                  .work = load_entries,
+                                                  .work = load_credentials_in_worker,
                                                   .on_done = on_refresh_done,
                                                   .user = r},
                            &r->worker);

@@ -20,12 +20,12 @@
 #define STATUS_RETRY_DELAY     span_s(1)
 #define CACHE_REFRESH_INTERVAL span_s(20)
 /* How long fencing waits for the password files to be read again. After that, it uses the cached values. */
-#define CACHE_WAIT_MS 300
+#define CREDENTIAL_REFRESH_WAIT_MS 300
 
 enum fence_phase { PHASE_LIST, PHASE_OFF, PHASE_STATUS, PHASE_RESERVATION, PHASE_METADATA, PHASE_ON };
 
-static const enum fence_agent_action phase_actions[] = {AGENT_LIST,        AGENT_OFF,      AGENT_STATUS,
-                                                        AGENT_RESERVATION, AGENT_METADATA, AGENT_ON};
+static const enum fence_agent_action phase_actions[] = {
+        AGENT_LIST, AGENT_OFF, AGENT_STATUS, AGENT_VERIFY_RESERVATION, AGENT_METADATA, AGENT_ON};
 
 struct fence_device {
         struct fence_job *job;
@@ -34,7 +34,7 @@ struct fence_device {
         char text[FENCE_AGENT_TEXT_SIZE];
         struct fence_agent_call *call;
         enum fence_agent_result result;
-        bool power; /* the metadata shows that the device switches power */
+        bool switches_power; /* the metadata shows that the device switches power */
         /* This device's action "off" has succeeded. Stays true even if its fencing level fails afterward. */
         bool switched_off;
 };
@@ -50,7 +50,7 @@ struct fence_job {
         struct fence_device *device;
         int level;
         enum fence_phase phase;
-        unsigned waiting; /* The number of fence agents that are still running in this phase. */
+        unsigned running_agent_count; /* The number of fence agents that are still running in this phase. */
         unsigned tries;
         instant requested_at;
         char text[FENCER_TEXT_SIZE]; /* the errors so far */
@@ -113,15 +113,15 @@ static bool may_switch_on(const struct fence_job *j, const struct fence_device *
         return d->switched_off && d->agent.reboot && !fence_agent_is_fabric(d->agent.cache_key.program);
 }
 
-static bool is_used_in_phase(const struct fence_job *j, const struct fence_device *d)
+static bool is_device_used_in_phase(const struct fence_job *j, const struct fence_device *d)
 {
         switch (j->phase) {
-        case PHASE_LIST: return d->agent.level == j->level && d->agent.must_list;
+        case PHASE_LIST: return d->agent.level == j->level && d->agent.must_list_node;
         case PHASE_OFF: return d->agent.level == j->level;
         case PHASE_STATUS: return d->agent.level == j->level && d->agent.confirm;
         case PHASE_RESERVATION: return d->agent.level == j->level && d->agent.disks[0];
         case PHASE_METADATA: return may_switch_on(j, d);
-        case PHASE_ON: return d->power;
+        case PHASE_ON: return d->switches_power;
         }
         return false;
 }
@@ -140,7 +140,7 @@ static void record_device_failure(struct fence_job *j, const struct fence_device
                     fence_agent_action_name(phase_actions[j->phase]), what);
 }
 
-static bool advance_level(struct fence_job *j)
+static bool advance_to_next_fencing_level(struct fence_job *j)
 {
         int next = FENCE_LEVELS_MAX + 1;
 
@@ -161,7 +161,7 @@ static void report_result(struct fence_job *j, bool off, const char *text)
 
 static void handle_level_failure(struct fence_job *j)
 {
-        if (advance_level(j)) {
+        if (advance_to_next_fencing_level(j)) {
                 schedule_phase(j, SPAN_ZERO);
                 return;
         }
@@ -200,7 +200,7 @@ static void finish_reservation_phase(struct fence_job *j)
 
         for (size_t i = 0; i < j->count; i++) {
                 const struct fence_device *d = &j->device[i];
-                if (!is_used_in_phase(j, d) || d->result == AGENT_DONE)
+                if (!is_device_used_in_phase(j, d) || d->result == AGENT_DONE)
                         continue;
                 failed = true;
                 record_device_failure(j, d, d->text);
@@ -211,7 +211,7 @@ static void finish_reservation_phase(struct fence_job *j)
                 handle_level_success(j);
 }
 
-static void verify_reservations(struct fence_job *j)
+static void start_reservation_phase(struct fence_job *j)
 {
         j->phase = PHASE_RESERVATION;
         schedule_phase(j, SPAN_ZERO);
@@ -226,10 +226,10 @@ static void finish_list_phase(struct fence_job *j)
 
         for (size_t i = 0; i < j->count; i++) {
                 const struct fence_device *d = &j->device[i];
-                if (!is_used_in_phase(j, d) || d->result == AGENT_DONE)
+                if (!is_device_used_in_phase(j, d) || d->result == AGENT_DONE)
                         continue;
                 failed = true;
-                if (d->result == AGENT_NOT_LISTED && d->agent.may_omit)
+                if (d->result == AGENT_NOT_LISTED && d->agent.may_omit_node)
                         log_info("fence device %s, node %s: %s", d->agent.name, j->name, d->text);
                 else
                         record_device_failure(j, d, d->text);
@@ -248,7 +248,7 @@ static void finish_off_phase(struct fence_job *j)
 
         for (size_t i = 0; i < j->count; i++) {
                 struct fence_device *d = &j->device[i];
-                if (!is_used_in_phase(j, d))
+                if (!is_device_used_in_phase(j, d))
                         continue;
                 query |= d->agent.confirm;
                 d->switched_off = d->result == AGENT_DONE;
@@ -260,7 +260,7 @@ static void finish_off_phase(struct fence_job *j)
         if (failed) {
                 handle_level_failure(j);
         } else if (!query) {
-                verify_reservations(j);
+                start_reservation_phase(j);
         } else {
                 j->phase = PHASE_STATUS;
                 j->tries = 0;
@@ -273,19 +273,20 @@ static void finish_status_phase(struct fence_job *j)
         bool all_off = true;
 
         for (size_t i = 0; i < j->count; i++)
-                all_off &= !is_used_in_phase(j, &j->device[i]) || j->device[i].result == AGENT_IS_OFF;
+                all_off &= !is_device_used_in_phase(j, &j->device[i]) ||
+                           j->device[i].result == AGENT_NODE_IS_OFF;
         if (all_off) {
-                verify_reservations(j);
+                start_reservation_phase(j);
         } else if (++j->tries < STATUS_TRIES) {
                 schedule_phase(j, STATUS_RETRY_DELAY);
         } else {
                 for (size_t i = 0; i < j->count; i++) {
                         struct fence_device *d = &j->device[i];
-                        if (is_used_in_phase(j, d) && d->result == AGENT_DONE)
+                        if (is_device_used_in_phase(j, d) && d->result == AGENT_DONE)
                                 record_device_failure(
                                         j, d,
                                         "the action 'off' succeeded, but the status query still reports 'on', so the node might still be running");
-                        else if (is_used_in_phase(j, d) && d->result == AGENT_FAILED)
+                        else if (is_device_used_in_phase(j, d) && d->result == AGENT_FAILED)
                                 record_device_failure(j, d, d->text);
                 }
                 handle_level_failure(j);
@@ -295,7 +296,8 @@ static void finish_status_phase(struct fence_job *j)
 static void finish_metadata_phase(struct fence_job *j)
 {
         for (size_t i = 0; i < j->count; i++)
-                j->device[i].power = is_used_in_phase(j, &j->device[i]) && j->device[i].result == AGENT_DONE;
+                j->device[i].switches_power =
+                        is_device_used_in_phase(j, &j->device[i]) && j->device[i].result == AGENT_DONE;
         j->phase = PHASE_ON;
         schedule_phase(j, SPAN_ZERO);
 }
@@ -312,11 +314,11 @@ static const char *describe_outcome(const struct fence_device *d, char *text, si
                 text_copy(text, size, "the node was reset");
                 return "reset";
         }
-        if (d->power && d->result == AGENT_DONE) {
+        if (d->switches_power && d->result == AGENT_DONE) {
                 text_copy(text, size, "the node was powered off and on again");
                 return "powered off and on again";
         }
-        if (d->power) {
+        if (d->switches_power) {
                 text_format(text, size, "the node was powered off, but powering it on again failed: %s",
                             d->text);
                 return "powered off; powering on again failed";
@@ -356,12 +358,12 @@ static void describe_failed_level_device(const struct fence_device *d, char *tex
                         text, size,
                         "fencing level %d failed after this fence device had revoked the node's access to the storage; it regains access when havend starts on it again",
                         d->agent.level);
-        else if (d->power && d->result == AGENT_DONE)
+        else if (d->switches_power && d->result == AGENT_DONE)
                 text_format(
                         text, size,
                         "fencing level %d failed, so haven restored the power that this fence device had cut",
                         d->agent.level);
-        else if (d->power)
+        else if (d->switches_power)
                 text_format(
                         text, size,
                         "fencing level %d failed, and haven could not restore the power that this fence device had cut: %s",
@@ -373,7 +375,7 @@ static void describe_failed_level_device(const struct fence_device *d, char *tex
                         d->agent.level);
 }
 
-static void finish_on_phase(struct fence_job *j)
+static void finish_power_on_phase(struct fence_job *j)
 {
         struct fencer *f = j->fencer;
         char text[2 * FENCER_TEXT_SIZE], what[sizeof(text) - NAME_SIZE - 16];
@@ -386,7 +388,7 @@ static void finish_on_phase(struct fence_job *j)
                         const char *summary = describe_outcome(d, what, sizeof(what));
                         /* The node's status shows only one fencing outcome. If the devices' outcomes differ,
                          * prefer that of a device that did not restore the power. */
-                        if (!f->outcome[j->node] || !d->power || d->result != AGENT_DONE)
+                        if (!f->outcome[j->node] || !d->switches_power || d->result != AGENT_DONE)
                                 f->outcome[j->node] = summary;
                 } else {
                         describe_failed_level_device(d, what, sizeof(what));
@@ -406,7 +408,7 @@ static void finish_phase(struct fence_job *j)
         case PHASE_STATUS: finish_status_phase(j); break;
         case PHASE_RESERVATION: finish_reservation_phase(j); break;
         case PHASE_METADATA: finish_metadata_phase(j); break;
-        case PHASE_ON: finish_on_phase(j); break;
+        case PHASE_ON: finish_power_on_phase(j); break;
         }
 }
 
@@ -417,7 +419,7 @@ static void on_call_end(void *user, enum fence_agent_result result, const char *
         d->call = NULL;
         d->result = result;
         text_copy(d->text, sizeof(d->text), text);
-        if (--d->job->waiting == 0)
+        if (--d->job->running_agent_count == 0)
                 finish_phase(d->job);
 }
 
@@ -427,10 +429,10 @@ static void run_phase(uv_timer_t *timer)
 
         if (j->phase <= PHASE_STATUS)
                 j->requested_at = instant_now();
-        j->waiting = 1; /* Keeps the count above zero until all calls are started. */
+        j->running_agent_count = 1; /* Keeps the count above zero until all calls are started. */
         for (size_t i = 0; i < j->count; i++) {
                 struct fence_device *d = &j->device[i];
-                if (!is_used_in_phase(j, d))
+                if (!is_device_used_in_phase(j, d))
                         continue;
                 d->result = AGENT_FAILED;
                 int error = d->prepared ? fence_agent_start(j->fencer->loop, &d->agent,
@@ -438,9 +440,9 @@ static void run_phase(uv_timer_t *timer)
                                         : 0;
                 if (error)
                         text_copy(d->text, sizeof(d->text), strerror(-error));
-                j->waiting += d->prepared && !error;
+                j->running_agent_count += d->prepared && !error;
         }
-        if (--j->waiting == 0)
+        if (--j->running_agent_count == 0)
                 finish_phase(j);
 }
 
@@ -531,7 +533,7 @@ int fencer_new(uv_loop_t *loop, fencer_done_fn *on_end, void *user, struct fence
         return 0;
 }
 
-void fencer_problems(struct fencer *f, struct fence_prober_input view, const struct problem_sink *to)
+void fencer_report_problems(struct fencer *f, struct fence_prober_input view, const struct problem_sink *to)
 {
         for (size_t i = 0; i < NODES_MAX; i++)
                 view.fencing |= f->job[i] != NULL;
@@ -557,7 +559,7 @@ void fencer_set_outcome_callback(struct fencer *f, fencer_outcome_fn *on_outcome
         f->on_outcome = on_outcome;
 }
 
-const char *fencer_outcome(const struct fencer *f, int node)
+const char *fencer_get_outcome_text(const struct fencer *f, int node)
 {
         return f->outcome[node] ? f->outcome[node] : "";
 }
@@ -618,13 +620,13 @@ int fencer_fence_node(struct fencer *f, const struct config *c, int node)
                                                   &d->agent, d->text) == 0;
                 d->agent.level = c->fence[i].level;
         }
-        (void)advance_level(j);
+        (void)advance_to_next_fencing_level(j);
         uv_timer_init(f->loop, &j->timer);
         j->timer.data = j;
         f->job[node] = j;
         f->outcome[node] = NULL;
         j->requested_at = instant_now();
         j->awaiting_cache = true;
-        uv_timer_start(&j->timer, on_cache_timeout, CACHE_WAIT_MS, CACHE_WAIT_MS);
+        uv_timer_start(&j->timer, on_cache_timeout, CREDENTIAL_REFRESH_WAIT_MS, CREDENTIAL_REFRESH_WAIT_MS);
         return 0;
 }

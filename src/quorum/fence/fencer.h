@@ -60,8 +60,8 @@ typedef void fencer_outcome_fn(void *user, int node, const char *text);
 void fencer_set_outcome_callback(struct fencer *f, fencer_outcome_fn *on_outcome);
 /* Returns a short description of how the node was fenced, such as "powered off and on again", for the node's
  * status. Returns "" if this fencer has not fenced the node or has not finished. */
-const char *fencer_outcome(const struct fencer *f, int node);
-/* Forgets how the node was fenced (fencer_outcome()). Called when the node is online again. */
+const char *fencer_get_outcome_text(const struct fencer *f, int node);
+/* Forgets how the node was fenced (fencer_get_outcome_text()). Called when the node is online again. */
 void fencer_clear_outcome(struct fencer *f, int node);
 
 /* Returns the cache of the devices' passwords, users and programs (credential_cache.h), which is valid as

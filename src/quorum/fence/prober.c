@@ -29,7 +29,7 @@
 #define LOGIN_RETRY_INTERVAL span_s(900)
 /* Fence devices are not queried for this long after a node has gone offline, because they may be needed to
  * fence that node. */
-#define FAILOVER_PAUSE span_s(30)
+#define QUERY_PAUSE_AFTER_NODE_OFFLINE span_s(30)
 
 /* The periodic check of whether one fence device could fence one node. */
 struct device_probe {
@@ -43,8 +43,9 @@ struct device_probe {
         struct readiness_check check;
         instant not_before;
         /* hash of the password, the user ID and any lookup error, to detect that one of them has changed */
-        uint32_t inputs;
-        uint32_t changes;  /* incremented to make the check due at once, for example when `inputs` changes */
+        uint32_t credentials_hash;
+        uint32_t
+                changes; /* incremented to make the check due at once, for example when `credentials_hash` changes */
         unsigned refusals; /* consecutive failures that may have been refused logins */
         bool has_password;
         bool tests_device; /* The check may run the agent's action "status" (setting `confirm = yes`). */
@@ -168,7 +169,7 @@ static void start_device_cooldown(const struct device_probe *done, instant now)
 static void record_failure(struct device_probe *q, enum fence_agent_result result, const char *text,
                            instant now)
 {
-        if (result == AGENT_IS_OFF)
+        if (result == AGENT_NODE_IS_OFF)
                 readiness_record_failure(
                         &q->check, now, &outlet_off,
                         "the device reports that the node is off, although the node is online (%s)", text);
@@ -194,13 +195,13 @@ static void on_agent_result(void *user, enum fence_agent_result result, const ch
         instant now = instant_now();
         span took = span_between(q->check.started, now);
 
-        if (result == AGENT_IS_OFF && q->agent->unfences)
+        if (result == AGENT_NODE_IS_OFF && q->agent->unfences)
                 /* For storage fencing, "off" means only that the node has no access; the device itself works.
                  * That node reports its missing access itself. */
                 result = AGENT_DONE;
         if (result == AGENT_DONE && ((q->action == AGENT_LIST && q->tests_device) ||
                                      (q->action == AGENT_STATUS && q->agent->disks[0]))) {
-                int error = call_agent(q, q->action == AGENT_LIST ? AGENT_STATUS : AGENT_RESERVATION);
+                int error = call_agent(q, q->action == AGENT_LIST ? AGENT_STATUS : AGENT_VERIFY_RESERVATION);
                 if (!error)
                         return;
                 result = AGENT_FAILED;
@@ -230,7 +231,7 @@ static void start_query(struct device_probe *q, const struct fence_agent *a, ins
 {
         int error = -ENOMEM;
 
-        if (!q->tests_device && !a->self_confirming && !a->must_list) {
+        if (!q->tests_device && !a->self_confirming && !a->must_list_node) {
                 readiness_record_success(&q->check, now);
                 return;
         }
@@ -238,7 +239,7 @@ static void start_query(struct device_probe *q, const struct fence_agent *a, ins
         if (q->agent) {
                 *q->agent = *a;
                 q->agent->readiness_check = true;
-                error = call_agent(q, a->must_list ? AGENT_LIST : AGENT_STATUS);
+                error = call_agent(q, a->must_list_node ? AGENT_LIST : AGENT_STATUS);
         }
         if (error) {
                 release_agent(q);
@@ -286,15 +287,15 @@ static void detect_credential_change(struct device_probe *q, const struct fence_
 {
         uint32_t inputs = known ? text_hash(known->password) ^ known->uid ^ (uint32_t)known->error : 0;
 
-        if (inputs == q->inputs)
+        if (inputs == q->credentials_hash)
                 return;
-        q->changes += q->inputs != 0;
-        q->inputs = inputs;
+        q->changes += q->credentials_hash != 0;
+        q->credentials_hash = inputs;
         q->refusals = 0;
 }
 
 /* Returns the remedy for an error of fence_agent_prepare() or fence_agent_add_credentials(). */
-static const char *preparation_remedy(int error)
+static const char *remedy_for_agent_setup_error(int error)
 {
         switch (error) {
         case -E2BIG:
@@ -331,7 +332,7 @@ static void start_probe_if_due(struct device_probe *q, const struct fence_prober
                 start_query(q, &a, to.now);
         } else {
                 q->check.retry_interval = RETRY_INTERVAL;
-                q->remedy = preparation_remedy(error);
+                q->remedy = remedy_for_agent_setup_error(error);
                 readiness_record_failure(&q->check, to.now, &agent_unusable, "%s", text);
         }
         fence_agent_wipe(&a);
@@ -369,13 +370,14 @@ static void remove_unused_probes(struct fence_prober *p)
         }
 }
 
-static bool must_pause(struct fence_prober *p, const struct fence_prober_input *view, instant now)
+static bool must_pause_device_queries(struct fence_prober *p, const struct fence_prober_input *view,
+                                      instant now)
 {
         bool pause = view->fencing;
 
         for (int i = 0; i < NODES_MAX; i++) {
                 if (view->targets & 1ULL << i)
-                        p->offline_pause[i] = instant_add(now, FAILOVER_PAUSE);
+                        p->offline_pause[i] = instant_add(now, QUERY_PAUSE_AFTER_NODE_OFFLINE);
                 else
                         pause |= instant_before(now, p->offline_pause[i]);
         }
@@ -384,7 +386,7 @@ static bool must_pause(struct fence_prober *p, const struct fence_prober_input *
 
 /* --- Reporting problems --- */
 
-static bool is_level_working(const struct fence_prober *p, const struct device_probe *member)
+static bool is_fence_level_working(const struct fence_prober *p, const struct device_probe *member)
 {
         for (const struct device_probe *q = p->first; q; q = q->next)
                 if (q->level == member->level && strcmp(q->node, member->node) == 0 &&
@@ -393,10 +395,10 @@ static bool is_level_working(const struct fence_prober *p, const struct device_p
         return true;
 }
 
-static bool has_working_level(const struct fence_prober *p, const char *node)
+static bool has_working_fence_level(const struct fence_prober *p, const char *node)
 {
         for (const struct device_probe *q = p->first; q; q = q->next)
-                if (strcmp(q->node, node) == 0 && is_level_working(p, q))
+                if (strcmp(q->node, node) == 0 && is_fence_level_working(p, q))
                         return true;
         return false;
 }
@@ -408,7 +410,7 @@ static bool is_node_unlisted(const struct device_probe *q)
 
 /* Returns true if there is at least one fencing level in which no device is known to omit the node from its
  * "list" output. Such a level might still be able to fence the node. */
-static bool any_level_may_list_node(const struct fence_prober *p, const char *node)
+static bool any_fence_level_may_cover_node(const struct fence_prober *p, const char *node)
 {
         unsigned levels = 0, omitting = 0;
 
@@ -427,7 +429,7 @@ static void report_probe_problem(const struct device_probe *q, const struct prob
         struct readiness_check check = q->check;
         char object[PROBLEM_OBJECT_SIZE];
 
-        if (is_node_unlisted(q) && any_level_may_list_node(q->prober, q->node))
+        if (is_node_unlisted(q) && any_fence_level_may_cover_node(q->prober, q->node))
                 return;
         text_format(object, sizeof(object), "fence %s", q->device);
         text_format(check.cause, sizeof(check.cause), "%s cannot fence %s with this device: %s", own->node,
@@ -444,7 +446,7 @@ static void report_probe_problem(const struct device_probe *q, const struct prob
          * is reported as off while the node is online, because the outlet may belong to another machine.
          * Fencing would then succeed at that level without stopping the node, and would never reach the
          * working level. */
-        if (check.type != &outlet_off && has_working_level(q->prober, q->node))
+        if (check.type != &outlet_off && has_working_fence_level(q->prober, q->node))
                 problem->severity = SEVERITY_WARNING;
         if (check.type == &agent_unusable)
                 problem_set_remedy(problem, "on %s, %s", own->node, q->remedy);
@@ -495,7 +497,7 @@ void fence_prober_run(struct fence_prober *p, const struct fence_prober_input *v
                       const struct fencer_pill_params *pill, const struct problem_sink *to)
 {
         const struct config *c = view->config;
-        bool paused = must_pause(p, view, to->now);
+        bool paused = must_pause_device_queries(p, view, to->now);
 
         report_config_problems(p, c, *to);
         if (paused)

@@ -31,4 +31,4 @@ void fence_prober_run(struct fence_prober *p, const struct fence_prober_input *v
 
 /* Runs the readiness checks of the fence devices, and reports their problems to `to`. This is
  * fence_prober_run() for the prober that belongs to the fencer. Defined in fencer.c. */
-void fencer_problems(struct fencer *f, struct fence_prober_input view, const struct problem_sink *to);
+void fencer_report_problems(struct fencer *f, struct fence_prober_input view, const struct problem_sink *to);

@@ -88,28 +88,28 @@ static const struct problem_type access_revoked = {
 
 /* --- The record of a successful unfencing --- */
 
-static const char *record_path(const struct device_access *a, char path[static PATH_MAX])
+static const char *unfenced_marker_path(const struct device_access *a, char path[static PATH_MAX])
 {
         text_format(path, PATH_MAX, "%s/unfenced.%08" PRIx32, a->unfencer->run_dir, a->digest);
         return path;
 }
 
-static void read_record(struct device_access *a)
+static void read_unfenced_marker(struct device_access *a)
 {
         char path[PATH_MAX];
         uint64_t boot = 0;
 
-        a->unfenced = file_read(record_path(a, path), &boot, sizeof(boot)) == sizeof(boot) &&
+        a->unfenced = file_read(unfenced_marker_path(a, path), &boot, sizeof(boot)) == sizeof(boot) &&
                       boot == a->unfencer->boot;
         a->state = a->unfenced ? ACCESS_GRANTED : ACCESS_UNKNOWN;
 }
 
 /* Records in the run directory that the node has been unfenced. Write errors are ignored: without the record,
  * the next haven-core unfences the node again, which it does only when that is safe. */
-static void write_record(struct device_access *a)
+static void write_unfenced_marker(struct device_access *a)
 {
         char path[PATH_MAX];
-        int fd = open(record_path(a, path), O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+        int fd = open(unfenced_marker_path(a, path), O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
 
         a->unfenced = true;
         if (fd == -1)
@@ -142,7 +142,7 @@ static void on_unfence_result(struct device_access *a, enum fence_agent_result r
         }
         a->state = ACCESS_GRANTED;
         a->failures = 0;
-        write_record(a);
+        write_unfenced_marker(a);
         emit_access_event(a, "the node was unfenced and has access to the storage");
 }
 
@@ -154,7 +154,7 @@ static void on_status_result(struct device_access *a, enum fence_agent_result re
 
         if (result == AGENT_DONE)
                 a->state = ACCESS_GRANTED;
-        else if (result == AGENT_IS_OFF)
+        else if (result == AGENT_NODE_IS_OFF)
                 a->state = ACCESS_REVOKED;
         if (a->state == ACCESS_REVOKED && before != ACCESS_REVOKED)
                 emit_access_event(
@@ -176,8 +176,8 @@ static void on_agent_result(void *user, enum fence_agent_result result, const ch
         fence_agent_wipe(&a->agent);
 }
 
-static void start_call(struct device_access *a, const struct unfencer_input *view,
-                       const struct config_fence *f, enum fence_agent_action action)
+static void start_agent_call(struct device_access *a, const struct unfencer_input *view,
+                             const struct config_fence *f, enum fence_agent_action action)
 {
         char text[FENCE_AGENT_TEXT_SIZE];
         struct fence_cache_key needs;
@@ -201,18 +201,18 @@ static void start_call(struct device_access *a, const struct unfencer_input *vie
 /* Starts the next call of the device's agent, if one is due: "on" until the node has been unfenced, and
  * "status" afterwards. If havend has adopted a running group with exclusive data, the storage is in use
  * although this havend never unfenced the node. "on" must not run then, so only the status is queried. */
-static void start_call_if_due(struct device_access *a, const struct unfencer_input *view,
-                              const struct config_fence *f)
+static void start_agent_call_if_due(struct device_access *a, const struct unfencer_input *view,
+                                    const struct config_fence *f)
 {
         bool due = instant_reached(instant_now(), a->due);
 
         if (a->call)
                 return;
-        if (a->unfenced || view->use == UNFENCER_IN_USE) {
+        if (a->unfenced || view->use == UNFENCER_STORAGE_IN_USE) {
                 if (due)
-                        start_call(a, view, f, AGENT_STATUS);
+                        start_agent_call(a, view, f, AGENT_STATUS);
         } else if (!view->obstacle && (due || a->state != ACCESS_FAILED)) {
-                start_call(a, view, f, AGENT_ON);
+                start_agent_call(a, view, f, AGENT_ON);
         }
 }
 
@@ -228,7 +228,7 @@ static struct device_access *find_or_add_device(struct unfencer *u, uint32_t dig
                 (*at)->unfencer = u;
                 (*at)->digest = digest;
                 (*at)->due = INSTANT_LONG_AGO;
-                read_record(*at);
+                read_unfenced_marker(*at);
         }
         return *at;
 }
@@ -262,7 +262,7 @@ void unfencer_run(struct unfencer *u, const struct unfencer_input *view)
                         continue;
                 a->wanted = true;
                 text_copy(a->device, sizeof(a->device), f->name);
-                start_call_if_due(a, view, f);
+                start_agent_call_if_due(a, view, f);
         }
         for (struct device_access **at = &u->first; *at;) {
                 if ((*at)->wanted) {
@@ -270,12 +270,12 @@ void unfencer_run(struct unfencer *u, const struct unfencer_input *view)
                         at = &(*at)->next;
                         continue;
                 }
-                unlink(record_path(*at, path));
+                unlink(unfenced_marker_path(*at, path));
                 remove_device(at);
         }
 }
 
-void unfencer_verify(struct unfencer *u)
+void unfencer_verify_access(struct unfencer *u)
 {
         for (struct device_access *a = u->first; a; a = a->next) {
                 if (!a->unfenced)
@@ -298,15 +298,15 @@ bool unfencer_is_verifying(const struct unfencer *u)
         return false;
 }
 
-static bool is_usable(const struct device_access *a)
+static bool has_usable_storage_access(const struct device_access *a)
 {
-        return a->state == ACCESS_GRANTED && (a->unfenced || a->unfencer->use == UNFENCER_IN_USE);
+        return a->state == ACCESS_GRANTED && (a->unfenced || a->unfencer->use == UNFENCER_STORAGE_IN_USE);
 }
 
 bool unfencer_has_access(const struct unfencer *u)
 {
         for (const struct device_access *a = u->first; a; a = a->next)
-                if (!is_usable(a))
+                if (!has_usable_storage_access(a))
                         return false;
         return !u->out_of_memory;
 }
@@ -319,7 +319,7 @@ bool unfencer_has_failed(const struct unfencer *u)
         return false;
 }
 
-void unfencer_problems(struct unfencer *u, const struct problem_sink *to)
+void unfencer_report_problems(struct unfencer *u, const struct problem_sink *to)
 {
         char object[PROBLEM_OBJECT_SIZE];
         struct problem_sink about = *to;
@@ -337,7 +337,7 @@ void unfencer_problems(struct unfencer *u, const struct problem_sink *to)
                         problem_raise(
                                 &about, &access_revoked,
                                 "the node was fenced, or the storage has lost its registration, so it can neither use the storage nor fence other nodes");
-                else if (!is_usable(a))
+                else if (!has_usable_storage_access(a))
                         problem_raise(&about, &unfence_postponed,
                                       "the node has not been unfenced yet, because %s",
                                       u->obstacle ? u->obstacle : "the fence agent has not finished");

@@ -13,7 +13,11 @@
 struct unfencer;
 
 /* Whether this node runs groups with `exclusive = data`, which need access to the fenced storage. */
-enum unfencer_storage_use { UNFENCER_UNUSED, UNFENCER_STOPPING, UNFENCER_IN_USE };
+enum unfencer_storage_use {
+        UNFENCER_STORAGE_UNUSED,
+        UNFENCER_STORAGE_USERS_STOPPING,
+        UNFENCER_STORAGE_IN_USE
+};
 
 struct unfencer_input {
         const struct config *config;
@@ -35,7 +39,7 @@ void unfencer_free(struct unfencer *u);
 void unfencer_run(struct unfencer *u, const struct unfencer_input *view);
 /* Asks each device at once whether this node still has access to the storage. unfencer_is_verifying() is true
  * until those queries have ended. */
-void unfencer_verify(struct unfencer *u);
+void unfencer_verify_access(struct unfencer *u);
 bool unfencer_is_verifying(const struct unfencer *u);
 /* Returns whether every fence device with `unfence = yes` is known to give this node access to its storage.
  * Returns true if there is no device. */
@@ -43,4 +47,4 @@ bool unfencer_has_access(const struct unfencer *u);
 /* Returns whether this node's storage access is missing because the unfencing has failed or the access was
  * revoked, and not merely because the unfencing is pending. */
 bool unfencer_has_failed(const struct unfencer *u);
-void unfencer_problems(struct unfencer *u, const struct problem_sink *to);
+void unfencer_report_problems(struct unfencer *u, const struct problem_sink *to);

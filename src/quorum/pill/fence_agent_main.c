@@ -232,7 +232,7 @@ static span time_until_reset(const struct pill_agent *g, const struct pill_node_
 
 /* Returns true if a pill can fence the node reliably: the node has an armed watchdog, and the fence device's
  * timeout is long enough to wait for that watchdog. Otherwise prints the reason. */
-static bool is_watchdog_sufficient(const struct pill_agent *g, const struct pill_node_status *status)
+static bool can_watchdog_guarantee_reset(const struct pill_agent *g, const struct pill_node_status *status)
 {
         span needs = span_add(time_until_reset(g, status), STATUS_UPDATE_TIMEOUT);
         char text[DURATION_TEXT_SIZE], least[SPAN_TEXT_SIZE];
@@ -252,7 +252,7 @@ static bool is_watchdog_sufficient(const struct pill_agent *g, const struct pill
         return false;
 }
 
-static int send_pill(const struct pill_agent *g, struct pill_node_status *status)
+static int send_pill_and_await_reset(const struct pill_agent *g, struct pill_node_status *status)
 {
         const struct pill_agent_params *t = g->params;
         struct poison_pill pill = {.written = (uint64_t)time(NULL)};
@@ -295,7 +295,7 @@ static int run_off_action(const struct pill_agent *g)
                         "cannot confirm that the node checks the disk for poison pills (reset requests), "
                         "because its status block on the disk is not valid: %s",
                         disk_decode_result_text(is));
-        return is_watchdog_sufficient(g, &status) ? send_pill(g, &status) : 1;
+        return can_watchdog_guarantee_reset(g, &status) ? send_pill_and_await_reset(g, &status) : 1;
 }
 
 /* Implements the action "status". Succeeds if a pill would work: this node can write to the disk, the target
@@ -319,7 +319,7 @@ static int run_status_action(const struct pill_agent *g)
         while (instant_before(instant_now(), until)) {
                 sleep_ms(POLL_INTERVAL_MS);
                 if (read_target_status(g, &now) == DISK_OK && now.count != first.count)
-                        return is_watchdog_sufficient(g, &now)
+                        return can_watchdog_guarantee_reset(g, &now)
                                        ? print_result(
                                                  0,
                                                  "the node can be fenced: it is checking the disk for poison pills (reset requests)")

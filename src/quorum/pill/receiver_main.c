@@ -62,7 +62,7 @@ static void accept_pill(struct pill_receiver *p, uint8_t from, uint64_t number)
                 log_error(
                         "pill: cannot save a record of the received poison pill (a request to reset this machine): %s",
                         strerror(errno));
-        atomic_store(&p->shared_state->reset_wanted, RESET_REASON_PILL);
+        atomic_store(&p->shared_state->reset_wanted, RESET_REASON_POISON_PILL);
         send(CORE_SOCKET_FD, &from, sizeof(from), MSG_NOSIGNAL | MSG_DONTWAIT);
         p->status.taken = number;
         log_error("pill: received a poison pill (a reset request on the shared disk) from node "

@@ -84,7 +84,7 @@ static void on_config_error(void *user, const char *file, int line, const char *
 static int add_served_cluster(struct witness_process *p, const struct witness_cluster_config *from)
 {
         struct served_cluster *s = &p->served[p->served_count];
-        char reason[KEY_ERROR_SIZE], name[WITNESS_KEY_CONTEXT_SIZE];
+        char reason[KEY_ERROR_SIZE], name[WITNESS_KEY_DERIVATION_NAME_SIZE];
         struct keyring keys;
 
         snprintf(s->name, sizeof(s->name), "%s", from->name);
@@ -92,7 +92,7 @@ static int add_served_cluster(struct witness_process *p, const struct witness_cl
                 fprintf(stderr, "cluster %s: %s\n", from->name, reason);
                 return -EACCES;
         }
-        cipher_init(&s->cipher, witness_key_context(from->name, name), &keys);
+        cipher_init(&s->cipher, witness_key_derivation_name(from->name, name), &keys);
         key_wipe(&keys);
         p->served_count++;
         return 0;

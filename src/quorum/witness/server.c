@@ -53,7 +53,7 @@ static void send_unknown_key_reply(struct served_cluster *s, uv_udp_t *udp, cons
                 s->key_errors_since = now;
                 s->key_errors = 0;
         }
-        if (request_size < 2 * sizeof(packet) || s->key_errors == WITNESS_KEY_ERROR_RATE_LIMIT)
+        if (request_size < 2 * sizeof(packet) || s->key_errors == WITNESS_KEY_ERROR_REPLIES_PER_S)
                 return;
         s->key_errors++;
         uv_buf_t buffer = uv_buf_init((char *)packet, sizeof(packet));
@@ -150,7 +150,7 @@ static void send_storage_error_reply(struct served_cluster *s, int error)
 
 static void handle_queued_requests(struct served_cluster *s);
 
-static void on_saved(struct served_cluster *s, int error)
+static void on_state_file_saved(struct served_cluster *s, int error)
 {
         if (error == 0) { /* The vote is now on disk and survives a crash, so the answer may be sent. */
                 s->witness.dirty = false;
@@ -177,7 +177,7 @@ static void handle_request(struct witness_process *p, struct served_cluster *s, 
         s->reply.was_term = s->witness.state.term;
         s->reply.was_vote = s->witness.state.vote;
         s->reply.was_voter = s->witness.state.voter;
-        if (witness_evaluate_request(&s->witness, now, q, &a) == WITNESS_IGNORE_STALE) {
+        if (witness_grant_or_deny(&s->witness, now, q, &a) == WITNESS_IGNORE_STALE) {
                 s->stale_requests++;
                 return;
         }
@@ -185,7 +185,7 @@ static void handle_request(struct witness_process *p, struct served_cluster *s, 
                 a.storage_error = (uint8_t)-witness_storage_error(p, now);
         prepare_reply(p, s, udp, from, &a);
         if (s->witness.dirty)
-                witness_file_save(p, s, on_saved);
+                witness_file_save(p, s, on_state_file_saved);
         else
                 send_reply(s);
 }

@@ -45,7 +45,7 @@ static void compute_checksum(const uint8_t *bytes, size_t n, uint8_t out[static 
         crypto_generichash(out, FILE_HASH_SIZE, bytes, n, NULL, 0);
 }
 
-static void put_state(struct writer *w, const struct witness_state *k)
+static void encode_voter_fields(struct writer *w, const struct witness_state *k)
 {
         writer_put_u32(w, k->term);
         writer_put_u32(w, k->vote);
@@ -62,7 +62,7 @@ static size_t encode_state(const struct witness_state *k, uint8_t bytes[static F
         writer_put_u32(&w, FILE_MAGIC);
         writer_put_u8(&w, FILE_VERSION);
         if (k->voter)
-                put_state(&w, k);
+                encode_voter_fields(&w, k);
         compute_checksum(bytes, (size_t)(w.at - bytes), w.at);
         return (size_t)(w.at - bytes) + FILE_HASH_SIZE;
 }
@@ -128,7 +128,7 @@ static void write_in_worker(uv_work_t *work)
         w->error = file_replace(w->name, w->bytes, w->n, 0600);
 }
 
-static void on_written(uv_work_t *work, int status)
+static void on_state_file_written(uv_work_t *work, int status)
 {
         struct served_cluster *s = work->data;
         int error = status ? status : s->write_job.error;
@@ -158,6 +158,6 @@ void witness_file_save(struct witness_process *p, struct served_cluster *s,
         state_file_name(s, w->name);
         w->n = encode_state(&s->witness.state, w->bytes);
         w->work.data = s;
-        int error = uv_queue_work(p->loop, &w->work, write_in_worker, on_written);
+        int error = uv_queue_work(p->loop, &w->work, write_in_worker, on_state_file_written);
         assert(error == 0); /* uv_queue_work() fails only if the work function is NULL. */
 }

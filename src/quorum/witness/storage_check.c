@@ -26,7 +26,7 @@ static void write_test_file(uv_work_t *work)
 
 static void on_timer(uv_timer_t *timer);
 
-static void on_written(uv_work_t *work, int status)
+static void on_test_file_written(uv_work_t *work, int status)
 {
         struct witness_storage_check *c = work->data;
         const struct witness_process *p = c->timer.data;
@@ -54,7 +54,7 @@ static void on_timer(uv_timer_t *timer)
                         document = p->served[i].witness.state.document_size;
         c->size = WITNESS_FILE_SIZE_MAX - DOCUMENT_BYTES_MAX + document;
         c->started = instant_now();
-        c->busy = uv_queue_work(p->loop, &c->work, write_test_file, on_written) == 0;
+        c->busy = uv_queue_work(p->loop, &c->work, write_test_file, on_test_file_written) == 0;
 }
 
 void witness_storage_check_start(struct witness_process *p)

@@ -21,7 +21,7 @@
 #define WITNESS_BURST_LIMIT 200
 
 /* Maximum number of "unknown key" replies per second for each cluster. */
-#define WITNESS_KEY_ERROR_RATE_LIMIT 32
+#define WITNESS_KEY_ERROR_REPLIES_PER_S 32
 
 /* The packets that were rejected for one reason. */
 struct witness_rejection_stats {

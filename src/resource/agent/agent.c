@@ -158,7 +158,7 @@ static const char *describe_exit_code(int code)
 
 /* Returns the text after the last occurrence of `mark`, or NULL. An agent can report several reasons, and the
  * last one counts. */
-static const char *text_after_last(const char *output, const char *mark)
+static const char *text_after_last_occurrence(const char *output, const char *mark)
 {
         const char *found = NULL;
 
@@ -171,9 +171,9 @@ static const char *text_after_last(const char *output, const char *mark)
  * neither. */
 static bool find_exit_reason(const char *output, char *text, size_t size)
 {
-        const char *found = text_after_last(output, EXIT_REASON_PREFIX);
+        const char *found = text_after_last_occurrence(output, EXIT_REASON_PREFIX);
 
-        found = found ? found : text_after_last(output, "ERROR: ");
+        found = found ? found : text_after_last_occurrence(output, "ERROR: ");
         if (!found)
                 return false;
         snprintf(text, size, "%.*s", (int)strcspn(found, "\n"), found);

@@ -25,7 +25,7 @@
 
 enum attribute_action { ATTRIBUTE_GET, ATTRIBUTE_SET, ATTRIBUTE_DELETE };
 
-struct invocation {
+struct crm_tool_invocation {
         const char *tool;
         char directory[PATH_MAX];
         enum attribute_action action;
@@ -47,7 +47,7 @@ static const char *getenv_or_empty(const char *name)
 
 /* --- Queries to haven-core --- */
 
-static void __attribute__((noreturn)) fail_query(const struct invocation *c, const char *why)
+static void __attribute__((noreturn)) fail_query(const struct crm_tool_invocation *c, const char *why)
 {
         fprintf(stderr, "%s: cannot query havend: %s\n", c->tool, why);
         exit(EXIT_TIMEOUT);
@@ -55,7 +55,7 @@ static void __attribute__((noreturn)) fail_query(const struct invocation *c, con
 
 /* Sends a query and waits for the reply, whose first line is "ok", "none" or "error". Returns the rest of the
  * reply in a static buffer for "ok", and NULL for "none". Exits on any error. */
-static char *query_core(const struct invocation *c, const char *question)
+static char *query_core(const struct crm_tool_invocation *c, const char *question)
 {
         static char text[REPLY_SIZE + 1];
         struct sockaddr_un at = {.sun_family = AF_UNIX};
@@ -81,7 +81,7 @@ static char *query_core(const struct invocation *c, const char *question)
 
 /* --- Attributes --- */
 
-static int run_attribute_action(struct invocation *c)
+static int run_attribute_action(struct crm_tool_invocation *c)
 {
         static const char *const verbs[] = {
                 [ATTRIBUTE_GET] = "get", [ATTRIBUTE_SET] = "put", [ATTRIBUTE_DELETE] = "drop"};
@@ -117,7 +117,7 @@ static int run_attribute_action(struct invocation *c)
 
 /* --- Cluster status --- */
 
-static int emulate_crm_node(const struct invocation *c)
+static int emulate_crm_node(const struct crm_tool_invocation *c)
 {
         char *rest, *line, name[64];
         int online, number = 0;
@@ -159,7 +159,7 @@ static void print_nodes(const char *text)
 
 /* Prints the cluster status like `crm_mon --output-as=xml`. The line layout matters, because agents search
  * the output line by line. */
-static int emulate_crm_mon(const struct invocation *c)
+static int emulate_crm_mon(const struct crm_tool_invocation *c)
 {
         const char *text = query_core(c, "view");
         char resource[128], agent[128], node[64], role;
@@ -178,7 +178,7 @@ static int emulate_crm_mon(const struct invocation *c)
         return 0;
 }
 
-static int emulate_crm_resource(const struct invocation *c)
+static int emulate_crm_resource(const struct crm_tool_invocation *c)
 {
         const char *text, *wanted = c->resource ? c->resource : getenv_or_empty("OCF_RESOURCE_INSTANCE");
         char resource[128], agent[128], node[64], role;
@@ -246,14 +246,14 @@ static const struct option_spec *find_option(const char *tool, const char *word,
         return NULL;
 }
 
-static void select_promotion_attribute(struct invocation *c)
+static void select_promotion_attribute(struct crm_tool_invocation *c)
 {
         const char *own = c->resource ? c->resource : getenv_or_empty("OCF_RESOURCE_INSTANCE");
 
         text_format(c->name, sizeof(c->name), "master-%.*s", (int)strcspn(own, ":"), own);
 }
 
-static void apply_option(struct invocation *c, char means, const char *value)
+static void apply_option(struct crm_tool_invocation *c, char means, const char *value)
 {
         switch (means) {
         case 'v':
@@ -280,7 +280,7 @@ static void apply_option(struct invocation *c, char means, const char *value)
         }
 }
 
-static void parse_options(struct invocation *c, int argc, char **argv)
+static void parse_options(struct crm_tool_invocation *c, int argc, char **argv)
 {
         for (int i = 1; i < argc; i++) {
                 size_t n = strncmp(argv[i], "--", 2) == 0 ? strcspn(argv[i], "=") : strlen(argv[i]);
@@ -299,7 +299,7 @@ static void parse_options(struct invocation *c, int argc, char **argv)
 int main(int argc, char **argv)
 {
         const char *tool = strrchr(argv[0], '/') ? strrchr(argv[0], '/') + 1 : argv[0];
-        struct invocation c = {.tool = tool};
+        struct crm_tool_invocation c = {.tool = tool};
 
         text_copy(c.directory, sizeof(c.directory), getenv_or_empty("HA_SBIN_DIR"));
         if (strcmp(tool, "pacemakerd") == 0) {

@@ -29,8 +29,8 @@
 #define METADATA_TIMEOUT span_s(30)
 /* The maximum length of the list of reloadable parameters, in bytes. havend reads only a limited amount of
  * this program's output. */
-#define RELOADABLE_LIST_MAX 2048
-#define ERROR_SIZE          1024
+#define RELOADABLE_PARAMS_TEXT_MAX 2048
+#define ERROR_SIZE                 1024
 
 static json_t *read_agent_metadata(const char *agent, char *why)
 {
@@ -115,7 +115,7 @@ static void print_timeouts(const json_t *meta)
                     !config_ocf_is_parameter_name(name))
                         continue;
                 length += strlen(name) + 1;
-                if (length <= RELOADABLE_LIST_MAX)
+                if (length <= RELOADABLE_PARAMS_TEXT_MAX)
                         printf("%s,", name);
         }
         putchar('\n');

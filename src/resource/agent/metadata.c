@@ -31,7 +31,7 @@ static const char *find_attribute(const XML_Char **list, const char *name)
         return NULL;
 }
 
-static void set_text(json_t *object, const char *name, const char *text)
+static void set_string_member(json_t *object, const char *name, const char *text)
 {
         if (text)
                 json_object_set_new(object, name, json_string(text));
@@ -57,7 +57,7 @@ static long long parse_duration_ms(const char *text)
         return 0;
 }
 
-static void set_duration(json_t *object, const char *name, const char *text)
+static void set_duration_member(json_t *object, const char *name, const char *text)
 {
         if (text)
                 json_object_set_new(object, name, json_integer(parse_duration_ms(text)));
@@ -77,10 +77,10 @@ static json_t *append_object(json_t *root, const char *list)
         return object;
 }
 
-static void begin_parameter(struct metadata_parser *r, const XML_Char **a)
+static void parse_parameter_element(struct metadata_parser *r, const XML_Char **a)
 {
         r->parameter = append_object(r->root, "parameters");
-        set_text(r->parameter, "name", find_attribute(a, "name"));
+        set_string_member(r->parameter, "name", find_attribute(a, "name"));
         json_object_set_new(r->parameter, "required", json_boolean(is_true(find_attribute(a, "required"))));
         if (is_true(find_attribute(a, "unique")))
                 json_object_set_new(r->parameter, "unique", json_true());
@@ -88,13 +88,13 @@ static void begin_parameter(struct metadata_parser *r, const XML_Char **a)
                 json_object_set_new(r->parameter, "reloadable", json_true());
 }
 
-static void begin_content(struct metadata_parser *r, const XML_Char **a)
+static void parse_content_element(struct metadata_parser *r, const XML_Char **a)
 {
-        set_text(r->parameter, "type", find_attribute(a, "type"));
-        set_text(r->parameter, "default", find_attribute(a, "default"));
+        set_string_member(r->parameter, "type", find_attribute(a, "type"));
+        set_string_member(r->parameter, "default", find_attribute(a, "default"));
 }
 
-static void begin_option(struct metadata_parser *r, const XML_Char **a)
+static void parse_option_element(struct metadata_parser *r, const XML_Char **a)
 {
         json_t *choices = json_object_get(r->parameter, "choices");
 
@@ -106,16 +106,16 @@ static void begin_option(struct metadata_parser *r, const XML_Char **a)
                 json_array_append_new(choices, json_string(find_attribute(a, "value")));
 }
 
-static void begin_action(struct metadata_parser *r, const XML_Char **a)
+static void parse_action_element(struct metadata_parser *r, const XML_Char **a)
 {
         json_t *action = append_object(r->root, "actions");
         const char *depth = find_attribute(a, "depth");
 
         r->in_action = true;
-        set_text(action, "name", find_attribute(a, "name"));
-        set_text(action, "role", find_attribute(a, "role"));
-        set_duration(action, "timeout", find_attribute(a, "timeout"));
-        set_duration(action, "interval", find_attribute(a, "interval"));
+        set_string_member(action, "name", find_attribute(a, "name"));
+        set_string_member(action, "role", find_attribute(a, "role"));
+        set_duration_member(action, "timeout", find_attribute(a, "timeout"));
+        set_duration_member(action, "interval", find_attribute(a, "interval"));
         if (depth)
                 json_object_set_new(action, "depth", json_integer(strtol(depth, NULL, 10)));
 }
@@ -127,13 +127,13 @@ static void XMLCALL on_element_start(void *user, const XML_Char *name, const XML
         if (strcmp(name, "resource-agent") == 0)
                 r->is_agent = true;
         else if (strcmp(name, "parameter") == 0)
-                begin_parameter(r, a);
+                parse_parameter_element(r, a);
         else if (strcmp(name, "content") == 0 && r->parameter)
-                begin_content(r, a);
+                parse_content_element(r, a);
         else if (strcmp(name, "option") == 0 && r->parameter)
-                begin_option(r, a);
+                parse_option_element(r, a);
         else if (strcmp(name, "action") == 0)
-                begin_action(r, a);
+                parse_action_element(r, a);
         else if (!r->text && (strcmp(name, "shortdesc") == 0 || strcmp(name, "longdesc") == 0))
                 r->text = calloc(1, TEXT_MAX + 1);
         r->used = 0;
@@ -166,7 +166,7 @@ static void XMLCALL on_element_end(void *user, const XML_Char *name)
         json_t *of = r->parameter ? r->parameter : r->root;
         /* If a description is given in several languages, keep the first, which is English. */
         if (!r->in_action && r->text[0] && !json_object_get(of, member))
-                set_text(of, member, r->text);
+                set_string_member(of, member, r->text);
         free(r->text);
         r->text = NULL;
 }

@@ -52,7 +52,7 @@ static void measure_apply_lag(const struct data_context *d, uint64_t now)
         catch_up.late = false;
 }
 
-void data_catch_up_update(struct data_context *d)
+void data_catch_up_check_replica(struct data_context *d)
 {
         uint64_t now = data_now_ms();
         bool is_replica = d->observed.role == DATA_ROLE_REPLICA;

@@ -11,7 +11,7 @@
 /* Updates two fields of d->observed: `behind` (the replica needs a long time to apply its backlog) and
  * `caught_up` (the replica is ready for the announced switchover). Before a switchover, also ends the client
  * sessions that keep the replica from applying changes. Call this after the engine's inspect(). */
-void data_catch_up_update(struct data_context *d);
+void data_catch_up_check_replica(struct data_context *d);
 /* Returns how many ms haven-data should sleep before it inspects the database again. This is the normal delay
  * `pause`, or less while a switchover waits for the replica to catch up. */
 uint32_t data_catch_up_poll_delay(const struct data_context *d, uint32_t pause);

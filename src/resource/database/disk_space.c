@@ -8,8 +8,8 @@
 #include <sys/statvfs.h>
 
 /* With less free space than this, the next log segment may not fit; PostgreSQL's segments are 16 MiB. */
-#define LOW_WATERMARK_BYTES  (24ULL * 1024 * 1024)
-#define HIGH_WATERMARK_BYTES (64ULL * 1024 * 1024)
+#define FREE_BYTES_LOW_WATERMARK  (24ULL * 1024 * 1024)
+#define FREE_BYTES_HIGH_WATERMARK (64ULL * 1024 * 1024)
 
 static bool is_free_space_below(const char *path, uint64_t bytes)
 {
@@ -18,9 +18,9 @@ static bool is_free_space_below(const char *path, uint64_t bytes)
         return statvfs(path, &disk) == 0 && (uint64_t)disk.f_bavail * disk.f_frsize < bytes;
 }
 
-bool data_disk_is_full(const char *data, const char *log, bool was)
+bool data_disk_is_nearly_full(const char *data, const char *log, bool was)
 {
-        uint64_t wanted = was ? HIGH_WATERMARK_BYTES : LOW_WATERMARK_BYTES;
+        uint64_t wanted = was ? FREE_BYTES_HIGH_WATERMARK : FREE_BYTES_LOW_WATERMARK;
         char path[DATA_PATH_SIZE + 32];
 
         if (is_free_space_below(data, wanted))

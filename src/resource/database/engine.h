@@ -211,7 +211,7 @@ void data_set_status(struct data_context *d, const char *format, ...) __attribut
 void data_set_warning(struct data_context *d, enum data_warning kind, const char *text);
 /* Logs a one-time event and sends it to haven-core for the event log. */
 void data_log_event(struct data_context *d, const char *format, ...) __attribute__((format(printf, 2, 3)));
-static inline bool data_is_asynchronous(const struct data_context *d)
+static inline bool data_is_asynchronous_replica(const struct data_context *d)
 {
         return d->desired.asynchronous >> d->settings.self & 1;
 }

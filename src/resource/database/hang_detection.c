@@ -21,7 +21,7 @@
 #define STALL_THRESHOLD_MS 1000
 /* One loop iteration adds at most this much to the time for which the server counts as unresponsive. A longer
  * gap may mean that the whole machine was paused, not that the server hangs. */
-#define ITERATION_TIME_MAX_MS 3000
+#define HANG_TIME_PER_ITERATION_MAX_MS 3000
 /* Time that replicas get to respond again after the primary has recovered from a hang. */
 #define REPLICA_GRACE_MS 3000
 #define EXIT_WAIT_MS     200
@@ -46,7 +46,7 @@ static struct {
 } detector = {.pidfd = -1};
 
 /* Reads one block of a file in `directory`. Bypasses the page cache, which would hide a hung disk. */
-static void read_from_disk(const char *directory)
+static void probe_disk_read(const char *directory)
 {
         static _Alignas(IO_BLOCK_SIZE) char block[IO_BLOCK_SIZE];
         DIR *dir = opendir(directory);
@@ -69,7 +69,7 @@ static void read_from_disk(const char *directory)
  * behind. fsync() is not called, because it would wait for the writes of a busy server. An error, such as a
  * full disk, counts as a response. A frozen file system blocks the creation of the file, even if the file
  * system does not support O_TMPFILE or O_DIRECT. */
-static void write_to_disk(const char *directory)
+static void probe_disk_write(const char *directory)
 {
         static _Alignas(IO_BLOCK_SIZE) const char block[IO_BLOCK_SIZE] = {0};
         int fd = open(directory, O_TMPFILE | O_WRONLY | O_DIRECT | O_CLOEXEC, 0600);
@@ -91,19 +91,19 @@ static _Noreturn void run_probe(struct data_context *d, pid_t parent)
         close_range(3, ~0U, 0);
         while (!d->engine->probe(d))
                 usleep(PROBE_RETRY_US);
-        read_from_disk(d->settings.data);
-        write_to_disk(d->settings.data);
+        probe_disk_read(d->settings.data);
+        probe_disk_write(d->settings.data);
         if (d->engine->log_directory != NULL) {
                 text_format(log, sizeof(log), "%s/%s", d->settings.data, d->engine->log_directory);
-                read_from_disk(log);
-                write_to_disk(log);
+                probe_disk_read(log);
+                probe_disk_write(log);
         }
         _exit(EXIT_SUCCESS);
 }
 
 /* Resets the hang detector when the server's process ID changes, because observations of one process do not
  * apply to the next. */
-static void track_server_pid(struct data_context *d, uint64_t now)
+static void reset_if_server_pid_changed(struct data_context *d, uint64_t now)
 {
         if (d->inspection.pid == detector.server)
                 return;
@@ -155,10 +155,11 @@ void data_hang_detect(struct data_context *d)
 
         if (d->engine->probe == NULL)
                 return;
-        track_server_pid(d, now);
+        reset_if_server_pid_changed(d, now);
         start_probe_if_due(d, now);
-        uint64_t passed = now - detector.counted < ITERATION_TIME_MAX_MS ? now - detector.counted
-                                                                         : ITERATION_TIME_MAX_MS;
+        uint64_t passed = now - detector.counted < HANG_TIME_PER_ITERATION_MAX_MS
+                                  ? now - detector.counted
+                                  : HANG_TIME_PER_ITERATION_MAX_MS;
         detector.counted = now;
         d->observed.stalled = detector.probe != 0 && now >= detector.probed + STALL_THRESHOLD_MS;
         d->observed.answers_unknown = is_replica_liveness_unknown(d, now);

@@ -164,7 +164,7 @@ static void update_primary_epoch(struct data_context *d)
 
 /* Returns true if the cluster has not yet recorded whose data the group uses, or has decided to start with an
  * empty database. */
-static bool is_data_source_undecided(const struct data_context *d)
+static bool may_cluster_start_without_data(const struct data_context *d)
 {
         return d->desired.serial == 0 || d->desired.begin == DATA_START_EMPTY;
 }
@@ -176,7 +176,8 @@ static void validate_local_data(struct data_context *d)
         d->empty = d->observed.data == DATA_REPLICA_EMPTY;
         if (d->observed.data == DATA_REPLICA_UNVERIFIED)
                 d->observed.data = data_marker_validate(&d->settings, &d->persistent);
-        else if (d->empty && data_state_has_history(&d->persistent) && is_data_source_undecided(d))
+        else if (d->empty && data_state_node_ever_had_data(&d->persistent) &&
+                 may_cluster_start_without_data(d))
                 d->observed.data = DATA_REPLICA_STALE;
 }
 
@@ -192,7 +193,7 @@ static bool data_belongs_to_group(const struct data_context *d)
                (d->observed.role == DATA_ROLE_PRIMARY && !epoch_is_none(d->observed.epoch));
 }
 
-static void update_marker(struct data_context *d)
+static void update_data_marker_file(struct data_context *d)
 {
         const struct data_desired_state *w = &d->desired;
         bool newer = epoch_compare(w->epoch, d->persistent.epoch) > 0 ||
@@ -222,7 +223,7 @@ static void update_marker(struct data_context *d)
 
 /* Runs the server read-only without a replication source, so that it can be promoted as soon as that is
  * allowed. */
-static enum data_step_result wait_for_promotion(struct data_context *d, const char *why)
+static enum data_step_result stay_read_only_until_promotion(struct data_context *d, const char *why)
 {
         enum data_step_result step = d->engine->step_as_replica(d);
 
@@ -254,18 +255,19 @@ static enum data_step_result step_as_primary(struct data_context *d)
                  * it. */
                 return d->engine->step_as_replica(d);
         if (order < 0 || (order == 0 && d->persistent.left))
-                return wait_for_promotion(
+                return stay_read_only_until_promotion(
                         d,
                         "this node is no longer the primary; waiting for the cluster to choose the next primary");
         if (d->observed.role != DATA_ROLE_PRIMARY && !d->promoting &&
             d->desired.begin == DATA_START_VERIFIED && data != DATA_REPLICA_VERIFIED)
                 return (data == DATA_REPLICA_STALE || data == DATA_REPLICA_EMPTY) && d->previous.data == data
                                ? refuse_promotion(d)
-                               : wait_for_promotion(
+                               : stay_read_only_until_promotion(
                                          d,
                                          "checking that the local data is up to date before becoming the primary");
-        if (d->desired.begin != DATA_START_VERIFIED && d->empty && data_state_has_history(&d->persistent))
-                return wait_for_promotion(
+        if (d->desired.begin != DATA_START_VERIFIED && d->empty &&
+            data_state_node_ever_had_data(&d->persistent))
+                return stay_read_only_until_promotion(
                         d,
                         "not creating an empty database, because this node had data that is now missing; check that the data disk is mounted");
         if (d->observed.role == DATA_ROLE_REPLICA)
@@ -330,7 +332,7 @@ static enum data_step_result step_toward_goal(struct data_context *d)
         /* A server that was running before haven took control keeps serving until the cluster has chosen a
          * primary. */
         if (w->owner == DATA_NO_NODE && d->observed.role == DATA_ROLE_PRIMARY &&
-            epoch_is_none(d->persistent.led) && !data_state_has_history(&d->persistent)) {
+            epoch_is_none(d->persistent.led) && !data_state_node_ever_had_data(&d->persistent)) {
                 data_set_status(
                         d,
                         "the server was started outside haven, and keeps running until the cluster has chosen a primary");
@@ -363,7 +365,8 @@ static uint32_t next_backoff(uint32_t pause, uint32_t least, uint32_t most)
         return pause < least ? least : pause * 2 > most ? most : pause * 2;
 }
 
-static bool is_same_task(const struct data_desired_state *a, const struct data_desired_state *b)
+static bool has_same_goal_owner_and_epoch(const struct data_desired_state *a,
+                                          const struct data_desired_state *b)
 {
         return a->goal == b->goal && a->owner == b->owner && epoch_equal(a->epoch, b->epoch);
 }
@@ -376,7 +379,7 @@ static uint32_t next_iteration_delay(const struct data_context *d, enum data_ste
         static struct data_desired_state task;
         static uint32_t again, failed;
 
-        if (step == DATA_STEP_DONE || !is_same_task(&task, &d->desired))
+        if (step == DATA_STEP_DONE || !has_same_goal_owner_and_epoch(&task, &d->desired))
                 failed = 0;
         if (step != DATA_STEP_PENDING || d->observed.role != d->previous.role ||
             task.order != d->desired.order)
@@ -418,7 +421,7 @@ static void inspect_server(struct data_context *d)
         if (must_abandon_promotion(d, &before))
                 d->promoting = false;
         data_hang_detect(d);
-        data_catch_up_update(d);
+        data_catch_up_check_replica(d);
         update_lag(d);
 }
 
@@ -432,11 +435,12 @@ uint32_t data_run_iteration(struct data_context *d)
         data_reap_children(d);
         inspect_server(d);
         d->observed.order = order;
-        d->observed.full = d->settings.disk[0] == '\0' &&
-                           data_disk_is_full(d->settings.data, d->engine->log_directory, d->previous.full);
+        d->observed.full =
+                d->settings.disk[0] == '\0' &&
+                data_disk_is_nearly_full(d->settings.data, d->engine->log_directory, d->previous.full);
         update_primary_epoch(d);
         validate_local_data(d);
-        update_marker(d);
+        update_data_marker_file(d);
         /* If the role has changed or the replica has caught up, report that now. Other nodes are waiting for
          * it, and the following step may block. */
         if (d->observed.role != seen || !epoch_equal(d->observed.caught_up, d->previous.caught_up))

@@ -207,7 +207,7 @@ static void initialize_process(const char *engine)
                 exit_with_error(why);
         }
         /* Rewrite the state file, because files from earlier releases do not record the data directory. */
-        if (data_state_has_history(&context.persistent))
+        if (data_state_node_ever_had_data(&context.persistent))
                 (void)data_state_save(&context.settings, &context.persistent);
         if (context.engine->init(&context) != 0)
                 exit_with_error(context.observed.text);

@@ -13,7 +13,7 @@
 
 /* An operation is abandoned after this many failed steps. Single failures are common while a server
  * starts. */
-#define FAILURES_MAX 3
+#define FAILED_STEPS_MAX 3
 /* How long a replica may take to pause its replay. It must first finish applying the current transaction. */
 #define PAUSE_TIMEOUT_MS 60000
 /* A replica must be ready for this long before that is reported, because the cluster may be about to remove
@@ -69,7 +69,7 @@ static bool is_replica_ready(const struct data_context *d, enum data_replay_stat
         bool set_is_full = d->engine->sync_set_max != 0 &&
                            __builtin_popcountll(d->desired.set) >= d->engine->sync_set_max;
 
-        if (!data_has_primary(d))
+        if (!data_should_replicate_from_peer(d))
                 return false;
         /* Do not require a delayed replica to be connected. PostgreSQL connects to the primary only after it
          * has replayed its own WAL. */
@@ -81,7 +81,7 @@ static bool is_replica_ready(const struct data_context *d, enum data_replay_stat
                                             : set_is_full || current_op.call.asynchronous;
 }
 
-static void update_readiness(const struct data_context *d, enum data_replay_state replay)
+static void update_replica_ready_flag(const struct data_context *d, enum data_replay_state replay)
 {
         static uint64_t since;
         bool ready = is_replica_ready(d, replay);
@@ -109,13 +109,13 @@ static const char *find_refusal_reason(const struct data_context *d,
                                : "the group is not stopped; run 'haven stop GROUP' before you restore the data";
         if (w->goal == DATA_GOAL_DOWN)
                 return "the group is stopped; start it with 'haven start GROUP' first";
-        if (operation != DATA_OP_CHECK &&
+        if (operation != DATA_OP_CHECK_RESTART &&
             (w->goal == DATA_GOAL_PRIMARY || d->observed.role == DATA_ROLE_PRIMARY))
                 return "this node is the primary; choose a replica, or move the group to another node first";
-        if (operation != DATA_OP_CHECK && !data_has_primary(d))
+        if (operation != DATA_OP_CHECK_RESTART && !data_should_replicate_from_peer(d))
                 return "the group has no primary; 'haven explain GROUP' shows why";
         if (operation == DATA_OP_PAUSE)
-                return data_replay_is_applying(replay) || data_pause_is_in_effect()
+                return data_replay_is_applying(replay) || data_pause_blocks_replication()
                                ? NULL
                                : "this node is not replicating, so there is no replay to pause";
         if (w->alone)
@@ -147,15 +147,15 @@ static bool start_operation(struct data_context *d, const struct data_operation_
         }
         switch (call->operation) {
         case DATA_OP_RESUME: return data_pause_end(d);
-        case DATA_OP_CHECK: return engine->check_restart(d, &report.lowers_limits);
+        case DATA_OP_CHECK_RESTART: return engine->check_restart(d, &report.lowers_limits);
         case DATA_OP_RESTART: return engine->check_restart(d, &unused);
         case DATA_OP_REBUILD: return engine->rebuild_begin(d, call->accept_loss);
         default: return true;
         }
 }
 
-static void handle_request(struct data_context *d, const struct data_operation_request *call,
-                           enum data_replay_state replay)
+static void start_or_refuse_operation(struct data_context *d, const struct data_operation_request *call,
+                                      enum data_replay_state replay)
 {
         char status[DATA_TEXT_SIZE];
 
@@ -173,19 +173,19 @@ static void handle_request(struct data_context *d, const struct data_operation_r
                                           .primary = d->desired.owner};
         report.id = call->id;
         report.operation = call->operation;
-        report.state = call->operation == DATA_OP_CHECK ? DATA_OP_STATE_DONE : DATA_OP_STATE_RUNNING;
+        report.state = call->operation == DATA_OP_CHECK_RESTART ? DATA_OP_STATE_DONE : DATA_OP_STATE_RUNNING;
         report.error[0] = '\0';
 }
 
 static bool primary_has_changed(const struct data_context *d)
 {
-        return !data_has_primary(d) || d->desired.owner != current_op.primary ||
+        return !data_should_replicate_from_peer(d) || d->desired.owner != current_op.primary ||
                !epoch_equal(d->desired.epoch, current_op.epoch);
 }
 
-static void continue_pause(struct data_context *d, enum data_replay_state replay)
+static void step_pause_operation(struct data_context *d, enum data_replay_state replay)
 {
-        if (data_pause_is_in_effect()) {
+        if (data_pause_blocks_replication()) {
                 data_pause_record_request(d, current_op.call.seconds);
                 finish_operation_if(true);
         } else if (primary_has_changed(d)) {
@@ -231,7 +231,7 @@ static void abort_operation(struct data_context *d, const char *why)
         if (copying && d->engine->operations->rebuild_cancel(d))
                 fail_operation(why, "; the replica keeps its previous data");
         else
-                fail_operation(why, current_op.failures >= FAILURES_MAX ? "; haven keeps retrying" : "");
+                fail_operation(why, current_op.failures >= FAILED_STEPS_MAX ? "; haven keeps retrying" : "");
 }
 
 /* Returns the reason to cancel the operation because the desired state has changed, or NULL if there is
@@ -272,7 +272,7 @@ static enum data_step_result step_restart_or_rebuild(struct data_context *d)
 
 /* Returns true if a message from haven-core is pending. Such a message makes the engine abort a long database
  * query. A step that fails for that reason is not counted as a failure of the operation. */
-static bool was_interrupted(const struct data_context *d)
+static bool has_pending_core_message(const struct data_context *d)
 {
         return poll(&(struct pollfd){.fd = d->ipc_fd, .events = POLLIN}, 1, 0) > 0;
 }
@@ -291,12 +291,13 @@ static enum data_step_result run_operation_step(struct data_context *d,
         enum data_step_result step = step_restart_or_rebuild(d);
         if (step == DATA_STEP_DONE)
                 step = usual_step(d);
-        if (step == DATA_STEP_FAILED && !was_interrupted(d) && ++current_op.failures >= FAILURES_MAX)
+        if (step == DATA_STEP_FAILED && !has_pending_core_message(d) &&
+            ++current_op.failures >= FAILED_STEPS_MAX)
                 abort_operation(d, d->observed.text);
         return step;
 }
 
-static void send_report(const struct data_context *d)
+static void send_operation_report(const struct data_context *d)
 {
         static char last[8 * DATA_TEXT_SIZE];
         static size_t last_n;
@@ -324,17 +325,17 @@ enum data_step_result data_operation_step(struct data_context *d,
                 return usual_step(d);
         enum data_replay_state replay = engine->get_replay_state(d);
         data_pause_update(d, replay);
-        update_readiness(d, replay);
+        update_replica_ready_flag(d, replay);
         if (pending_request.id != 0 && data_now_ms() < pending_request.expires)
-                handle_request(d, &pending_request, replay);
+                start_or_refuse_operation(d, &pending_request, replay);
         pending_request.id = 0;
         if (is_operation_running(DATA_OP_PAUSE))
-                continue_pause(d, replay);
+                step_pause_operation(d, replay);
         if (is_operation_running(DATA_OP_RESUME))
                 finish_operation_if(!data_pause_is_active());
         enum data_step_result step = run_operation_step(d, usual_step);
         data_pause_after_step(d, step);
         report.pid = (uint32_t)engine->get_server_pid(d);
-        send_report(d);
+        send_operation_report(d);
         return step;
 }

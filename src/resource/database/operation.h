@@ -59,7 +59,7 @@ enum data_step_result data_operation_step(struct data_context *d,
 /* The following functions handle a replica whose replay is paused (replay_pause.c). */
 /* Returns true if replication was paused or stopped deliberately, so that the engine must not restart it in
  * this iteration. */
-bool data_pause_is_in_effect(void);
+bool data_pause_blocks_replication(void);
 /* Detects the beginning and the end of a pause in the replica's replay. This and the following functions are
  * only for operation.c. */
 void data_pause_update(struct data_context *d, enum data_replay_state replay);
@@ -78,7 +78,7 @@ static inline bool data_replay_is_applying(enum data_replay_state replay)
 }
 
 /* Returns true if another node is the primary and this node is to replicate from it. */
-static inline bool data_has_primary(const struct data_context *d)
+static inline bool data_should_replicate_from_peer(const struct data_context *d)
 {
         return d->desired.goal == DATA_GOAL_REPLICA && d->desired.owner != DATA_NO_NODE &&
                d->desired.owner != d->settings.self;

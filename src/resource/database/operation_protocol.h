@@ -17,7 +17,7 @@ enum data_operation {
         DATA_OP_STATUS, /* A status query. haven-core answers it without asking haven-data. */
         DATA_OP_PAUSE,
         DATA_OP_RESUME,
-        DATA_OP_CHECK, /* Checks whether the server can be restarted. */
+        DATA_OP_CHECK_RESTART, /* Checks whether the server can be restarted. */
         DATA_OP_RESTART,
         DATA_OP_REBUILD,
         DATA_OP_ADOPT,
@@ -54,7 +54,7 @@ struct data_operation_report {
          * unless it is asynchronous or the synchronous set is already full. A delayed replica only has to
          * respond. */
         bool ready;
-        /* Result of DATA_OP_CHECK: the primary's configuration files lower a limit such as PostgreSQL's
+        /* Result of DATA_OP_CHECK_RESTART: the primary's configuration files lower a limit such as PostgreSQL's
          * max_connections. This matters for the order of restarts, because a replica cannot run with a lower
          * limit than its primary. */
         bool lowers_limits;

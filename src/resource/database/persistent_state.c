@@ -21,25 +21,25 @@ static json_t *identity_to_json(const struct data_settings *s)
                          s->resource, "node", s->node[s->self].name);
 }
 
-static bool matches_group(const struct data_settings *s, const json_t *json)
+static bool is_for_this_group_and_node(const struct data_settings *s, const json_t *json)
 {
         return json_has_string(json, "cluster", s->cluster) && json_has_string(json, "group", s->group) &&
                json_has_string(json, "node", s->node[s->self].name);
 }
 
-static bool matches_resource(const struct data_settings *s, const json_t *json)
+static bool is_for_this_resource(const struct data_settings *s, const json_t *json)
 {
-        return matches_group(s, json) && json_has_string(json, "resource", s->resource);
+        return is_for_this_group_and_node(s, json) && json_has_string(json, "resource", s->resource);
 }
 
-static void set_epoch(json_t *json, const char *key, struct epoch e)
+static void set_epoch_member(json_t *json, const char *key, struct epoch e)
 {
         char text[DATA_EPOCH_TEXT_SIZE];
 
         json_object_set_new(json, key, json_string(data_epoch_format(e, text)));
 }
 
-static bool get_epoch(const json_t *json, const char *key, struct epoch *ret_epoch)
+static bool parse_epoch_member(const json_t *json, const char *key, struct epoch *ret_epoch)
 {
         const char *text = json_string_value(json_object_get(json, key));
 
@@ -87,8 +87,8 @@ int data_state_load(const struct data_settings *s, struct data_persistent_state 
                           : "");
         const char *followed = json_string_value(json_object_get(json, "followed"));
         text_copy(m.followed, sizeof(m.followed), followed == NULL ? "" : followed);
-        if (!matches_resource(s, json) || !get_epoch(json, "epoch", &m.epoch) ||
-            !get_epoch(json, "led", &m.led))
+        if (!is_for_this_resource(s, json) || !parse_epoch_member(json, "epoch", &m.epoch) ||
+            !parse_epoch_member(json, "led", &m.led))
                 r = -EBADMSG;
         else
                 *ret_memory = m;
@@ -111,15 +111,15 @@ static bool has_matching_state_file(const struct data_settings *s, const char *d
                 return false;
         const char *resource = json_string_value(json_object_get(json, "resource"));
         text_format(right, sizeof(right), "%s.%s", s->group, resource == NULL ? "" : resource);
-        bool found = resource != NULL && text_is_valid_name(resource) && matches_group(s, json) &&
-                     json_has_string(json, "data", s->data) && strcmp(called, right) == 0 &&
-                     text_copy(name, DATA_NAME_SIZE, resource);
+        bool found = resource != NULL && text_is_valid_name(resource) &&
+                     is_for_this_group_and_node(s, json) && json_has_string(json, "data", s->data) &&
+                     strcmp(called, right) == 0 && text_copy(name, DATA_NAME_SIZE, resource);
         json_decref(json);
         return found;
 }
 
-void data_state_find_resource(const struct data_settings *s, const char *directory,
-                              char ret_name[static DATA_NAME_SIZE])
+void data_state_find_resource_name(const struct data_settings *s, const char *directory,
+                                   char ret_name[static DATA_NAME_SIZE])
 {
         DIR *dir = opendir(directory);
         const struct dirent *entry;
@@ -138,18 +138,18 @@ int data_state_save(const struct data_settings *s, const struct data_persistent_
         json_t *json = identity_to_json(s);
 
         json_object_set_new(json, "data", json_string(s->data));
-        set_epoch(json, "epoch", m->epoch);
+        set_epoch_member(json, "epoch", m->epoch);
         json_object_set_new(json, "serial", json_integer(m->serial));
         json_object_set_new(json, "unproven", json_boolean(m->unproven));
         json_object_set_new(json, "seen_out", json_boolean(m->seen_out));
         json_object_set_new(json, "followed", json_string(m->followed));
-        set_epoch(json, "led", m->led);
+        set_epoch_member(json, "led", m->led);
         json_object_set_new(json, "left", json_boolean(m->left));
         json_object_set_new(json, "note", json_string(m->note));
         return save_json_file(s->memory, json);
 }
 
-bool data_state_has_history(const struct data_persistent_state *m)
+bool data_state_node_ever_had_data(const struct data_persistent_state *m)
 {
         return m->unproven || !epoch_is_none(m->epoch);
 }
@@ -179,14 +179,15 @@ enum data_replica_state data_marker_validate(const struct data_settings *s,
         if (load_json_file(path, &json) != 0)
                 return DATA_REPLICA_STALE;
         if (json == NULL)
-                return data_state_has_history(m) ? DATA_REPLICA_STALE : DATA_REPLICA_UNVERIFIED;
+                return data_state_node_ever_had_data(m) ? DATA_REPLICA_STALE : DATA_REPLICA_UNVERIFIED;
         uint32_t serial = (uint32_t)json_integer_value(json_object_get(json, "serial"));
-        bool good = matches_resource(s, json) && get_epoch(json, "epoch", &epoch) && !epoch_is_none(epoch) &&
-                    !is_sync_set_older(epoch, serial, m->epoch, m->serial) && !m->unproven;
+        bool good = is_for_this_resource(s, json) && parse_epoch_member(json, "epoch", &epoch) &&
+                    !epoch_is_none(epoch) && !is_sync_set_older(epoch, serial, m->epoch, m->serial) &&
+                    !m->unproven;
         json_decref(json);
         /* The marker is well-formed, but the state file has no record to compare it with. The data could be
          * an old backup, so it does not count as up to date. */
-        if (good && !data_state_has_history(m))
+        if (good && !data_state_node_ever_had_data(m))
                 return DATA_REPLICA_UNVERIFIED;
         return good ? DATA_REPLICA_VERIFIED : DATA_REPLICA_STALE;
 }
@@ -200,7 +201,7 @@ static int write_marker(const struct data_settings *s, struct epoch epoch, uint3
         json_t *json = identity_to_json(s);
 
         build_marker_path(s, path);
-        set_epoch(json, "epoch", epoch);
+        set_epoch_member(json, "epoch", epoch);
         json_object_set_new(json, "serial", json_integer(serial));
         return save_json_file(path, json);
 }

@@ -42,13 +42,13 @@ int data_state_load(const struct data_settings *s, struct data_persistent_state 
 /* Finds the resource of group s->group whose state file names the data directory s->data. s->resource is
  * ignored. Searches the state files DIRECTORY/GROUP.NAME/memory, and returns "" in `ret_name` if none
  * matches. Does not access the data, whose disk may hang. */
-void data_state_find_resource(const struct data_settings *s, const char *directory,
-                              char ret_name[static DATA_NAME_SIZE]);
+void data_state_find_resource_name(const struct data_settings *s, const char *directory,
+                                   char ret_name[static DATA_NAME_SIZE]);
 /* Writes the state file. Returns 0 once the file is on disk, or a negative errno. */
 int data_state_save(const struct data_settings *s, const struct data_persistent_state *m);
 
 /* Returns true if this node has ever had the group's data, or has begun to copy it. */
-bool data_state_has_history(const struct data_persistent_state *m);
+bool data_state_node_ever_had_data(const struct data_persistent_state *m);
 
 /* Classifies existing data as DATA_REPLICA_UNVERIFIED, DATA_REPLICA_VERIFIED or DATA_REPLICA_STALE, by
  * comparing the marker file in the data directory with this node's state file. A marker without a record in

@@ -179,19 +179,19 @@ static json_t *lag_to_json(uint32_t lag)
 
 static const char *const warning_keys[DATA_WARNING_COUNT] = {
         [DATA_WARN_UNSAFE_COMMITS] = "commits",
-        [DATA_WARN_ARCHIVE] = "archive",
+        [DATA_WARN_LOG_NOT_ARCHIVED] = "archive",
         [DATA_WARN_UNSAFE_TABLES] = "tables",
-        [DATA_WARN_FILTER] = "filter",
+        [DATA_WARN_REPLICATION_FILTER] = "filter",
         [DATA_WARN_INDEXES] = "indexes",
         [DATA_WARN_EXTERNAL_REPLICA] = "external",
         [DATA_WARN_CONFIG] = "config",
-        [DATA_WARN_PROMOTION] = "promotion",
+        [DATA_WARN_CANNOT_BE_PRIMARY] = "promotion",
         [DATA_WARN_CONFIG_MISMATCH] = "different",
-        [DATA_WARN_RESTART] = "restart",
+        [DATA_WARN_RESTART_NEEDED] = "restart",
         [DATA_WARN_PAUSED] = "paused",
         [DATA_WARN_SLOTS_STALE] = "stale_slots",
         [DATA_WARN_SLOTS_MISSING] = "missing_slots",
-        [DATA_WARN_REFUSED] = "refused",
+        [DATA_WARN_REPLICATION_REFUSED] = "refused",
 };
 
 static json_t *warnings_to_json(const struct data_observed_state *is)
@@ -334,7 +334,7 @@ static uint64_t read_node_mask(struct decoder *r, const char *key, bool strict)
         return mask;
 }
 
-static void read_nodes(struct decoder *r, struct data_settings *s)
+static void read_node_list(struct decoder *r, struct data_settings *s)
 {
         const json_t *nodes = get_field(r, "nodes"), *node;
         size_t i;
@@ -407,7 +407,7 @@ static void read_settings(struct decoder *r, struct data_settings *s)
         read_path(r, "ca", s->ca);
         read_addresses(r, "virtual_ips", &s->virtual_ips);
         read_addresses(r, "sources", &s->sources);
-        read_nodes(r, s);
+        read_node_list(r, s);
         s->self = data_node_find(s, self);
         if (s->self == DATA_NO_NODE)
                 set_decode_error(r, "self", "(the name of this node) is missing from the list 'nodes'");
@@ -462,7 +462,7 @@ static void read_desired_state(struct decoder *r, struct data_desired_state *w)
                         "(the requested database role) arrived too early: the message with the database settings must come first");
 }
 
-static void read_replicas(struct decoder *r, struct data_observed_state *is)
+static void read_replica_progress(struct decoder *r, struct data_observed_state *is)
 {
         const json_t *list = get_field(r, "copies"), *one;
         size_t i;
@@ -524,7 +524,7 @@ static void read_observed_state(struct decoder *r, struct data_observed_state *i
         is->stalled = json_is_true(get_field(r, "stalled"));
         is->behind = json_is_true(get_field(r, "behind"));
         is->caught_up = read_epoch(r, "caught_up");
-        read_replicas(r, is);
+        read_replica_progress(r, is);
         read_warnings(r, is);
 }
 

@@ -204,21 +204,21 @@ struct data_replica_progress {
 
 /* Conditions of a running server that endanger data. haven-core raises a problem for each. */
 enum data_warning {
-        DATA_WARN_UNSAFE_COMMITS,   /* Some commits are acknowledged before they are replicated. */
-        DATA_WARN_ARCHIVE,          /* The transaction log is not being archived. */
-        DATA_WARN_UNSAFE_TABLES,    /* Some tables lose rows in a failover. */
-        DATA_WARN_FILTER,           /* An option excludes changes from replication. */
-        DATA_WARN_INDEXES,          /* Indexes may return wrong results. */
-        DATA_WARN_EXTERNAL_REPLICA, /* A replica outside the cluster acknowledges commits. */
-        DATA_WARN_CONFIG,           /* A configuration file does not load. */
-        DATA_WARN_PROMOTION,        /* The server's settings keep it from working as the primary. */
-        DATA_WARN_CONFIG_MISMATCH,  /* Settings, access rules or extensions differ from the primary's. */
-        DATA_WARN_RESTART,          /* Changed settings take effect only after a restart. */
-        DATA_WARN_PAUSED,           /* The replica does not apply the changes that it receives. */
+        DATA_WARN_UNSAFE_COMMITS,     /* Some commits are acknowledged before they are replicated. */
+        DATA_WARN_LOG_NOT_ARCHIVED,   /* The transaction log is not being archived. */
+        DATA_WARN_UNSAFE_TABLES,      /* Some tables lose rows in a failover. */
+        DATA_WARN_REPLICATION_FILTER, /* An option excludes changes from replication. */
+        DATA_WARN_INDEXES,            /* Indexes may return wrong results. */
+        DATA_WARN_EXTERNAL_REPLICA,   /* A replica outside the cluster acknowledges commits. */
+        DATA_WARN_CONFIG,             /* A configuration file does not load. */
+        DATA_WARN_CANNOT_BE_PRIMARY,  /* The server's settings keep it from working as the primary. */
+        DATA_WARN_CONFIG_MISMATCH,    /* Settings, access rules or extensions differ from the primary's. */
+        DATA_WARN_RESTART_NEEDED,     /* Changed settings take effect only after a restart. */
+        DATA_WARN_PAUSED,             /* The replica does not apply the changes that it receives. */
         /* A replication slot is invalid, or is unused and keeps old WAL from being removed. */
         DATA_WARN_SLOTS_STALE,
-        DATA_WARN_SLOTS_MISSING, /* This replica lacks a replication slot of the primary. */
-        DATA_WARN_REFUSED,       /* The replication connection is refused for a permanent reason. */
+        DATA_WARN_SLOTS_MISSING,       /* This replica lacks a replication slot of the primary. */
+        DATA_WARN_REPLICATION_REFUSED, /* The replication connection is refused for a permanent reason. */
         DATA_WARNING_COUNT
 };
 

@@ -81,7 +81,7 @@ static void load_pause_state(const struct data_context *d)
         text_sanitize(pause_state.reason);
 }
 
-static bool needs_resume(enum data_replay_state replay)
+static bool is_replay_paused(enum data_replay_state replay)
 {
         return replay == DATA_REPLAY_PAUSED || replay == DATA_REPLAY_PAUSED_DISCONNECTED;
 }
@@ -107,7 +107,7 @@ static const char *find_resume_reason(const struct data_context *d, enum data_re
         /* End the pause if the primary has changed. An announced switchover to this node does not count yet,
          * because the old primary still serves and the switchover may be canceled. */
         if (data_now_ms() >= pause_state.switchover_until &&
-            (!data_has_primary(d) || !epoch_equal(d->desired.epoch, pause_state.epoch)))
+            (!data_should_replicate_from_peer(d) || !epoch_equal(d->desired.epoch, pause_state.epoch)))
                 return "the primary failed or changed";
         if (data_replay_is_applying(replay))
                 return "replay was resumed outside haven";
@@ -126,8 +126,9 @@ static const char *find_resume_reason(const struct data_context *d, enum data_re
  * pause_state.steady is set only after such a step, so a stop that follows must be an operator's. */
 static bool is_paused_by_operator(const struct data_context *d, enum data_replay_state replay)
 {
-        return data_has_primary(d) && (needs_resume(replay) || (replay == DATA_REPLAY_STOPPED &&
-                                                                d->desired.alone && pause_state.steady));
+        return data_should_replicate_from_peer(d) &&
+               (is_replay_paused(replay) ||
+                (replay == DATA_REPLAY_STOPPED && d->desired.alone && pause_state.steady));
 }
 
 void data_pause_update(struct data_context *d, enum data_replay_state replay)
@@ -146,7 +147,7 @@ void data_pause_update(struct data_context *d, enum data_replay_state replay)
                 text_copy(pause_state.reason, sizeof(pause_state.reason), reason);
         bool ending = pause_state.active && pause_state.reason[0] != '\0';
         pause_state.holds = pause_state.active && !ending && replay != DATA_REPLAY_UNKNOWN;
-        if (ending && needs_resume(replay)) {
+        if (ending && is_replay_paused(replay)) {
                 d->engine->operations->resume(d);
         } else if (ending && replay != DATA_REPLAY_UNKNOWN) {
                 pause_state.active = false;
@@ -160,7 +161,7 @@ void data_pause_after_step(struct data_context *d, enum data_step_result step)
 {
         char text[DATA_WARNING_SIZE], limit[48] = "";
 
-        pause_state.steady = pause_state.runs && step == DATA_STEP_DONE && data_has_primary(d);
+        pause_state.steady = pause_state.runs && step == DATA_STEP_DONE && data_should_replicate_from_peer(d);
         if (!pause_state.holds)
                 return;
         /* Omit an end time that does not fit into time_t, as after 2038 on a 32-bit system. */
@@ -174,7 +175,7 @@ void data_pause_after_step(struct data_context *d, enum data_step_result step)
                 data_set_status(d, "%s", text);
 }
 
-bool data_pause_is_in_effect(void)
+bool data_pause_blocks_replication(void)
 {
         return pause_state.holds;
 }

@@ -16,8 +16,8 @@
 #define ACTIVE_RETRY_DELAY span_s(3)
 /* Delay before a failed update of the kernel's load balancing table is retried on a standby node. Also the
  * interval of the readiness check, which tests whether a standby node could take over. */
-#define STANDBY_RECHECK_INTERVAL span_s(25)
-#define CONCLUSIVE_FAILURE_TIME  span_s(12)
+#define STANDBY_RECHECK_INTERVAL       span_s(25)
+#define READINESS_FAILURE_CONFIRM_TIME span_s(12)
 /* Maximum number of changes to the load balancing table that are logged individually per batch. */
 #define LOGGED_CHANGES_MAX 20
 
@@ -69,7 +69,7 @@ void director_fail_task(struct director *d, const char *text)
         switch (d->task) {
         case TASK_START: director_finish_task(d, DIRECTOR_EV_START_FAILED, d->error_text); break;
         case TASK_STOP: director_finish_task(d, DIRECTOR_EV_STOP_FAILED, d->error_text); break;
-        case TASK_PROBE: director_finish_task(d, DIRECTOR_EV_ABSENT, d->error_text); break;
+        case TASK_PROBE: director_finish_task(d, DIRECTOR_EV_TABLE_ABSENT, d->error_text); break;
         case TASK_VERIFY:
                 if (d->active)
                         log_warning("director: %s; retrying in 3 s", text);
@@ -134,7 +134,7 @@ bool director_maintains_table(const struct director *d)
         return d->active || (d->backend->can_preload && d->may_preload && (d->eligible || d->preloaded));
 }
 
-static void run_maintenance(struct director *d)
+static void run_work_between_tasks(struct director *d)
 {
         director_save_check_results(d);
         director_scan_maintenance_dirs(d);
@@ -153,7 +153,7 @@ static void run_step(struct director *d)
 {
         d->now = instant_now();
         if (d->task == TASK_NONE)
-                run_maintenance(d);
+                run_work_between_tasks(d);
         else
                 d->backend->step_task(d);
         if (!d->freed)
@@ -184,7 +184,7 @@ static void schedule_step_from(struct director *d, instant now)
                 due = now;
         else if (director_maintains_table(d))
                 due = instant_min(instant_min(due, d->backend->next_deadline(d)),
-                                  instant_min(d->verify_due, farm_next_deadline(d->farm, now)));
+                                  instant_min(d->verify_due, farm_next_slow_start_deadline(d->farm, now)));
         uv_idle_stop(d->idle_handle);
         uv_timer_stop(d->timer);
         if (instant_reached(now, due))
@@ -297,7 +297,7 @@ static int install_plan(struct director *d, struct director_plan *plan)
         d->farm = farm;
         d->checks_by_id = number;
         d->check_id = id;
-        director_compat_init(d, told);
+        director_ldirectord_compat_init(d, told);
         for (size_t i = 0; i < d->drains.count; i++)
                 farm_set_drained(farm, &d->drains.server[i].ip, d->drains.server[i].port,
                                  !d->drains.server[i].exception);
@@ -345,7 +345,7 @@ int director_new(const struct director_setup *setup, struct director_plan *plan,
         d->readiness = (struct readiness_check){.subject = "the load balancer",
                                                 .interval = STANDBY_RECHECK_INTERVAL,
                                                 .retry_interval = TABLE_VERIFY_INTERVAL,
-                                                .conclusive_after = CONCLUSIVE_FAILURE_TIME};
+                                                .conclusive_after = READINESS_FAILURE_CONFIRM_TIME};
         text_copy(d->name, sizeof(d->name), setup->name);
         d->hooks = (struct director_hooks){
                 .loop = setup->loop, .director = d->name, .on_end = on_hook_finished, .user = d};
@@ -384,7 +384,7 @@ void director_free(struct director *d)
                 return;
         checker_free(d->checker);
         nft_job_free(d->nft_probe);
-        director_compat_free(d);
+        director_ldirectord_compat_free(d);
         director_hooks_free(&d->hooks);
         for (size_t i = 0; i < ARRAY_SIZE(backends); i++)
                 backends[i]->free(d);

@@ -193,8 +193,8 @@ void director_save_check_results(struct director *d);
 
 /* Prepares the ldirectord features `maintenancedir` and `fallbackcommand` for a new plan. Takes ownership of
  * `told`, a zeroed array with one byte per service, which becomes `d->fallback_state`. */
-void director_compat_init(struct director *d, unsigned char *told);
-void director_compat_free(struct director *d);
+void director_ldirectord_compat_init(struct director *d, unsigned char *told);
+void director_ldirectord_compat_free(struct director *d);
 /* Rereads ldirectord's `maintenancedir` directories if that is due. A real server is out of use while a file
  * in such a directory names it. */
 void director_scan_maintenance_dirs(struct director *d);

@@ -13,7 +13,7 @@
 
 /* Delay between a changed check result and saving the results to a file. Each save writes all results, and
  * the results of many servers tend to change together, so the delay combines many changes into one write. */
-#define SAVE_DELAY span_ms(500)
+#define CHECK_RESULTS_SAVE_DELAY span_ms(500)
 /* Upper bound for hashed check IDs. The range above it is left for IDs that are incremented after a
  * collision. */
 #define CHECK_ID_LIMIT (UINT32_MAX - 100000)
@@ -75,7 +75,7 @@ static void on_check_result(void *user, uint32_t id, const struct check_result *
                 director_schedule_update(d);
         if (!number || !result->changed)
                 return;
-        d->save_due = instant_min(d->save_due, instant_add(instant_now(), SAVE_DELAY));
+        d->save_due = instant_min(d->save_due, instant_add(instant_now(), CHECK_RESULTS_SAVE_DELAY));
         report_server_state(d, number->check, result);
         farm_record_check_result(d->farm, number->check, result->state, instant_now());
         director_schedule_update(d);

@@ -11,7 +11,7 @@
 #define HOOK_TIMEOUT_S    60
 #define ENV_VARIABLE_SIZE 128
 
-static int compare_subjects(const struct plan_hooks *a, const struct plan_hooks *b)
+static int compare_pool_and_name(const struct plan_hooks *a, const struct plan_hooks *b)
 {
         int order = strcmp(a->pool, b->pool);
 
@@ -20,7 +20,7 @@ static int compare_subjects(const struct plan_hooks *a, const struct plan_hooks 
 
 static int compare_hooks(const void *a, const void *b)
 {
-        return compare_subjects(((const struct hook *)a)->plan, ((const struct hook *)b)->plan);
+        return compare_pool_and_name(((const struct hook *)a)->plan, ((const struct hook *)b)->plan);
 }
 
 /* Returns the number of hooks in the plan, and stores them unless `ret_list` is NULL. */
@@ -114,7 +114,7 @@ static int spawn_hook(struct hook_run *run, char **argv, bool active)
 
 /* Returns true if the hook's service or server is down. For a server that is drained or has not been checked
  * yet, returns the state that the hook last reported, so that no command runs. */
-static bool is_subject_down(const struct hook *hook, const struct farm *farm)
+static bool is_server_or_service_down(const struct hook *hook, const struct farm *farm)
 {
         if (hook->server == SIZE_MAX)
                 return !farm_is_service_up(farm, hook->service);
@@ -133,7 +133,7 @@ static struct hook_run *find_free_slot(struct director_hooks *h, const struct ho
         for (struct hook_run *run = h->run; run < h->run + HOOKS_RUNNING_MAX; run++)
                 if (!run->child)
                         slot = run;
-                else if (compare_subjects(&run->subject, hook->plan) == 0)
+                else if (compare_pool_and_name(&run->subject, hook->plan) == 0)
                         return NULL;
         return slot;
 }
@@ -148,7 +148,7 @@ void director_hooks_run_pending(struct director_hooks *h, const struct farm *far
                 }
         for (size_t i = 0; i < h->count; i++) {
                 struct hook *hook = &h->hook[i];
-                bool down = is_subject_down(hook, farm);
+                bool down = is_server_or_service_down(hook, farm);
                 struct hook_run *run = down != hook->down || hook->is_new ? find_free_slot(h, hook) : NULL;
                 char **argv = down ? hook->plan->commands.on_down : hook->plan->commands.on_up;
                 if (!run)

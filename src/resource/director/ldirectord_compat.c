@@ -234,7 +234,7 @@ void director_scan_maintenance_dirs(struct director *d)
         worker_request_run(d->maintenance->worker);
 }
 
-void director_compat_init(struct director *d, unsigned char *told)
+void director_ldirectord_compat_init(struct director *d, unsigned char *told)
 {
         free(d->fallback_state);
         d->fallback_state = told;
@@ -251,7 +251,7 @@ void director_compat_init(struct director *d, unsigned char *told)
 
 /* Frees the state of the maintenance directories and the fallback commands. A fallback command that is still
  * running is allowed to finish. */
-void director_compat_free(struct director *d)
+void director_ldirectord_compat_free(struct director *d)
 {
         free(d->fallback_state);
         if (d->maintenance)

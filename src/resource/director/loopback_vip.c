@@ -16,10 +16,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#define STATE_FILE_MAX    16384
-#define USERS_MAX         64
-#define SAVED_SYSCTLS_MAX 64
-#define USER_NAME_SIZE    192
+#define STATE_FILE_MAX         16384
+#define VIP_RESOURCES_MAX      64
+#define SAVED_SYSCTLS_MAX      64
+#define VIP_RESOURCE_NAME_SIZE 192
 
 /* The minimum sysctl values with which the machine neither answers ARP requests for the virtual IP nor uses
  * that address in its own ARP requests. */
@@ -31,8 +31,8 @@ static const struct {
         {"arp_announce", 2},
 };
 
-struct sysctl_user {
-        char name[USER_NAME_SIZE];
+struct vip_resource {
+        char name[VIP_RESOURCE_NAME_SIZE];
         char scope[IFNAMSIZ]; /* "all", an interface, or "-" if no sysctls are needed */
 };
 
@@ -44,7 +44,7 @@ struct saved_sysctl {
 
 struct saved_state {
         size_t user_count, original_count;
-        struct sysctl_user user[USERS_MAX];
+        struct vip_resource user[VIP_RESOURCES_MAX];
         struct saved_sysctl original[SAVED_SYSCTLS_MAX];
 };
 
@@ -53,10 +53,10 @@ struct saved_state {
 
 static void parse_state_line(struct saved_state *k, const char *line)
 {
-        struct sysctl_user user = {0};
+        struct vip_resource user = {0};
         struct saved_sysctl found = {0};
 
-        if (k->user_count < USERS_MAX && sscanf(line, "user %191s %15s", user.name, user.scope) == 2)
+        if (k->user_count < VIP_RESOURCES_MAX && sscanf(line, "user %191s %15s", user.name, user.scope) == 2)
                 k->user[k->user_count++] = user;
         else if (k->original_count < SAVED_SYSCTLS_MAX &&
                  sscanf(line, "found %15s %15s %ld", found.scope, found.name, &found.value) == 3)
@@ -99,7 +99,7 @@ static int write_state_file(const char *path, const struct saved_state *k)
         return file_replace(path, text, (size_t)n, 0600);
 }
 
-static struct sysctl_user *find_user(struct saved_state *k, const char *name)
+static struct vip_resource *find_vip_resource(struct saved_state *k, const char *name)
 {
         for (size_t i = 0; i < k->user_count; i++)
                 if (strcmp(k->user[i].name, name) == 0)
@@ -107,7 +107,7 @@ static struct sysctl_user *find_user(struct saved_state *k, const char *name)
         return NULL;
 }
 
-static bool is_scope_in_use(const struct saved_state *k, const char *scope)
+static bool are_interface_sysctls_needed(const struct saved_state *k, const char *scope)
 {
         for (size_t i = 0; i < k->user_count; i++)
                 if (strcmp(k->user[i].scope, scope) == 0)
@@ -117,7 +117,7 @@ static bool is_scope_in_use(const struct saved_state *k, const char *scope)
 
 /* --- ARP sysctls --- */
 
-static const char *get_sysctl_scope(const struct loopback_vip *l)
+static const char *get_sysctl_interface(const struct loopback_vip *l)
 {
         if (l->ip.family != AF_INET)
                 return "-";
@@ -175,13 +175,13 @@ static bool is_sysctl_saved(const struct saved_state *k, const char *scope, cons
  * crash. */
 static int save_original_sysctls(struct saved_state *k, const struct loopback_vip *l, char *why)
 {
-        const char *scope = get_sysctl_scope(l);
-        bool fresh = !find_user(k, l->user);
+        const char *scope = get_sysctl_interface(l);
+        bool fresh = !find_vip_resource(k, l->user);
 
-        if (fresh && k->user_count == USERS_MAX)
+        if (fresh && k->user_count == VIP_RESOURCES_MAX)
                 return -ENOSPC;
         if (fresh) {
-                struct sysctl_user *u = &k->user[k->user_count++];
+                struct vip_resource *u = &k->user[k->user_count++];
                 text_copy(u->name, sizeof(u->name), l->user);
                 text_copy(u->scope, sizeof(u->scope), scope);
         }
@@ -211,7 +211,7 @@ static int save_original_sysctls(struct saved_state *k, const struct loopback_vi
  * errno. */
 static int suppress_arp(const struct loopback_vip *l, char *why)
 {
-        const char *scope = get_sysctl_scope(l);
+        const char *scope = get_sysctl_interface(l);
         int changed = 0;
 
         for (size_t i = 0; l->ip.family == AF_INET && i < ARRAY_SIZE(arp_sysctls); i++) {
@@ -241,8 +241,9 @@ static int restore_sysctls(struct saved_state *k, char *why)
 
         for (size_t i = 0; i < k->original_count; i++) {
                 const struct saved_sysctl *f = &k->original[i];
-                int failed =
-                        is_scope_in_use(k, f->scope) ? -EBUSY : write_sysctl(f->scope, f->name, f->value);
+                int failed = are_interface_sysctls_needed(k, f->scope)
+                                     ? -EBUSY
+                                     : write_sysctl(f->scope, f->name, f->value);
                 if (failed == 0 || failed == -ENOENT)
                         continue;
                 k->original[left++] = *f;
@@ -356,7 +357,7 @@ int loopback_vip_remove(const struct loopback_vip *l, char why[static LOOPBACK_M
 {
         struct saved_state k;
         int error = read_state_file(l->state_path, &k);
-        struct sysctl_user *u = error ? NULL : find_user(&k, l->user);
+        struct vip_resource *u = error ? NULL : find_vip_resource(&k, l->user);
 
         why[0] = '\0';
         if (!error && !u)
@@ -386,7 +387,7 @@ bool loopback_vip_exists(const struct loopback_vip *l)
         struct netlink n;
         bool there = false;
 
-        if (read_state_file(l->state_path, &k) < 0 || !find_user(&k, l->user) || netlink_open(&n) < 0)
+        if (read_state_file(l->state_path, &k) < 0 || !find_vip_resource(&k, l->user) || netlink_open(&n) < 0)
                 return false;
         if (check_address_exists(&n, &l->ip, &there) < 0)
                 there = false;

@@ -220,7 +220,8 @@ static int add_service(const struct config_director *d, const struct config_virt
         *s = (struct plan_service){
                 .service = service_from_config(v),
                 .has_fallback = v->has_fallback,
-                .failed = v->failed == FAILED_SERVER_QUIESCE ? ON_FAILURE_QUIESCE : ON_FAILURE_REMOVE,
+                .on_server_failure =
+                        v->failed == FAILED_SERVER_QUIESCE ? ON_FAILURE_QUIESCE : ON_FAILURE_REMOVE,
                 .slow_start = v->slow_start,
                 .quorum = (unsigned)v->quorum,
                 .quorum_down = (unsigned)v->quorum_down,
@@ -288,7 +289,7 @@ static bool is_service_supported_by_nft(const struct plan_service *p, char why[s
                 return false;
         }
         for (size_t i = 0; i < p->server_count; i++)
-                if (p->server[i].use != USE_NEVER || p->failed == ON_FAILURE_QUIESCE)
+                if (p->server[i].use != USE_NEVER || p->on_server_failure == ON_FAILURE_QUIESCE)
                         s.server[s.count++] = p->server[i].real;
         if (p->has_fallback)
                 s.server[s.count++] = p->fallback;
@@ -384,11 +385,11 @@ int plan_from_config(const struct config_director *d, struct director_plan *ret_
                      char why[static PLAN_ERROR_SIZE])
 {
         *ret_plan = (struct director_plan){0};
-        return plan_merge_config(d, ret_plan, plan_load_files(ret_plan, d->ldirectord, why), why);
+        return plan_merge_config(d, ret_plan, plan_load_ldirectord_files(ret_plan, d->ldirectord, why), why);
 }
 
-int plan_take_or_build(const struct config_director *d, struct director_plan *ret_plan,
-                       char why[static PLAN_ERROR_SIZE])
+int plan_use_prebuilt_or_build(const struct config_director *d, struct director_plan *ret_plan,
+                               char why[static PLAN_ERROR_SIZE])
 {
         struct prebuilt_plan *made = d->prepared_plan;
 

@@ -55,7 +55,7 @@ struct plan_service {
         struct plan_server *server;
         bool has_fallback;
         struct real_server fallback; /* used while too few servers are healthy */
-        enum plan_failure_action failed;
+        enum plan_failure_action on_server_failure;
         span slow_start; /* time for a recovered server to reach its full weight; 0 disables slow start */
         unsigned quorum; /* the service is up with at least this many healthy servers */
         /* The service goes down with fewer than this many healthy servers. At most `quorum`. */
@@ -90,7 +90,7 @@ struct plan_file {
         bool parsed;     /* the file was parsed successfully; otherwise `autoreload` is unreliable */
         bool autoreload; /* The file sets `autoreload`, so it is reloaded when it changes. */
         uint32_t digest; /* digest of the contents; 0 if the file was unreadable */
-        /* The file's contents, for callers that save a copy. NULL if they exceed PLAN_TEXT_MAX or a caller
+        /* The file's contents, for callers that save a copy. NULL if they exceed PLAN_KEPT_FILE_TEXT_MAX or a caller
          * has taken them. */
         char *text;
         bool changed;              /* last result of plan_file_has_changed() */
@@ -130,7 +130,7 @@ int plan_from_config(const struct config_director *d, struct director_plan *ret_
                      char why[static PLAN_ERROR_SIZE]);
 /* Completes a plan whose ldirectord files have already been read, by adding the services from haven's
  * configuration. Reads no files itself. `plan`, `error` and `why` must be the results of an earlier
- * plan_load_files(). Returns the same results as plan_from_config(). */
+ * plan_load_ldirectord_files(). Returns the same results as plan_from_config(). */
 int plan_merge_config(const struct config_director *d, struct director_plan *plan, int error,
                       char why[static PLAN_ERROR_SIZE]);
 /* Returns whether the nftables backend supports every service with all of its servers. If not, `why`
@@ -156,13 +156,13 @@ struct prebuilt_plan {
 };
 /* Moves the prebuilt plan `d->prepared_plan` to `ret_plan`, and returns the result of building it. If there
  * is no prebuilt plan, or it has already been taken, builds a new one with plan_from_config(). */
-int plan_take_or_build(const struct config_director *d, struct director_plan *ret_plan,
-                       char why[static PLAN_ERROR_SIZE]);
+int plan_use_prebuilt_or_build(const struct config_director *d, struct director_plan *ret_plan,
+                               char why[static PLAN_ERROR_SIZE]);
 
 /* --- ldirectord files --- */
 
-#define PLAN_FILE_MAX (8 << 20) /* maximum file size in bytes */
-#define PLAN_TEXT_MAX (1 << 20) /* maximum size of plan_file.text */
+#define PLAN_FILE_SIZE_MAX      (8 << 20) /* maximum file size in bytes */
+#define PLAN_KEPT_FILE_TEXT_MAX (1 << 20) /* maximum size of plan_file.text */
 
 struct ldirectord_error;
 /* Reads a file, and returns its contents, which the caller frees, and their digest. Returns 0, or a negative
@@ -173,7 +173,8 @@ int plan_read_file(const char *path, char **ret_text, uint32_t *ret_digest,
 /* Adds the services of the files in `paths`, a NULL-terminated array that can itself be NULL. Every file gets
  * an entry in plan.file, even if it is faulty. Returns 0, or a negative errno with one line per faulty file
  * in `why`. -ENOENT means that the only errors are missing files. */
-int plan_load_files(struct director_plan *to, char *const *paths, char why[static PLAN_ERROR_SIZE]);
+int plan_load_ldirectord_files(struct director_plan *to, char *const *paths,
+                               char why[static PLAN_ERROR_SIZE]);
 /* Returns parser callbacks that resolve names locally, without DNS, and log warnings with the prefix `path`.
  * `path` must outlive the result. */
 struct ldirectord_callbacks plan_parser_callbacks(const char *path);

@@ -33,8 +33,8 @@ static int open_regular_file(const char *path, struct stat *ret_stat, struct ldi
                 snprintf(text, sizeof(ret_error->text), "%s", strerror(-error));
         else if (!S_ISREG(ret_stat->st_mode))
                 snprintf(text, sizeof(ret_error->text), "it is not a regular file");
-        else if (ret_stat->st_size > PLAN_FILE_MAX)
-                snprintf(text, sizeof(ret_error->text), "it is larger than %d MiB", PLAN_FILE_MAX >> 20);
+        else if (ret_stat->st_size > PLAN_FILE_SIZE_MAX)
+                snprintf(text, sizeof(ret_error->text), "it is larger than %d MiB", PLAN_FILE_SIZE_MAX >> 20);
         else
                 return fd;
         if (fd != -1)
@@ -254,7 +254,7 @@ static int load_file(struct director_plan *to, const char *path, struct ldirecto
         int error = plan_read_file(path, &text, &file->digest, ret_error);
         if (!error)
                 error = parse_into_plan(text, &lookup, file, to->file_count - 1, to, ret_error);
-        if (!error && strlen(text) <= PLAN_TEXT_MAX)
+        if (!error && strlen(text) <= PLAN_KEPT_FILE_TEXT_MAX)
                 file->text = text;
         else
                 free(text);
@@ -275,7 +275,7 @@ static void append_error(const char *path, const struct ldirectord_error *m, int
                 why[n] = '\0';
 }
 
-int plan_load_files(struct director_plan *to, char *const *paths, char why[static PLAN_ERROR_SIZE])
+int plan_load_ldirectord_files(struct director_plan *to, char *const *paths, char why[static PLAN_ERROR_SIZE])
 {
         struct ldirectord_error mistake;
         int worst = 0;

@@ -8,7 +8,7 @@
 
 /* Maximum number of failed virtual services that are reported as separate problems. The same limit applies to
  * real servers. */
-#define LISTED_MAX 16
+#define SEPARATE_PROBLEMS_MAX 16
 /* Real servers with USE_ONCE_HEALTHY count as down until their first check succeeds. If a virtual service is
  * down only for that reason, its problem stays unconfirmed for this long. */
 #define FIRST_CHECK_GRACE_US span_s(30).us
@@ -50,7 +50,7 @@ static const struct problem_type director_not_ready = {
 /* ---- the active director ---- */
 
 struct server_list {
-        const struct real_server *server[LISTED_MAX];
+        const struct real_server *server[SEPARATE_PROBLEMS_MAX];
         size_t count;
 };
 
@@ -81,7 +81,8 @@ static bool is_service_down(const struct director *d, size_t service)
                (!farm_is_service_up(d->farm, service) || farm_count_usable_servers(d->farm, service) == 0);
 }
 
-static void raise_service_down(const struct director *d, size_t service, const struct problem_sink *to)
+static void raise_service_down_problem(const struct director *d, size_t service,
+                                       const struct problem_sink *to)
 {
         const struct plan_service *p = &d->plan->service[service];
         char name[SERVICE_KEY_TEXT_SIZE], object[PROBLEM_OBJECT_SIZE], failure[PROBLEM_TEXT_SIZE] = "";
@@ -112,8 +113,8 @@ static bool is_server_listed(const struct server_list *listed, const struct real
 
 /* Raises a problem for each failed server of the service. A server that belongs to several services is listed
  * once. Returns false if the list is full. */
-static bool raise_servers_down(const struct director *d, size_t service, struct server_list *listed,
-                               const struct problem_sink *to)
+static bool raise_server_down_problems(const struct director *d, size_t service, struct server_list *listed,
+                                       const struct problem_sink *to)
 {
         const struct plan_service *p = &d->plan->service[service];
         char name[SERVER_TEXT_SIZE], object[PROBLEM_OBJECT_SIZE], failure[PROBLEM_TEXT_SIZE];
@@ -124,7 +125,7 @@ static bool raise_servers_down(const struct director *d, size_t service, struct 
                 const struct real_server *r = &p->server[i].real;
                 if (farm_find_failed_check(d->farm, service, i) == SIZE_MAX || is_server_listed(listed, r))
                         continue;
-                if (listed->count == LISTED_MAX)
+                if (listed->count == SEPARATE_PROBLEMS_MAX)
                         return false;
                 listed->server[listed->count++] = r;
                 text_format(object, sizeof(object), "real %s", lb_endpoint_format(&r->ip, r->port, name));
@@ -136,7 +137,7 @@ static bool raise_servers_down(const struct director *d, size_t service, struct 
 
 /* Raises the problems of all services and servers. The servers of a service that is down are not reported
  * separately. */
-static void raise_farm_problems(const struct director *d, const struct problem_sink *to)
+static void raise_service_and_server_problems(const struct director *d, const struct problem_sink *to)
 {
         struct problem_sink cluster = *to;
         struct server_list listed = {0};
@@ -146,20 +147,20 @@ static void raise_farm_problems(const struct director *d, const struct problem_s
         cluster.node = "";
         for (size_t i = 0; i < d->plan->service_count; i++) {
                 if (!is_service_down(d, i))
-                        all_listed = all_listed && raise_servers_down(d, i, &listed, &cluster);
-                else if (down++ < LISTED_MAX)
-                        raise_service_down(d, i, &cluster);
+                        all_listed = all_listed && raise_server_down_problems(d, i, &listed, &cluster);
+                else if (down++ < SEPARATE_PROBLEMS_MAX)
+                        raise_service_down_problem(d, i, &cluster);
         }
-        if (down > LISTED_MAX)
+        if (down > SEPARATE_PROBLEMS_MAX)
                 problem_raise(
                         &cluster, &virtual_service_down,
                         "%zu virtual services are down, of which only %d are listed as separate problems; 'haven lvs' on the active node shows all of them",
-                        down, LISTED_MAX);
+                        down, SEPARATE_PROBLEMS_MAX);
         if (!all_listed)
                 problem_raise(
                         &cluster, &real_server_down,
                         "more than %d real servers are down, and the rest are not listed as separate problems; 'haven lvs' on the active node shows all of them",
-                        LISTED_MAX);
+                        SEPARATE_PROBLEMS_MAX);
 }
 
 /* ---- the standby ---- */
@@ -202,8 +203,8 @@ static void start_readiness_check(struct director *d, instant now)
         } else if (!nft) {
                 readiness_record_success(&d->readiness, now);
         } else {
-                int error = nft_job_start(d->setup.loop, d->nft.program, d->nft.table, NFT_JOB_PROBE, NULL, 0,
-                                          on_nft_probed, d, &d->nft_probe);
+                int error = nft_job_start(d->setup.loop, d->nft.program, d->nft.table, NFT_JOB_READ_DIGEST,
+                                          NULL, 0, on_nft_probed, d, &d->nft_probe);
                 if (error)
                         readiness_record_failure(&d->readiness, now, &director_not_ready, "cannot run %s: %s",
                                                  d->nft.program, strerror(-error));
@@ -216,7 +217,7 @@ void director_report_problems(struct director *d, const struct problem_sink *to)
                 readiness_record_success(&d->readiness, to->now);
                 if (director_error_text(d)[0])
                         problem_raise(to, &director_not_forwarding, "%s", director_error_text(d));
-                raise_farm_problems(d, to);
+                raise_service_and_server_problems(d, to);
         } else if (director_maintains_table(d) && d->error_text[0]) {
                 problem_raise(to, &director_not_ready, "%s", d->error_text);
         } else {

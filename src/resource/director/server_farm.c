@@ -103,7 +103,7 @@ static size_t count_usable_servers(const struct farm *f, size_t service)
         return n;
 }
 
-static void evaluate_service_quorum(struct farm *f, size_t service)
+static void update_service_up_state(struct farm *f, size_t service)
 {
         const struct plan_service *p = &f->plan->service[service];
         struct farm_service *s = &f->service[service];
@@ -144,7 +144,7 @@ struct farm *farm_new(const struct director_plan *plan)
                                                                                      : SERVER_UNKNOWN;
                 }
                 if (whole)
-                        evaluate_service_quorum(f, i);
+                        update_service_up_state(f, i);
         }
         if (whole)
                 return f;
@@ -212,7 +212,7 @@ static bool update_server_from_checks(struct farm *f, const struct check_binding
         set_server_state(f, s, state);
         s->up_since = now;
         mark_service_changed(f, u->service);
-        evaluate_service_quorum(f, u->service);
+        update_service_up_state(f, u->service);
         return true;
 }
 
@@ -247,7 +247,8 @@ bool farm_record_check_result(struct farm *f, size_t check, enum check_state hea
         return changed;
 }
 
-static void adopt_service_state(struct farm *f, size_t service, const struct virtual_service *actual)
+static void keep_using_servers_found_in_kernel(struct farm *f, size_t service,
+                                               const struct virtual_service *actual)
 {
         const struct plan_service *p = &f->plan->service[service];
 
@@ -264,7 +265,7 @@ static void adopt_service_state(struct farm *f, size_t service, const struct vir
                 set_server_state(f, s, SERVER_UNKNOWN);
                 mark_service_changed(f, service);
         }
-        evaluate_service_quorum(f, service);
+        update_service_up_state(f, service);
 }
 
 void farm_adopt_kernel_state(struct farm *f, const struct lb_table *actual)
@@ -273,7 +274,7 @@ void farm_adopt_kernel_state(struct farm *f, const struct lb_table *actual)
                 const struct virtual_service *s =
                         lb_table_find_service(actual, &f->plan->service[i].service.key);
                 if (s)
-                        adopt_service_state(f, i, s);
+                        keep_using_servers_found_in_kernel(f, i, s);
         }
 }
 
@@ -298,7 +299,7 @@ size_t farm_set_drained(struct farm *f, const struct ip *ip, uint16_t port, bool
                         continue;
                 s->drained = drain;
                 mark_service_changed(f, at->service);
-                evaluate_service_quorum(f, at->service);
+                update_service_up_state(f, at->service);
         }
         return places;
 }
@@ -311,7 +312,7 @@ bool farm_set_maintenance(struct farm *f, size_t service, size_t server, bool cl
                 return false;
         s->in_maintenance = closed;
         mark_service_changed(f, service);
-        evaluate_service_quorum(f, service);
+        update_service_up_state(f, service);
         return true;
 }
 
@@ -364,7 +365,7 @@ void farm_advance_slow_start(struct farm *f, instant now)
         }
 }
 
-instant farm_next_deadline(const struct farm *f, instant now)
+instant farm_next_slow_start_deadline(const struct farm *f, instant now)
 {
         instant due = INSTANT_NEVER;
 
@@ -405,7 +406,7 @@ static bool needs_table_entry(const struct plan_service *p, const struct farm_se
         bool forgets = p->service.key.protocol != IPPROTO_UDP || (p->service.flags & SERVICE_ONE_PACKET);
 
         return (effective_server_state(s) != SERVER_DOWN && s->state != SERVER_DISABLED) ||
-               (p->failed == ON_FAILURE_QUIESCE && forgets);
+               (p->on_server_failure == ON_FAILURE_QUIESCE && forgets);
 }
 
 int farm_build_service(const struct farm *f, size_t i, instant now, struct virtual_service *ret_service)

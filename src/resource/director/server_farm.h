@@ -52,7 +52,7 @@ bool farm_set_maintenance(struct farm *f, size_t service, size_t server, bool cl
  * complete. */
 void farm_advance_slow_start(struct farm *f, instant now);
 /* Returns when farm_advance_slow_start() must be called next, or INSTANT_NEVER. */
-instant farm_next_deadline(const struct farm *f, instant now);
+instant farm_next_slow_start_deadline(const struct farm *f, instant now);
 
 /* Dequeues the next service for which the result of farm_build_service() might have changed. Returns SIZE_MAX
  * if there is none. */

@@ -24,7 +24,7 @@ enum standby_scope standby_service_scope(const struct plan_service *p, standby_i
         for (size_t j = 0; j < p->server_count; j++)
                 if (is_local_non_nat_server(&p->server[j], own, user))
                         return STANDBY_SELF_ONLY;
-        return p->service.key.mark == 0 && own(user, &p->service.key.ip) ? STANDBY_OMITTED
+        return p->service.key.mark == 0 && own(user, &p->service.key.ip) ? STANDBY_SERVICE_OMITTED
                                                                          : STANDBY_ALL_SERVERS;
 }
 
@@ -56,7 +56,7 @@ int standby_build_service(const struct farm *f, size_t i, instant now, standby_i
 
         if (standing == STANDBY_ALL_SERVERS)
                 return farm_build_service(f, i, now, ret_service);
-        if (standing == STANDBY_OMITTED)
+        if (standing == STANDBY_SERVICE_OMITTED)
                 return -ENOENT;
         *ret_service = p->service;
         ret_service->server = NULL;

@@ -23,7 +23,7 @@ enum standby_scope {
         STANDBY_SELF_ONLY,
         /* The standby node does not preload the service, because this node has its virtual IP without being
          * one of its real servers. */
-        STANDBY_OMITTED,
+        STANDBY_SERVICE_OMITTED,
 };
 
 /* Returns whether the address belongs to this machine, or soon will. Must return false for loopback

@@ -20,7 +20,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define NOTE_REFRESH_INTERVAL span_s(1)
+#define STRAY_NOTE_REFRESH_INTERVAL span_s(1)
 
 struct engine {
         struct resource_context context;
@@ -33,7 +33,7 @@ struct engine {
         struct loop_timer *deferred_report_timer;
         /* When to update next the replicated notes that tell other nodes about resources started outside
          * haven. */
-        instant notes_due;
+        instant stray_notes_refresh_at;
         struct prerequisites *check_users;
         bool maintenance; /* Maintenance of the whole cluster. */
         struct engine_maintenance group_maintenance[GROUPS_MAX];
@@ -63,7 +63,7 @@ static void on_group_report(void *user, struct resource_group *g, enum engine_re
 
 static const char *resource_status_detail(const struct resource *r);
 
-static void send_deferred_reports(void *user)
+static void report_ineligible_resources(void *user)
 {
         struct engine *e = user;
 
@@ -86,9 +86,9 @@ int engine_new(const struct engine_setup *setup, struct engine **ret_engine)
                 return -ENOMEM;
         e->context.setup = *setup;
         e->context.lease_end = INSTANT_NEVER;
-        nonlocal_bind_recover(&e->context);
+        nonlocal_bind_reset_after_crash(&e->context);
         e->creating_groups = true;
-        e->deferred_report_timer = loop_timer_new(setup->loop, send_deferred_reports, e);
+        e->deferred_report_timer = loop_timer_new(setup->loop, report_ineligible_resources, e);
         if (!e->deferred_report_timer)
                 error = -ENOMEM;
         for (size_t i = 0; i < setup->config->group_count && !error; i++) {
@@ -173,9 +173,9 @@ void engine_freeze_group(struct engine *e, int group)
         resource_group_freeze(group_at(e, group));
 }
 
-void engine_release_early(struct engine *e, int group)
+void engine_enable_early_release(struct engine *e, int group)
 {
-        resource_group_release_early(group_at(e, group));
+        resource_group_enable_early_release(group_at(e, group));
 }
 
 void engine_on_lease_expired(struct engine *e, int group)
@@ -197,11 +197,11 @@ void engine_set_group_maintenance(struct engine *e, int group, struct engine_mai
 void engine_set_maintenance(struct engine *e, bool on)
 {
         instant now = instant_now();
-        bool due = instant_reached(now, e->notes_due);
+        bool due = instant_reached(now, e->stray_notes_refresh_at);
 
         e->maintenance = on;
         if (due)
-                e->notes_due = instant_add(now, NOTE_REFRESH_INTERVAL);
+                e->stray_notes_refresh_at = instant_add(now, STRAY_NOTE_REFRESH_INTERVAL);
         for (size_t i = 0; i < e->group_count; i++) {
                 struct engine_maintenance wanted = e->group_maintenance[i];
                 wanted.group |= on;
@@ -222,12 +222,12 @@ void engine_start_address_probes(struct engine *e, int group)
 
 void engine_cancel_address_probes(struct engine *e, int group)
 {
-        resource_group_cancel_prepare(group_at(e, group));
+        resource_group_cancel_address_probes(group_at(e, group));
 }
 
-void engine_set_ready(struct engine *e, int group, bool ready, bool held)
+void engine_set_standby_readiness(struct engine *e, int group, bool ready, bool held)
 {
-        resource_group_set_ready(group_at(e, group), ready, held);
+        resource_group_set_standby_readiness(group_at(e, group), ready, held);
 }
 
 void engine_set_replication(struct engine *e, int group, const struct replication_instructions *instructions,

@@ -58,7 +58,7 @@ enum engine_report_type {
         ENGINE_MIGRATION_FAILED,
         /* A live migration has failed on the source node, and the resource might no longer be running there.
          * The engine does not restart the resource. */
-        ENGINE_MIGRATION_LOST,
+        ENGINE_LOST_IN_MIGRATION,
         ENGINE_INELIGIBLE, /* This node is ineligible for the group (carrier lost, interface missing). */
         ENGINE_ELIGIBLE,   /* This node can run the group again, after ENGINE_INELIGIBLE. */
         /* This node is eligible but less preferred, for example because another node has newer data, or
@@ -171,7 +171,7 @@ enum engine_migration_step {
 void engine_migrate_group(struct engine *e, int group, struct engine_epoch epoch,
                           enum engine_migration_step step, const char *peer);
 /* Forbids or allows starting the group's resources. While starts are forbidden, the engine reports
- * ENGINE_MIGRATION_LOST instead of starting a resource. */
+ * ENGINE_LOST_IN_MIGRATION instead of starting a resource. */
 void engine_forbid_start(struct engine *e, int group, bool forbidden);
 /* Sets the expiry time of this node's lease, and passes it on to the kernel as the lifetime (valid_lft) of
  * all held addresses. Call this function before the first start or adoption; until then, addresses are added
@@ -187,7 +187,7 @@ void engine_freeze_group(struct engine *e, int group);
 /* Makes the next engine_stop_group() report ENGINE_RELEASED without waiting for the group's services and
  * processes. They are stopped after the virtual IPs and after that report, like resources with
  * `warm = yes`. */
-void engine_release_early(struct engine *e, int group);
+void engine_enable_early_release(struct engine *e, int group);
 /* Reports that a health check (src/monitor/check) of the running group has failed. The engine restarts the
  * group in place, or reports ENGINE_FAILED if no restart is allowed. */
 void engine_on_check_failed(struct engine *e, int group, const char *text);
@@ -214,7 +214,7 @@ bool engine_in_maintenance(const struct engine *e, int group);
 /* Tells the engine whether the group might have to start on this node at any time (`ready`), so that
  * resources can prepare in advance. `held` means that this node holds the group and has not released it, even
  * if it was an earlier haven-core that started the group. The call is idempotent. */
-void engine_set_ready(struct engine *e, int group, bool ready, bool held);
+void engine_set_standby_readiness(struct engine *e, int group, bool ready, bool held);
 /* Sets the desired state of this node's copy of the group's replicated data. Call it before each start and
  * whenever the state changes. `instructions` is NULL if this node is to have no copy. If `rests` is true, the
  * database is not to serve clients and is shut down. The call is idempotent. */

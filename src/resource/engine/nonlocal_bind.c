@@ -19,7 +19,7 @@ static const char *const family_names[] = {"ipv4", "ipv6"};
 /* Returns a bit mask of the address families for which the group needs ip_nonlocal_bind. The sysctl is needed
  * for each virtual IP that is listed after a program and has not been added yet. This can also apply in the
  * state GROUP_UP, if only the resources with `warm = yes` have been started. */
-static unsigned families_needed(const struct resource_group *g)
+static unsigned families_needing_nonlocal_bind(const struct resource_group *g)
 {
         bool program = false;
         unsigned needed = 0;
@@ -108,7 +108,7 @@ void nonlocal_bind_update(struct resource_group *g, bool ending)
 {
         unsigned before = g->nonlocal_bind, others = 0;
 
-        g->nonlocal_bind = ending ? 0 : families_needed(g);
+        g->nonlocal_bind = ending ? 0 : families_needing_nonlocal_bind(g);
         if (g->nonlocal_bind == before)
                 return;
         for (const struct resource_group *o = g->context->groups; o; o = o->next)
@@ -121,7 +121,7 @@ void nonlocal_bind_update(struct resource_group *g, bool ending)
         }
 }
 
-void nonlocal_bind_recover(const struct resource_context *w)
+void nonlocal_bind_reset_after_crash(const struct resource_context *w)
 {
         for (size_t i = 0; w->setup.run_dir && i < ARRAY_SIZE(family_names); i++)
                 restore_sysctl(w, family_names[i]);

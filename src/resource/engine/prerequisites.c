@@ -13,9 +13,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define PROBE_INTERVAL  span_s(20)
-#define CHECK_USERS_MAX 64
-#define THREADS_MAX     8 /* A hung disk or name service cannot tie up more threads than this. */
+#define PROBE_INTERVAL         span_s(20)
+#define HEALTH_CHECK_USERS_MAX 64
+#define THREADS_MAX            8 /* A hung disk or name service cannot tie up more threads than this. */
 
 struct probe_job {
         struct probe_job *next;      /* The next job in the queue. */
@@ -66,17 +66,20 @@ static const struct problem_type device_missing = {
 };
 
 static const struct problem_type *const prerequisite_problem_types[] = {
-        [PREREQUISITE_PROGRAM] = &program_unusable,      [PREREQUISITE_USER] = &user_missing,
-        [PREREQUISITE_RUN_AS] = &user_missing,           [PREREQUISITE_DIRECTORY] = &path_unusable,
-        [PREREQUISITE_DEVICE] = &device_missing,         [PREREQUISITE_FILE] = &path_unusable,
-        [PREREQUISITE_UNIT_PROGRAM] = &program_unusable,
+        [PREREQUISITE_PROGRAM] = &program_unusable,
+        [PREREQUISITE_USER] = &user_missing,
+        [PREREQUISITE_RUN_AS] = &user_missing,
+        [PREREQUISITE_DIRECTORY] = &path_unusable,
+        [PREREQUISITE_DEVICE] = &device_missing,
+        [PREREQUISITE_FILE] = &path_unusable,
+        [PREREQUISITE_SYSTEMD_PROGRAM] = &program_unusable,
 };
 
 /* ---- Paths that other resources provide ---- */
 
 /* Writes the mount point of a systemd mount unit to `path`. For example, "srv-my\x2ddata.mount" mounts
  * /srv/my-data. Does nothing for other units. */
-static void mount_unit_directory(const char *unit, char path[static PATH_MAX])
+static void get_systemd_unit_mount_point(const char *unit, char path[static PATH_MAX])
 {
         const char *end = strrchr(unit, '.');
 
@@ -102,7 +105,7 @@ static bool provides_directory(const struct config_resource *c, char path[static
         if (c->kind == RESOURCE_MIRROR) {
                 text_copy(path, PATH_MAX, c->name);
         } else if (c->kind == RESOURCE_SERVICE) {
-                mount_unit_directory(c->service.unit, path);
+                get_systemd_unit_mount_point(c->service.unit, path);
         } else if (c->kind == RESOURCE_SCRIPT) {
                 if (strcmp(basename(c->script.argv[0]), "Filesystem") == 0 && c->script.argv[1] &&
                     c->script.argv[2])
@@ -115,7 +118,8 @@ static bool provides_directory(const struct config_resource *c, char path[static
 
 /* Sets earlier[g] for every group g that must start before `group` because of the `after` setting, directly
  * or indirectly. */
-static void mark_earlier_groups(const struct config *config, int group, bool earlier[static GROUPS_MAX])
+static void mark_groups_started_before(const struct config *config, int group,
+                                       bool earlier[static GROUPS_MAX])
 {
         for (bool added = true; added;) {
                 added = false;
@@ -152,7 +156,7 @@ static bool collect_provided_directories(struct prerequisites_probe *probe, cons
         char path[PATH_MAX];
         size_t count = 0;
 
-        mark_earlier_groups(config, own, earlier);
+        mark_groups_started_before(config, own, earlier);
         for (int g = 0; g < (int)config->group_count; g++)
                 probe->is_active |= (g == own || earlier[g]) &&
                                     !resource_group_is_idle(r->context, config->group[g].name);
@@ -162,7 +166,7 @@ static bool collect_provided_directories(struct prerequisites_probe *probe, cons
                         if (g == own && c->kind == r->config.kind && strcmp(c->name, r->config.name) == 0)
                                 break;
                         if (!provides_directory(c, path))
-                                probe->has_unknown_provider |=
+                                probe->may_have_unknown_mounts |=
                                         (g == own || earlier[g]) && resource_type_of(c)->runs_user_program;
                         else if (!add_mount_point(probe, &count, path))
                                 return false;
@@ -295,8 +299,9 @@ struct problem *prerequisites_check(struct prerequisites **check, const struct r
 /* Checks prerequisites that do not keep a group from running, and therefore raises only a warning. The check
  * uses a dummy resource that counts as the last one in the group, so that paths provided by any of the
  * group's resources are not reported as missing. */
-static void check_as_warning(struct prerequisites **check, struct resource_context *world, const char *group,
-                             const struct prerequisite *list, size_t count, const struct problem_sink *to)
+static void check_optional_prerequisites(struct prerequisites **check, struct resource_context *world,
+                                         const char *group, const struct prerequisite *list, size_t count,
+                                         const struct problem_sink *to)
 {
         if (count == 0) {
                 prerequisites_free(*check);
@@ -332,17 +337,17 @@ void prerequisites_check_group(struct prerequisites **check, struct resource_con
                         if (!strchr(c->argv[0], '%'))
                                 list[count++] = (struct prerequisite){PREREQUISITE_PROGRAM, c->argv[0]};
                 }
-        check_as_warning(check, world, group->name, list, count, to);
+        check_optional_prerequisites(check, world, group->name, list, count, to);
 }
 
 struct user_list {
-        struct prerequisite item[CHECK_USERS_MAX];
+        struct prerequisite item[HEALTH_CHECK_USERS_MAX];
         size_t count;
 };
 
-static void add_user(struct user_list *users, const struct config_check *c)
+static void add_health_check_user(struct user_list *users, const struct config_check *c)
 {
-        if (c->type != CHECK_COMMAND || !c->command.user || users->count == CHECK_USERS_MAX)
+        if (c->type != CHECK_COMMAND || !c->command.user || users->count == HEALTH_CHECK_USERS_MAX)
                 return;
         for (size_t i = 0; i < users->count; i++)
                 if (strcmp(users->item[i].name, c->command.user) == 0)
@@ -350,18 +355,18 @@ static void add_user(struct user_list *users, const struct config_check *c)
         users->item[users->count++] = (struct prerequisite){PREREQUISITE_USER, c->command.user};
 }
 
-static void add_pool_users(struct user_list *users, const struct config_director *d)
+static void add_pool_check_users(struct user_list *users, const struct config_director *d)
 {
         for (size_t p = 0; d && p < d->pool_count; p++)
                 for (size_t i = 0; d->pool[p].server_count > 0 && i < d->pool[p].check_count; i++)
-                        add_user(users, d->pool[p].check[i].check[0]);
+                        add_health_check_user(users, d->pool[p].check[i].check[0]);
 }
 
-static void add_watch_users(struct user_list *users, const struct config_watch *w)
+static void add_watch_check_users(struct user_list *users, const struct config_watch *w)
 {
         for (size_t s = 0; w->host_count > 0 && s < w->service_count; s++)
                 for (size_t i = 0; i < w->service[s].check_count; i++)
-                        add_user(users, w->service[s].check[i].check[0]);
+                        add_health_check_user(users, w->service[s].check[i].check[0]);
 }
 
 static bool can_node_run_group(const struct config *config, int group, int node)
@@ -378,16 +383,16 @@ void prerequisites_check_users(struct prerequisites **check, struct resource_con
         struct user_list users = {0};
 
         for (size_t i = 0; (size_t)self < config->node_count && i < config->node[self].check_count; i++)
-                add_user(&users, &config->node[self].check[i]);
+                add_health_check_user(&users, &config->node[self].check[i]);
         for (int g = 0; g < (int)config->group_count; g++)
                 for (size_t i = 0; can_node_run_group(config, g, self) && i < config->group[g].resource_count;
                      i++)
-                        add_pool_users(&users, config_director_of(&config->group[g].resource[i]));
+                        add_pool_check_users(&users, config_director_of(&config->group[g].resource[i]));
         for (size_t w = 0; w < config->watch_count; w++)
                 if (can_node_run_group(config, config_find_group(config, config->watch[w].group), self))
-                        add_watch_users(&users, &config->watch[w]);
+                        add_watch_check_users(&users, &config->watch[w]);
         about.object = "health checks";
-        check_as_warning(check, world, "", users.item, users.count, &about);
+        check_optional_prerequisites(check, world, "", users.item, users.count, &about);
 }
 
 bool prerequisites_are_met(const struct prerequisites *check)

@@ -18,10 +18,10 @@ enum prerequisite_type {
         PREREQUISITE_FILE,   /* A file that must be readable; it is not opened. */
         /* A program that systemd runs with its own PATH. A name without a slash is looked up in systemd's
          * directories. */
-        PREREQUISITE_UNIT_PROGRAM,
+        PREREQUISITE_SYSTEMD_PROGRAM,
         /* A marker that is not checked itself. It says that something runs before the resource's program, and
          * might create or mount the paths that come later in the list. */
-        PREREQUISITE_PREPARATION,
+        PREREQUISITE_PRE_START_MARKER,
 };
 
 struct prerequisite {

@@ -182,7 +182,7 @@ static bool will_path_be_provided(const struct prerequisites_probe *p, const str
                     is_path_within(l->path, mount_point.path))
                         return true;
         }
-        if (!p->has_unknown_provider || is_system_path(l->path))
+        if (!p->may_have_unknown_mounts || is_system_path(l->path))
                 return false;
         return !is_program || !l->parent_exists || !parent_has_entries(l);
 }
@@ -272,7 +272,7 @@ static bool check_program(struct prerequisites_probe *p, const struct account *a
         /* Skip the check of the file's content if the file might be on one of the group's file systems. A
          * script that unmounts such a file system might kill every process that has a file open on it, which
          * would include haven-core. */
-        if (l.skipped || (p->has_unknown_provider && p->is_active && !is_system_path(l.path)))
+        if (l.skipped || (p->may_have_unknown_mounts && p->is_active && !is_system_path(l.path)))
                 return true;
         int fd = open(l.path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
         if (fd == -1) /* A binary can be executable without being readable. */
@@ -292,7 +292,7 @@ static bool check_program(struct prerequisites_probe *p, const struct account *a
                                  path);
 }
 
-static bool check_unit_program(struct prerequisites_probe *p, const char *name)
+static bool check_systemd_unit_program(struct prerequisites_probe *p, const char *name)
 {
         static const char *const directories[] = {"/usr/local/sbin", "/usr/local/bin", "/usr/sbin",
                                                   "/usr/bin",        "/sbin",          "/bin"};
@@ -355,8 +355,8 @@ static bool is_prerequisite_met(struct prerequisites_probe *p, const struct prer
 
         switch (item->type) {
         case PREREQUISITE_PROGRAM: return is_relative || check_program(p, run_as, item->name);
-        case PREREQUISITE_UNIT_PROGRAM: return check_unit_program(p, item->name);
-        case PREREQUISITE_PREPARATION: p->has_unknown_provider = true; return true;
+        case PREREQUISITE_SYSTEMD_PROGRAM: return check_systemd_unit_program(p, item->name);
+        case PREREQUISITE_PRE_START_MARKER: p->may_have_unknown_mounts = true; return true;
         case PREREQUISITE_USER: return check_user(p, item->name, &(struct account){0});
         case PREREQUISITE_RUN_AS: return check_user(p, item->name, run_as);
         case PREREQUISITE_DIRECTORY: return is_relative || check_directory(p, run_as, item->name);

@@ -11,7 +11,7 @@ struct prerequisites_probe {
         char **environment;  /* The resource's environment, for its PATH; NULL-terminated. */
         /* True if a script, agent, systemd unit or process starts before this resource. Such a resource might
          * mount or create paths that haven does not know about. */
-        bool has_unknown_provider;
+        bool may_have_unknown_mounts;
         /* The resource's group, or a group that must start before it, is running, starting or stopping on
          * this node. */
         bool is_active;

@@ -36,8 +36,8 @@ static const struct {
         [RESOURCE_EV_REMOVED] = {RESOURCE_STARTED, RESOURCE_STOPPED},
         /* is_event_expected() also accepts this event during a start or a probe. */
         [RESOURCE_EV_PRIMARY_LOST] = {RESOURCE_STARTED, RESOURCE_FAILED},
-        [RESOURCE_EV_PRESENT] = {RESOURCE_PROBING, RESOURCE_STARTED},
-        [RESOURCE_EV_ABSENT] = {RESOURCE_PROBING, RESOURCE_STOPPED},
+        [RESOURCE_EV_FOUND_RUNNING] = {RESOURCE_PROBING, RESOURCE_STARTED},
+        [RESOURCE_EV_FOUND_STOPPED] = {RESOURCE_PROBING, RESOURCE_STOPPED},
         [RESOURCE_EV_PROBE_FAILED] = {RESOURCE_PROBING, RESOURCE_UNKNOWN},
 };
 
@@ -106,12 +106,12 @@ static void on_operation_timeout(void *user)
 
 /* Replaces each string list in `config` with a private copy. If memory runs out, sets that list to NULL and
  * returns false. */
-static bool copy_lists(struct config_resource *config)
+static bool copy_config_string_lists(struct config_resource *config)
 {
         bool complete = true;
         char ***list;
 
-        for (size_t i = 0; (list = config_resource_list(config, i)); i++) {
+        for (size_t i = 0; (list = config_resource_string_list(config, i)); i++) {
                 *list = resource_strv_copy(*list);
                 complete &= *list != NULL;
         }
@@ -137,7 +137,7 @@ int resource_new(struct resource_context *world, const char *group, const struct
         r->user = user;
         text_copy(r->group, sizeof(r->group), group);
         r->timer = loop_timer_new(world->setup.loop, on_operation_timeout, r);
-        error = copy_lists(&r->config) && r->timer ? kind->init(r) : -ENOMEM;
+        error = copy_config_string_lists(&r->config) && r->timer ? kind->init(r) : -ENOMEM;
         if (error) {
                 resource_free(r);
                 return error;
@@ -152,8 +152,8 @@ void resource_free(struct resource *r)
                 return;
         r->ops->destroy(r);
         loop_timer_free(r->timer);
-        for (size_t i = 0; config_resource_list(&r->config, i); i++)
-                resource_strv_free(*config_resource_list(&r->config, i));
+        for (size_t i = 0; config_resource_string_list(&r->config, i); i++)
+                resource_strv_free(*config_resource_string_list(&r->config, i));
         free(r);
 }
 

@@ -43,8 +43,8 @@ enum resource_event {
         /* The replicated data on this node has stopped being the primary, or has failed to become it. This is
          * not a failure of the node, and recovery requires a new epoch. */
         RESOURCE_EV_PRIMARY_LOST,
-        RESOURCE_EV_PRESENT, /* A result of probe(): the resource is running, and is now monitored. */
-        RESOURCE_EV_ABSENT,
+        RESOURCE_EV_FOUND_RUNNING, /* A result of probe(): the resource is running, and is now monitored. */
+        RESOURCE_EV_FOUND_STOPPED,
         RESOURCE_EV_PROBE_FAILED, /* The probe failed, so the resource might be running. */
         /* This node is ineligible for the group. This event and the following ones can occur at any time. */
         RESOURCE_EV_INELIGIBLE,
@@ -123,7 +123,7 @@ struct resource_ops {
         /* Returns why freeze() would fail on this node, as far as that is known in advance, or NULL. Required
          * if `freeze` is set. */
         const char *(*freeze_blocker)(const struct resource *r);
-        /* Probes whether the resource is running. Reports RESOURCE_EV_PRESENT, RESOURCE_EV_ABSENT or
+        /* Probes whether the resource is running. Reports RESOURCE_EV_FOUND_RUNNING, RESOURCE_EV_FOUND_STOPPED or
          * RESOURCE_EV_PROBE_FAILED, possibly before returning. */
         void (*probe)(struct resource *r);
         /* Runs the periodic health check of a started resource immediately. May be NULL. */

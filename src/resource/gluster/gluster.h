@@ -57,7 +57,7 @@ bool gluster_daemon_stop(void);
 /* Cleans up when this node stops using the volume. The gluster processes in this volume's cgroup are
  * terminated. If another haven volume is in use, they are moved to its cgroup instead, because they may serve
  * that volume too. */
-void gluster_release_processes(void);
+void gluster_stop_or_move_processes(void);
 /* Creates the volume if this is the group's first node, and otherwise waits until that node has created it. A
  * reinstalled node rejoins the pool. */
 void gluster_prepare_volume(struct gluster_params *w);
@@ -72,7 +72,7 @@ size_t gluster_count_connected_nodes(void);
 
 /* --- rejoin.c: restoring the pool membership of a reinstalled node --- */
 /* Returns true if this node's glusterd has peers or volumes. */
-bool gluster_has_pool_state(void);
+bool gluster_has_peers_or_volumes(void);
 /* Lets a reinstalled node rejoin gluster's trusted storage pool under its previous identity, provided that
  * the other nodes' information identifies it with certainty. If not, the function prints what it is waiting
  * for, or exits with instructions for the operator. Returns false only if there is nothing to rejoin: all

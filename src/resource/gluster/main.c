@@ -141,7 +141,7 @@ static void start_resource(struct gluster_params *w)
                 make_directory(w->brick);
         /* A glusterd without peers or volumes may belong to a reinstalled node. Restore the node's pool
          * membership before starting glusterd, because doing so later would require a restart of glusterd. */
-        if (!gluster_has_pool_state())
+        if (!gluster_has_peers_or_volumes())
                 (void)gluster_rejoin_pool(w);
         gluster_daemon_start();
         gluster_prepare_volume(w);
@@ -177,7 +177,7 @@ static void stop_resource(struct gluster_params *w)
         if (w->self < BRICK_COUNT)
                 wait_for_heal(w);
         unmount_volume(w);
-        gluster_release_processes();
+        gluster_stop_or_move_processes();
 }
 
 bool gluster_is_brick_lost(const struct gluster_params *w)

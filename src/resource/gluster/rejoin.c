@@ -25,10 +25,10 @@
 #define STOP_ATTEMPTS        6      /* Attempts to stop glusterd. */
 /* The start fails after this many queries have suggested that this node is in a different gluster pool than
  * the others. */
-#define FOREIGN_POOL_THRESHOLD 6
+#define POOL_MISMATCH_QUERIES_MAX 6
 
 /* What the other nodes report about the volume and this node. */
-struct peer_survey {
+struct peer_query_result {
         size_t with_volume;   /* Number of other nodes that have the volume. */
         size_t matching_uuid; /* How many of the `with_volume` nodes know this node by the UUID `own_uuid`. */
         size_t not_peered;    /* How many of the `with_volume` nodes do not list this node in their pool. */
@@ -106,13 +106,13 @@ static bool find_own_uuid(const struct gluster_params *w, char *other, const cha
         return !*ret_strange && w->self >= BRICK_COUNT;
 }
 
-static void query_peers(const struct gluster_params *w, struct peer_survey *ret)
+static void query_peers(const struct gluster_params *w, struct peer_query_result *ret)
 {
         static char info[GLUSTER_OUTPUT_SIZE];
         char other[64], uuid[UUID_TEXT_SIZE];
         bool strange;
 
-        *ret = (struct peer_survey){0};
+        *ret = (struct peer_query_result){0};
         for (size_t i = 0; i < w->count; i++) {
                 if (i == w->self)
                         continue;
@@ -145,7 +145,7 @@ static void write_file_or_fail(const char *path, const char *text)
                 agent_fail(AGENT_FAILED, "cannot write %s: %s", path, strerror(-error));
 }
 
-static int get_op_version(void)
+static int get_gluster_operating_version(void)
 {
         static char text[GLUSTER_OUTPUT_SIZE];
         const char *number = GLUSTER_CLI(text, "--version") == 0 ? strstr(text, "glusterfs ") : NULL;
@@ -163,9 +163,9 @@ static bool stop_glusterd(void)
 }
 
 /* Writes this node's previous UUID and its peers into glusterd's state directory, and restarts glusterd. The
- * peers are written last, because gluster_has_pool_state() takes their presence as proof that the node is in
+ * peers are written last, because gluster_has_peers_or_volumes() takes their presence as proof that the node is in
  * a pool. If this function is interrupted before that step, the next start therefore runs it again. */
-static void restore_membership(const struct gluster_params *w, const struct peer_survey *p)
+static void restore_pool_membership(const struct gluster_params *w, const struct peer_query_result *p)
 {
         char path[128], text[192];
 
@@ -175,7 +175,8 @@ static void restore_membership(const struct gluster_params *w, const struct peer
                         "cannot restore this reinstalled node's membership in the gluster pool, because glusterd is started outside haven; run 'systemctl disable --now glusterd'");
         (void)mkdir(GLUSTERD_STATE_DIR "/peers", 0755);
         write_file_or_fail(REJOINED_MARKER_PATH, "");
-        text_format(text, sizeof(text), "UUID=%s\noperating-version=%d\n", p->own_uuid, get_op_version());
+        text_format(text, sizeof(text), "UUID=%s\noperating-version=%d\n", p->own_uuid,
+                    get_gluster_operating_version());
         write_file_or_fail(GLUSTERD_STATE_DIR "/glusterd.info", text);
         for (size_t i = 0; i < BRICK_COUNT; i++)
                 if (i != w->self && p->brick_uuid[i][0]) {
@@ -190,12 +191,12 @@ static void restore_membership(const struct gluster_params *w, const struct peer
 
 /* Restores this reinstalled node's membership in the gluster pool, unless that has already been done. Several
  * volumes may be starting at once, and the lock ensures that only the first of them does the work. */
-static void restore_membership_once(const struct gluster_params *w, const struct peer_survey *p)
+static void restore_pool_membership_once(const struct gluster_params *w, const struct peer_query_result *p)
 {
         int lock = gluster_daemon_lock();
 
-        if (!gluster_has_pool_state())
-                restore_membership(w, p);
+        if (!gluster_has_peers_or_volumes())
+                restore_pool_membership(w, p);
         close(lock);
 }
 
@@ -216,7 +217,7 @@ static bool is_own_uuid(const char *uuid)
         return uuid[0] && strstr(text, uuid);
 }
 
-bool gluster_has_pool_state(void)
+bool gluster_has_peers_or_volumes(void)
 {
         return !is_directory_empty(GLUSTERD_STATE_DIR "/peers") ||
                !is_directory_empty(GLUSTERD_STATE_DIR "/vols");
@@ -229,8 +230,8 @@ bool gluster_rejoin_pool(const struct gluster_params *w)
         /* Examine the local state before asking the other nodes. If `known` is true, this node joined its
          * pool before the query, so the other nodes' answers already include this node. In the opposite
          * order, a node that joins in between would seem to be in a different pool. */
-        bool known = gluster_has_pool_state();
-        struct peer_survey p;
+        bool known = gluster_has_peers_or_volumes();
+        struct peer_query_result p;
 
         query_peers(w, &p);
         if (p.with_volume == 0 && !p.unreachable_node)
@@ -242,7 +243,7 @@ bool gluster_rejoin_pool(const struct gluster_params *w)
                                         w->volume);
         /* The other nodes do not know this node's UUID. Ask again a few times before failing, because a node
          * that has just joined the pool is not listed with its UUID immediately. */
-        else if (known && ++foreign < FOREIGN_POOL_THRESHOLD)
+        else if (known && ++foreign < POOL_MISMATCH_QUERIES_MAX)
                 gluster_report_progress(
                         "checking whether the local glusterd is in the same gluster pool as the other nodes");
         else if (known)
@@ -264,7 +265,7 @@ bool gluster_rejoin_pool(const struct gluster_params *w)
         else if (w->self < BRICK_COUNT && !is_directory_empty(w->brick))
                 fail_brick_not_empty(w);
         else
-                restore_membership_once(w, &p);
+                restore_pool_membership_once(w, &p);
         return true;
 }
 

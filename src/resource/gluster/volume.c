@@ -117,7 +117,7 @@ struct gluster_process {
         bool in_sibling_cgroup;
 };
 
-static bool is_start_action(const struct gluster_process *p)
+static bool is_helper_starting_volume(const struct gluster_process *p)
 {
         char file[64], words[PATH_MAX];
 
@@ -129,7 +129,7 @@ static bool is_start_action(const struct gluster_process *p)
         return strcmp(words + strlen(words) + 1, "start") == 0;
 }
 
-static bool next_process(DIR *proc, struct gluster_process *ret)
+static bool next_gluster_process(DIR *proc, struct gluster_process *ret)
 {
         char file[64], own[PATH_MAX];
         const struct dirent *e;
@@ -143,7 +143,7 @@ static bool next_process(DIR *proc, struct gluster_process *ret)
                 ssize_t n = file_read(file, ret->name, sizeof(ret->name) - 1);
                 ret->name[n > 0 ? n : 0] = '\0';
                 ret->name[strcspn(ret->name, "\n")] = '\0';
-                if (strncmp(ret->name, "gluster", 7) != 0 && !is_start_action(ret))
+                if (strncmp(ret->name, "gluster", 7) != 0 && !is_helper_starting_volume(ret))
                         continue;
                 ret->in_sibling_cgroup = is_sibling_cgroup(read_process_cgroup(ret->pid, ret->cgroup), own);
                 if (ret->in_sibling_cgroup || (own[0] && strcmp(ret->cgroup, own) == 0))
@@ -161,8 +161,9 @@ static int signal_processes(int number, bool daemon)
         struct gluster_process p;
         int count = 0;
 
-        while (next_process(proc, &p)) {
-                if (daemon ? strcmp(p.name, "glusterd") != 0 : p.in_sibling_cgroup || is_start_action(&p))
+        while (next_gluster_process(proc, &p)) {
+                if (daemon ? strcmp(p.name, "glusterd") != 0
+                           : p.in_sibling_cgroup || is_helper_starting_volume(&p))
                         continue;
                 kill((pid_t)strtol(p.pid, NULL, 10), number);
                 count++;
@@ -194,8 +195,9 @@ static bool find_sibling_cgroup(char cgroup[static PATH_MAX])
         struct gluster_process p;
         bool found = false;
 
-        while (!found && next_process(proc, &p))
-                found = p.in_sibling_cgroup && (strcmp(p.name, "glusterfs") == 0 || is_start_action(&p));
+        while (!found && next_gluster_process(proc, &p))
+                found = p.in_sibling_cgroup &&
+                        (strcmp(p.name, "glusterfs") == 0 || is_helper_starting_volume(&p));
         if (proc)
                 closedir(proc);
         snprintf(cgroup, PATH_MAX, "%s", found ? p.cgroup : "");
@@ -209,7 +211,7 @@ static void move_processes_to_cgroup(const char *cgroup)
         struct gluster_process p;
 
         snprintf(path, sizeof(path), "/sys/fs/cgroup%s/cgroup.procs", cgroup);
-        while (next_process(proc, &p)) {
+        while (next_gluster_process(proc, &p)) {
                 int fd = p.in_sibling_cgroup ? -1 : open(path, O_WRONLY | O_CLOEXEC);
                 if (fd == -1)
                         continue;
@@ -222,7 +224,7 @@ static void move_processes_to_cgroup(const char *cgroup)
                 closedir(proc);
 }
 
-void gluster_release_processes(void)
+void gluster_stop_or_move_processes(void)
 {
         char neighbour[PATH_MAX];
 
@@ -282,7 +284,7 @@ size_t gluster_count_connected_nodes(void)
         return count;
 }
 
-static void probe_all_peers(const struct gluster_params *w)
+static void add_all_nodes_to_pool(const struct gluster_params *w)
 {
         static char text[GLUSTER_OUTPUT_SIZE];
 
@@ -325,7 +327,7 @@ static void create_volume(const struct gluster_params *w)
 {
         char *volume = (char *)w->volume, brick[BRICK_COUNT][600];
 
-        probe_all_peers(w);
+        add_all_nodes_to_pool(w);
         for (size_t i = 0; i < BRICK_COUNT; i++)
                 text_format(brick[i], sizeof(brick[i]), "%s:%s", w->address[i], w->brick);
         if (w->has_arbiter_brick)

@@ -30,7 +30,7 @@ enum backlog_source {
         BACKLOG_APPLY,
         BACKLOG_ATTRIBUTES, /* the file's content is replicated, but its ownership or an attribute is not */
         BACKLOG_VERIFY,
-        BACKLOG_SIDECARS, /* SQLite's -wal, -shm and -journal files; not mentioned in the status */
+        BACKLOG_SQLITE_SIDECARS, /* SQLite's -wal, -shm and -journal files; not mentioned in the status */
         BACKLOG_SOURCE_COUNT
 };
 

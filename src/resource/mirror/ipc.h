@@ -88,7 +88,7 @@ enum mirror_tree_state {
         MIRROR_TREE_PREEXISTING_FILES, /* never synchronized, but has files */
         /* has been synchronized, and has a valid replication position (timeline and version) */
         MIRROR_TREE_REPLICATED,
-        MIRROR_TREE_LOST, /* a different directory has taken the place of the mirrored one (mirror rule M1) */
+        MIRROR_TREE_DIRECTORY_REPLACED, /* a different directory has taken the place of the mirrored one (mirror rule M1) */
         MIRROR_TREE_STATE_COUNT
 };
 
@@ -100,7 +100,7 @@ struct mirror_replica_status {
 
 /* Describes how far the replicas had caught up when this node last gave up the primary role in an orderly way
  * (mirror rule M21). */
-struct mirror_handover {
+struct mirror_handover_result {
         /* the replication position (timeline and version) that includes all changes this node made as
          * primary; `line` is 0 if unknown */
         uint64_t line, version;
@@ -134,7 +134,7 @@ struct mirror_status {
                  * since replicated from another primary */
                 opened;
         struct mirror_reboot_check reboot;
-        struct mirror_handover handover;
+        struct mirror_handover_result handover;
         bool connected;  /* on a replica: the primary has accepted the connection */
         int64_t sent_ms; /* when this message was sent, in CLOCK_BOOTTIME */
         int64_t idle_ms; /* on the primary: time since the scans last made progress */

@@ -65,7 +65,7 @@ static size_t receive_from_core(char *text, size_t size, int flags)
         return n > 0 ? (size_t)n : 0;
 }
 
-static bool receive_commands(void)
+static bool receive_desired_state(void)
 {
         static char text[MIRROR_IPC_MESSAGE_MAX];
         struct mirror_desired_state want;
@@ -182,7 +182,7 @@ static void init_mirror(void)
         if (ip_parse(mirror_main.settings.address, &m->local_ip) < 0)
                 m->local_ip.family = 0;
         m->options = mirror_main.settings.options;
-        attributes_set_mode(m->options.security_attributes);
+        attributes_set_security_mode(m->options.security_attributes);
         m->tree = TREE_CLOSED;
         m->replica_socket = -1;
         m->wakeup_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
@@ -241,7 +241,7 @@ int main(int argc, char **argv)
 
                 poll(fds, ARRAY_SIZE(fds), 200);
                 bool changed = read(mirror_main.mirror.wakeup_fd, &rings, sizeof(rings)) > 0;
-                changed |= receive_commands();
+                changed |= receive_desired_state();
                 mirror_reconcile_role();
                 trash_attach(mirror_main.mirror.trash, &mirror_main.mirror.tree);
                 deletions_expire_problem(mirror_main.mirror.deletions);

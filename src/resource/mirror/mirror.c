@@ -29,7 +29,7 @@ void mirror_stop_role(struct mirror *m)
         pthread_mutex_unlock(&m->lock);
 }
 
-void mirror_register_socket(struct mirror *m, int fd)
+void mirror_register_replica_socket(struct mirror *m, int fd)
 {
         pthread_mutex_lock(&m->lock);
         if (m->replica_socket != -1)
@@ -43,7 +43,7 @@ void mirror_register_socket(struct mirror *m, int fd)
 /* Waits briefly for a burst of file events to end. An immediate scan would be useless: with coarse
  * timestamps, it skips a file that has just changed, because a second change in the same clock tick could go
  * unnoticed (mirror rule M4). */
-static void wait_for_burst_end(const struct mirror *m)
+static void wait_for_file_events_to_settle(const struct mirror *m)
 {
         useconds_t each = (useconds_t)(content_settle_time_ns() / 1000);
         int before = -1, now = file_events_pending(m->file_events);
@@ -64,7 +64,7 @@ void mirror_wait_for_event(struct mirror *m, int ms)
         for (int64_t until = mirror_now_ms() + ms, left = ms; left > 0 && !atomic_load(&m->stop);
              left = until - mirror_now_ms())
                 if (poll(&p, 1, left < 50 ? (int)left : 50) > 0) {
-                        wait_for_burst_end(m);
+                        wait_for_file_events_to_settle(m);
                         return;
                 } else if (atomic_load(&m->shutdown_requested) || atomic_exchange(&m->wake, false)) {
                         return;

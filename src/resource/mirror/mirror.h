@@ -86,7 +86,7 @@ struct mirror {
         atomic_bool connected;      /* the primary has accepted this replica */
         /* how far the replicas had caught up when the primary stopped; valid once the primary's thread has
          * ended */
-        struct mirror_handover handover;
+        struct mirror_handover_result handover;
 
         pthread_mutex_t lock; /* protects the following fields */
         /* duplicate of the replica's socket, for mirror_stop_role(); -1 if there is none */
@@ -101,7 +101,7 @@ int64_t mirror_now_ms(void);
  * failed. */
 void mirror_stop_role(struct mirror *m);
 /* Registers the replica's socket, so that mirror_stop_role() can interrupt it. -1 unregisters the socket. */
-void mirror_register_socket(struct mirror *m, int fd);
+void mirror_register_replica_socket(struct mirror *m, int fd);
 /* Waits up to `ms` milliseconds. Returns earlier if a file changes, a request for the primary arrives, or the
  * calling thread is told to stop. */
 void mirror_wait_for_event(struct mirror *m, int ms);
@@ -137,14 +137,14 @@ int history_rebuild_manifest(struct mirror *m);
 /* Returns true if the manifest might not show which files are missing on this node. That is the case after
  * the manifest was rebuilt, or after a path stopped being excluded (mirror rule M29). The state ends when the
  * node announces its entries as the primary, or compares them with those of a primary. */
-bool history_is_rebuilt(struct mirror *m);
+bool history_is_manifest_rebuilt(struct mirror *m);
 /* If the manifest was rebuilt, clears the stored list of earlier timelines and its copy in `*history` (mirror
  * rule M28). Rebuilt entries do not show which files the disk has lost, so the primary cannot claim to have
  * the changes of earlier timelines. The replicas then quarantine every file that differs. Must be called in
  * the transaction that ends a primary's first scan. */
 void history_reset_if_rebuilt(struct mirror *m, struct timelines *history);
 /* Records that this replica has compared all manifest entries with the primary's, so that
- * history_is_rebuilt() returns false again. */
+ * history_is_manifest_rebuilt() returns false again. */
 void history_clear_rebuilt_flag(struct mirror *m);
 /* Begins a new timeline when this node starts as the primary. Its number, `*ret_line`, is higher than
  * `heard`, the newest timeline that another node has reported. `*ret_history` receives the tree's history. If

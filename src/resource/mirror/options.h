@@ -9,14 +9,14 @@ struct json_t;
 
 struct mirror_options {
         /* patterns of paths that are not replicated, each followed by a newline */
-        char exclude[MIRROR_EXCLUDE_BYTES];
+        char exclude[MIRROR_EXCLUDE_BYTES_MAX];
         int64_t scrub_ms;   /* interval between background verifications of all file contents; 0 means off */
         int64_t scrub_rate; /* bytes per second; 0 means no limit */
         int64_t keep_deleted_ms; /* how long deleted files stay in the trash; 0 means off */
         int64_t keep_deleted_size;
         char on_change
                 /* absolute program path and arguments, each followed by a newline; "" for none */
-                [MIRROR_COMMAND_BYTES];
+                [MIRROR_COMMAND_BYTES_MAX];
         int64_t on_change_delay_ms;
         enum mirror_owner_mapping owners;
         enum mirror_security security_attributes;

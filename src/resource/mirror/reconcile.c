@@ -72,7 +72,7 @@ static bool validate_tree_marker(void)
         }
         if (tree_metadata_verify_identity(&mirror_main.metadata, &m->tree, m->manifest, mark, known))
                 return true;
-        mirror_main.tree_state = MIRROR_TREE_LOST;
+        mirror_main.tree_state = MIRROR_TREE_DIRECTORY_REPLACED;
         text_format(
                 mirror_main.error_text, sizeof(mirror_main.error_text),
                 "%s is not the directory that was mirrored before (its haven ID is missing or different); mount the disk that holds the mirrored files, or run '%s --force %s' if the disk is new",
@@ -143,12 +143,12 @@ static void execute_operator_command(void)
 {
         struct mirror *m = &mirror_main.mirror;
 
-        switch (tree_consume_command(mirror_main.settings.path)) {
+        switch (tree_consume_operator_command(mirror_main.settings.path)) {
         case TREE_COMMAND_NONE: return;
         case TREE_COMMAND_AUTHORITATIVE: mirror_main.authoritative_at = mirror_now_ms(); return;
         case TREE_COMMAND_NEW_DISK: break;
         }
-        if (mirror_main.tree_state != MIRROR_TREE_LOST)
+        if (mirror_main.tree_state != MIRROR_TREE_DIRECTORY_REPLACED)
                 return;
         manifest_begin(m->manifest);
         manifest_reset(m->manifest);
@@ -158,7 +158,7 @@ static void execute_operator_command(void)
         mirror_main.retry_open_at = 0;
 }
 
-static bool is_rebuild_due(void)
+static bool is_manifest_rebuild_due(void)
 {
         return manifest_is_damaged() && mirror_now_ms() >= mirror_main.rebuild_at;
 }
@@ -199,7 +199,7 @@ static void *run_role_thread(void *user)
         return NULL;
 }
 
-static void start_role(enum mirror_goal goal)
+static void start_role_thread(enum mirror_goal goal)
 {
         struct mirror *m = &mirror_main.mirror;
         uint8_t seed[HASH_SEED_SIZE];
@@ -224,7 +224,7 @@ static void start_role(enum mirror_goal goal)
         if (ip_parse(mirror_main.desired.owner, &m->primary_ip) < 0)
                 m->primary_ip = (struct ip){0};
         if (goal == MIRROR_GOAL_PRIMARY)
-                m->handover = (struct mirror_handover){0};
+                m->handover = (struct mirror_handover_result){0};
         atomic_store(&m->stop, false);
         atomic_store(&m->shutdown_requested, false);
         atomic_store(&mirror_main.ended, false);
@@ -287,7 +287,7 @@ bool mirror_is_in_desired_role(void)
  * work area (haven's directory for temporary files). Returns false if the mirrored directory must be
  * reopened. A replica that has lost its work area must reopen the directory, because the resulting scan finds
  * the changes that could not be applied in the meantime. */
-static bool maintain_tree(void)
+static bool repair_tree_marker_and_work_area(void)
 {
         const struct mirror_tree *t = &mirror_main.mirror.tree;
 
@@ -303,7 +303,7 @@ static bool maintain_tree(void)
 void mirror_reconcile_role(void)
 {
         struct mirror *m = &mirror_main.mirror;
-        bool there = maintain_tree();
+        bool there = repair_tree_marker_and_work_area();
 
         if (mirror_main.running_role != MIRROR_GOAL_IDLE && (!there || !mirror_is_in_desired_role())) {
                 /* A primary that gives up its group in an orderly way first lets the replicas catch up. */
@@ -313,7 +313,7 @@ void mirror_reconcile_role(void)
                 else
                         mirror_stop_role(m);
         }
-        if (mirror_main.running_role != MIRROR_GOAL_IDLE && is_rebuild_due())
+        if (mirror_main.running_role != MIRROR_GOAL_IDLE && is_manifest_rebuild_due())
                 mirror_stop_role(m);
         if (mirror_main.running_role != MIRROR_GOAL_IDLE && atomic_load(&mirror_main.ended)) {
                 pthread_join(mirror_main.thread, NULL);
@@ -334,7 +334,7 @@ void mirror_reconcile_role(void)
                         history_mark_tree_unavailable(m);
                 mirror_main.retry_open_at = 0;
         }
-        if (is_rebuild_due())
+        if (is_manifest_rebuild_due())
                 rebuild_manifest();
         if (m->tree.root == -1 && !try_open_tree()) {
                 history_mark_tree_unavailable(m);
@@ -345,5 +345,5 @@ void mirror_reconcile_role(void)
                                                              : MIRROR_TREE_EMPTY;
         update_write_protection(); /* An earlier haven-mirror may have left the tree read-only. */
         if (mirror_main.desired.goal != MIRROR_GOAL_IDLE)
-                start_role(mirror_main.desired.goal);
+                start_role_thread(mirror_main.desired.goal);
 }

@@ -84,7 +84,7 @@ void mirror_send_status(void)
         s.connected = atomic_load(&mirror_main.mirror.connected);
         s.sent_ms = mirror_now_ms();
         s.idle_ms = age_ms(atomic_load(&mirror_main.mirror.scanned_ms));
-        if (s.line && mirror_main.tree_state != MIRROR_TREE_LOST &&
+        if (s.line && mirror_main.tree_state != MIRROR_TREE_DIRECTORY_REPLACED &&
             mirror_main.tree_state != MIRROR_TREE_UNKNOWN)
                 s.mark = MIRROR_TREE_REPLICATED;
         s.chosen = mirror_main.authoritative_at != 0;

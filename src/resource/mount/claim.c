@@ -6,10 +6,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#define NODE_SHIFT    44
-#define CLUSTER_SHIFT 48
-#define EPOCH_MASK    ((1ULL << NODE_SHIFT) - 1)
-#define NUMBER_BITS   24
+#define NODE_SHIFT        44
+#define CLUSTER_SHIFT     48
+#define EPOCH_MASK        ((1ULL << NODE_SHIFT) - 1)
+#define EPOCH_NUMBER_BITS 24
 /* An epoch consists of a term and a number. This many low bits of the number hold the index of the leader
  * that issued the epoch (leader_next_epoch()). The reservation key omits these bits, because all epochs of a
  * term normally come from one leader. */
@@ -23,7 +23,7 @@ uint64_t claim_parse_key(const char *text)
                 return 0;
         uint64_t head = (cluster ^ cluster >> 16) & 0xffff;
         return (head ? head : 1) << CLUSTER_SHIFT | (uint64_t)(node & 0xf) << NODE_SHIFT |
-               (uint64_t)(term & 0xfffff) << NUMBER_BITS | (n >> LEADER_INDEX_BITS & 0xffffff);
+               (uint64_t)(term & 0xfffff) << EPOCH_NUMBER_BITS | (n >> LEADER_INDEX_BITS & 0xffffff);
 }
 
 enum claim_type claim_classify(uint64_t ours, uint64_t other)

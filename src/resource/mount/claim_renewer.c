@@ -31,8 +31,8 @@ void claim_acquire(const struct mount_params *w)
                 reservation_acquire(w);
 }
 
-enum reservation_state claim_renew(const struct mount_params *w, struct claim_state *held,
-                                   char who[static RESERVATION_OWNER_SIZE])
+enum reservation_state claim_renew(const struct mount_params *w, struct claim_renewal_state *held,
+                                   char who[static RESERVATION_OWNER_NAME_SIZE])
 {
         return w->lease[0] ? disk_heartbeat_renew(w, &held->heartbeat_fd, who)
                            : reservation_maintain(w, &held->path_count, who);
@@ -58,8 +58,8 @@ static int open_pid_file(const struct mount_params *w)
 
 static void __attribute__((noreturn)) run_renewal_loop(const struct mount_params *w)
 {
-        char pid[16], who[RESERVATION_OWNER_SIZE];
-        struct claim_state held = {0};
+        char pid[16], who[RESERVATION_OWNER_NAME_SIZE];
+        struct claim_renewal_state held = {0};
 
         setsid();
         (void)!chdir("/");
@@ -73,7 +73,7 @@ static void __attribute__((noreturn)) run_renewal_loop(const struct mount_params
         for (int i = 0; lock != -1 && flock(lock, LOCK_EX | LOCK_NB) == -1; i++) {
                 if (i == LOCK_TRIES)
                         /* Another renewal process is running. A single failure would not prove that, because
-                         * is_unlocked() also takes the lock for a moment. */
+                         * is_pid_file_unlocked() also takes the lock for a moment. */
                         _exit(1);
                 usleep(RESERVATION_CHECK_US / LOCK_TRIES);
         }
@@ -98,7 +98,7 @@ void claim_renewer_start(const struct mount_params *w)
                         w->device, strerror(errno));
 }
 
-static bool is_unlocked(int lock)
+static bool is_pid_file_unlocked(int lock)
 {
         if (lock == -1 || flock(lock, LOCK_EX | LOCK_NB) == -1)
                 return false;
@@ -112,7 +112,7 @@ bool claim_renewer_is_running(const struct mount_params *w)
 
         if (lock == -1)
                 agent_fail(AGENT_FAILED, "cannot open %s.keeper: %s", w->state_path, strerror(errno));
-        bool runs = !is_unlocked(lock);
+        bool runs = !is_pid_file_unlocked(lock);
         close(lock);
         return runs;
 }
@@ -122,7 +122,7 @@ void claim_renewer_stop(const struct mount_params *w)
         char text[16];
         int lock = open_pid_file(w);
 
-        for (int i = 0; i < EXIT_POLLS_MAX && !is_unlocked(lock); i++) {
+        for (int i = 0; i < EXIT_POLLS_MAX && !is_pid_file_unlocked(lock); i++) {
                 ssize_t n = pread(lock, text, sizeof(text) - 1, 0);
                 text[n > 0 ? n : 0] = '\0';
                 if (atoi(text) > 1)

@@ -94,7 +94,7 @@ static int write_heartbeat(int fd, struct heartbeat_record sign)
 static void __attribute__((noreturn))
 fail_mounted_elsewhere(const struct mount_params *w, const struct heartbeat_record *by, const char *why)
 {
-        char who[RESERVATION_OWNER_SIZE];
+        char who[RESERVATION_OWNER_NAME_SIZE];
 
         if (claim_classify(w->claim, by->claim) == CLAIM_FOREIGN)
                 text_copy(who, sizeof(who), "a machine outside this cluster");
@@ -158,7 +158,7 @@ void disk_heartbeat_acquire(const struct mount_params *w)
  * Other machines see the heartbeat as soon as it is in the disk's cache, and waiting for a flush on a busy
  * disk would look like missed heartbeats. */
 enum reservation_state disk_heartbeat_renew(const struct mount_params *w, int *device,
-                                            char who[static RESERVATION_OWNER_SIZE])
+                                            char who[static RESERVATION_OWNER_NAME_SIZE])
 {
         struct heartbeat_record sign;
 
@@ -166,7 +166,7 @@ enum reservation_state disk_heartbeat_renew(const struct mount_params *w, int *d
                 *device = open_partition(w, 0);
         enum read_result found = read_heartbeat(*device, &sign);
         if (found == READ_HEARTBEAT && sign.claim != w->claim) {
-                claim_node_name(sign.claim, w->nodes, who, RESERVATION_OWNER_SIZE);
+                claim_node_name(sign.claim, w->nodes, who, RESERVATION_OWNER_NAME_SIZE);
                 return RESERVATION_LOST;
         }
         /* If the partition holds data that is not a heartbeat, it may have been put to another use, so do not

@@ -17,7 +17,7 @@
  * of a disk is closed. */
 void disk_heartbeat_acquire(const struct mount_params *w);
 enum reservation_state disk_heartbeat_renew(const struct mount_params *w, int *device,
-                                            char who[static RESERVATION_OWNER_SIZE]);
+                                            char who[static RESERVATION_OWNER_NAME_SIZE]);
 void disk_heartbeat_release(const struct mount_params *w);
 /* Returns true if the first megabyte of a disk is all zeros. `fd` may be opened with O_DIRECT. */
 bool mount_is_device_blank(int fd);

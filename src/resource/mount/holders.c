@@ -25,7 +25,8 @@
 
 #define PROC_PATH_SIZE 64
 
-static ino_t cached_namespace; /* The mount namespace whose mounts get_process_subtree() has cached, or 0. */
+static ino_t
+        cached_namespace; /* The mount namespace whose mounts get_process_mount_subtree() has cached, or 0. */
 
 static ino_t get_mount_namespace(pid_t pid)
 {
@@ -40,7 +41,7 @@ static ino_t get_mount_namespace(pid_t pid)
  * result is valid until the next call. It is cached, because most processes share one namespace with a long
  * mount table. If `pid` is in the same namespace as haven-mount, the function reads haven-mount's own mount
  * table, because `pid` may be in a chroot and see only a part of it. */
-static const struct mount_subtree *get_process_subtree(pid_t pid, dev_t device)
+static const struct mount_subtree *get_process_mount_subtree(pid_t pid, dev_t device)
 {
         static struct mount_subtree last;
         ino_t namespace = get_mount_namespace(pid);
@@ -54,7 +55,7 @@ static const struct mount_subtree *get_process_subtree(pid_t pid, dev_t device)
         return &last;
 }
 
-static bool holds_descriptor(pid_t pid, const struct mount_subtree *v)
+static bool has_open_file_in_mounts(pid_t pid, const struct mount_subtree *v)
 {
         char path[PROC_PATH_SIZE], text[1024];
         struct dirent *entry;
@@ -71,7 +72,7 @@ static bool holds_descriptor(pid_t pid, const struct mount_subtree *v)
                         continue;
                 text[n] = '\0';
                 const char *id = strstr(text, "mnt_id:");
-                found = id && subtree_has_id(v, atoi(id + strlen("mnt_id:")));
+                found = id && subtree_has_mount_id(v, atoi(id + strlen("mnt_id:")));
         }
         if (d)
                 closedir(d);
@@ -91,7 +92,7 @@ static bool is_in_submount(const struct mount_subtree *v, dev_t device, const ch
 
 /* Returns true if the process has a memory-mapped file, such as its executable or a library, on `device` or
  * in one of the mounts of `v`. `v` may be NULL. */
-static bool holds_mapping(pid_t pid, dev_t device, const struct mount_subtree *v)
+static bool has_mapped_file_on_device(pid_t pid, dev_t device, const struct mount_subtree *v)
 {
         char path[PROC_PATH_SIZE], line[PATH_MAX + 128];
         unsigned major, minor;
@@ -110,7 +111,7 @@ static bool holds_mapping(pid_t pid, dev_t device, const struct mount_subtree *v
 
 /* Returns true if the process's "cwd" or "root" is on one of the mounts in `v`. The path is compared first,
  * so that directories elsewhere are not accessed, which might hang. */
-static bool holds_directory(pid_t pid, const char *which, const struct mount_subtree *v)
+static bool has_cwd_or_root_in_mounts(pid_t pid, const char *which, const struct mount_subtree *v)
 {
         char path[PROC_PATH_SIZE], target[PATH_MAX];
         struct statx st;
@@ -122,7 +123,7 @@ static bool holds_directory(pid_t pid, const char *which, const struct mount_sub
         target[n] = '\0';
         return subtree_has_path(v, target) &&
                statx(AT_FDCWD, path, AT_STATX_DONT_SYNC, STATX_MNT_ID, &st) == 0 &&
-               (!(st.stx_mask & STATX_MNT_ID) || subtree_has_id(v, (int)st.stx_mnt_id));
+               (!(st.stx_mask & STATX_MNT_ID) || subtree_has_mount_id(v, (int)st.stx_mnt_id));
 }
 
 static bool is_on_device(const struct statx *file, const void *device)
@@ -134,22 +135,23 @@ static bool is_in_subtree(const struct statx *file, const void *view)
 {
         const struct mount_subtree *v = view;
 
-        return file->stx_mask & STATX_MNT_ID ? subtree_has_id(v, (int)file->stx_mnt_id)
+        return file->stx_mask & STATX_MNT_ID ? subtree_has_mount_id(v, (int)file->stx_mnt_id)
                                              : is_on_device(file, &v->device);
 }
 
 static bool uses_file_system(pid_t pid, dev_t device)
 {
-        const struct mount_subtree *v = get_process_subtree(pid, device);
+        const struct mount_subtree *v = get_process_mount_subtree(pid, device);
 
-        return v->count > 0 && (holds_descriptor(pid, v) || holds_directory(pid, "cwd", v) ||
-                                holds_directory(pid, "root", v) || holds_mapping(pid, device, v) ||
-                                unix_sockets_any_match(pid, is_in_subtree, v));
+        return v->count > 0 &&
+               (has_open_file_in_mounts(pid, v) || has_cwd_or_root_in_mounts(pid, "cwd", v) ||
+                has_cwd_or_root_in_mounts(pid, "root", v) || has_mapped_file_on_device(pid, device, v) ||
+                unix_sockets_any_match(pid, is_in_subtree, v));
 }
 
 /* Returns true if the process has the block device open. A virtual machine uses a loop device in this way,
  * without mounting it. */
-static bool holds_device_node(pid_t pid, dev_t device)
+static bool has_block_device_open(pid_t pid, dev_t device)
 {
         char path[PROC_PATH_SIZE], target[sizeof("/dev/") - 1];
         struct dirent *entry;
@@ -193,11 +195,11 @@ static bool uses_detached_mount(pid_t pid, dev_t device)
         while (!found && (entry = readdir(d)))
                 found = entry->d_name[0] != '.' && is_path_on_device(dirfd(d), entry->d_name, device);
         closedir(d);
-        return found || holds_mapping(pid, device, NULL) ||
+        return found || has_mapped_file_on_device(pid, device, NULL) ||
                unix_sockets_any_match(pid, is_on_device, &device);
 }
 
-static void read_process_name(struct holder *h)
+static void read_process_name(struct holder_process *h)
 {
         char path[PROC_PATH_SIZE];
 
@@ -209,14 +211,14 @@ static void read_process_name(struct holder *h)
 }
 
 static size_t find_processes(dev_t device, bool (*is_holder)(pid_t pid, dev_t device),
-                             struct holder ret_list[static HOLDERS_MAX])
+                             struct holder_process ret_list[static HOLDER_PROCESSES_MAX])
 {
         DIR *d = opendir("/proc");
         struct dirent *entry;
         size_t count = 0;
 
         cached_namespace = 0; /* Invalidate the cache, because the mounts may have changed. */
-        while (d && count < HOLDERS_MAX && (entry = readdir(d))) {
+        while (d && count < HOLDER_PROCESSES_MAX && (entry = readdir(d))) {
                 pid_t pid = atoi(entry->d_name);
                 if (pid <= 1 || pid == getpid() || !is_holder(pid, device))
                         continue;
@@ -228,19 +230,20 @@ static size_t find_processes(dev_t device, bool (*is_holder)(pid_t pid, dev_t de
         return count;
 }
 
-size_t holders_find(dev_t device, struct holder ret_list[static HOLDERS_MAX])
+size_t holders_find(dev_t device, struct holder_process ret_list[static HOLDER_PROCESSES_MAX])
 {
         return find_processes(device, uses_file_system, ret_list);
 }
 
-size_t holders_find_after_lazy_unmount(dev_t device, struct holder ret_list[static HOLDERS_MAX])
+size_t holders_find_after_lazy_unmount(dev_t device,
+                                       struct holder_process ret_list[static HOLDER_PROCESSES_MAX])
 {
         return find_processes(device, uses_detached_mount, ret_list);
 }
 
-size_t holders_find_device_users(dev_t device, struct holder ret_list[static HOLDERS_MAX])
+size_t holders_find_device_users(dev_t device, struct holder_process ret_list[static HOLDER_PROCESSES_MAX])
 {
-        return find_processes(device, holds_device_node, ret_list);
+        return find_processes(device, has_block_device_open, ret_list);
 }
 
 /* --- Other mount namespaces --- */
@@ -253,19 +256,20 @@ static bool is_known_namespace(const ino_t *known, size_t count, ino_t namespace
         return false;
 }
 
-size_t holders_find_in_other_namespaces(dev_t device, struct holder ret_list[static HOLDERS_MAX])
+size_t holders_find_in_other_namespaces(dev_t device,
+                                        struct holder_process ret_list[static HOLDER_PROCESSES_MAX])
 {
-        static ino_t known[HOLDERS_MAX + 1];
+        static ino_t known[HOLDER_PROCESSES_MAX + 1];
         struct dirent *entry;
         size_t count = 0;
         DIR *d = opendir("/proc");
 
         cached_namespace = 0;
-        get_process_subtree(getpid(), device);
+        get_process_mount_subtree(getpid(), device);
         known[0] = cached_namespace;
-        while (d && count < HOLDERS_MAX && (entry = readdir(d))) {
+        while (d && count < HOLDER_PROCESSES_MAX && (entry = readdir(d))) {
                 pid_t pid = atoi(entry->d_name);
-                if (pid <= 0 || get_process_subtree(pid, device)->count == 0 ||
+                if (pid <= 0 || get_process_mount_subtree(pid, device)->count == 0 ||
                     is_known_namespace(known, count + 1, cached_namespace))
                         continue;
                 known[count + 1] = cached_namespace;
@@ -301,7 +305,7 @@ static int unmount_in_child(int namespace, int root, const struct mount_subtree 
         return WIFEXITED(status) ? -WEXITSTATUS(status) : -EIO;
 }
 
-int holders_unmount_in_namespace(const struct holder *h, dev_t device)
+int holders_unmount_in_namespace(const struct holder_process *h, dev_t device)
 {
         char path[PROC_PATH_SIZE];
 
@@ -312,7 +316,7 @@ int holders_unmount_in_namespace(const struct holder *h, dev_t device)
         int error = namespace == -1 || root == -1 ? -EIO : 0;
         for (size_t done = 0; !error; done++) {
                 cached_namespace = 0;
-                const struct mount_subtree *v = get_process_subtree(h->pid, device);
+                const struct mount_subtree *v = get_process_mount_subtree(h->pid, device);
                 if (v->count == 0) {
                         error = done > 0 ? 0 : -ENOENT;
                         break;
@@ -326,7 +330,7 @@ int holders_unmount_in_namespace(const struct holder *h, dev_t device)
         return error;
 }
 
-void holders_send_signal(const struct holder *h, dev_t device, int number)
+void holders_send_signal(const struct holder_process *h, dev_t device, int number)
 {
         int fd = (int)syscall(SYS_pidfd_open, h->pid, 0);
 
@@ -335,7 +339,7 @@ void holders_send_signal(const struct holder *h, dev_t device, int number)
         /* Check again after opening the pidfd, so that the signal cannot reach a process that has reused the
          * PID. */
         if (uses_file_system(h->pid, device) || uses_detached_mount(h->pid, device) ||
-            holds_device_node(h->pid, device))
+            has_block_device_open(h->pid, device))
                 syscall(SYS_pidfd_send_signal, fd, number, NULL, 0);
         close(fd);
 }

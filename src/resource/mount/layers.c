@@ -89,7 +89,7 @@ static dev_t find_underlying_disk(dev_t number)
         return disk;
 }
 
-void layers_resolve_source(struct mount_params *w)
+void layers_resolve_mount_source(struct mount_params *w)
 {
         static char source[sizeof("/dev/mapper/") + NAME_MAX];
         char name[NAME_MAX];
@@ -119,7 +119,7 @@ static void read_device_number(struct mount_params *w)
         w->device_number = st.st_rdev;
 }
 
-void layers_open(struct mount_params *w, const struct logical_volume *v)
+void layers_open_lvm_and_luks(struct mount_params *w, const struct logical_volume *v)
 {
         char name[NAME_MAX];
 
@@ -133,13 +133,13 @@ void layers_open(struct mount_params *w, const struct logical_volume *v)
         text_format(name, sizeof(name), LUKS_NAME_PREFIX "%u-%u", major(w->device_number),
                     minor(w->device_number));
         luks_open(w, name);
-        layers_resolve_source(w);
+        layers_resolve_mount_source(w);
         mount_state_set_mounted(w);
 }
 
-void layers_close(struct mount_params *w)
+void layers_close_luks_and_lvm(struct mount_params *w)
 {
-        char name[NAME_MAX], message[MOUNT_OUTPUT_SIZE];
+        char name[NAME_MAX], message[MOUNT_PROGRAM_OUTPUT_SIZE];
 
         if (is_haven_luks_mapping(w->device_number)) {
                 dev_t under = layers_adjacent_device(w->device_number, "slaves", 0);

@@ -31,7 +31,7 @@ dev_t logical_volume_get_disk(const struct logical_volume *v);
 void logical_volume_activate(const struct mount_params *w, const struct logical_volume *v);
 /* Deactivates a volume. `name` is its device-mapper name, such as "shop-data". Returns false with the reason
  * in `message`, typically because the volume is in use. */
-bool logical_volume_deactivate(const char *name, char message[static MOUNT_OUTPUT_SIZE]);
+bool logical_volume_deactivate(const char *name, char message[static MOUNT_PROGRAM_OUTPUT_SIZE]);
 
 /* Returns true if a LUKS key is configured. */
 bool luks_is_configured(const struct mount_params *w);
@@ -42,8 +42,8 @@ void luks_open(const struct mount_params *w, const char *name);
  * would not work. `header` is the beginning of the device. A conclusive result is reused until the key file
  * or the header changes. An inconclusive test is repeated after a minute. */
 bool luks_test_key(const struct mount_params *w, const uint8_t header[static LUKS_HEADER_SIZE],
-                   char message[static MOUNT_OUTPUT_SIZE]);
-bool luks_close(const char *name, char message[static MOUNT_OUTPUT_SIZE]);
+                   char message[static MOUNT_PROGRAM_OUTPUT_SIZE]);
+bool luks_close(const char *name, char message[static MOUNT_PROGRAM_OUTPUT_SIZE]);
 
 /* Returns the device-mapper UUID of a device, or "" if it is not a mapped device. Device numbers are reused,
  * so only the UUID identifies a volume. */
@@ -58,13 +58,13 @@ bool layers_is_logical_volume(dev_t number);
 /* Checks whether haven has already opened a LUKS mapping on the disk or volume `w->device_number`. If so,
  * sets `w->source` and `w->device_number` to that mapping. Otherwise sets `w->source` to the configured
  * device. */
-void layers_resolve_source(struct mount_params *w);
+void layers_resolve_mount_source(struct mount_params *w);
 /* Activates the logical volume, if the device is one. Then opens the LUKS device, if a key is configured. */
-void layers_open(struct mount_params *w, const struct logical_volume *v);
+void layers_open_lvm_and_luks(struct mount_params *w, const struct logical_volume *v);
 /* Closes the LUKS mapping and deactivates the logical volume, and sets `w->device_number` to the underlying
  * disk. Fails if the LUKS mapping is still in use. A volume that is still in use stays active, which is
  * reported but is not a failure. */
-void layers_close(struct mount_params *w);
+void layers_close_luks_and_lvm(struct mount_params *w);
 
 /* Describes in `text` the device-mapper device that is stacked on the device `number`, and what the operator
  * should do about it. Returns false if there is none. */

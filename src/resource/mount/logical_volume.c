@@ -28,7 +28,7 @@ static bool parse_lvs_output(const char *message, struct logical_volume *v)
 
 bool logical_volume_find(const char *device, struct logical_volume *ret_volume)
 {
-        char message[MOUNT_OUTPUT_SIZE];
+        char message[MOUNT_PROGRAM_OUTPUT_SIZE];
         char *argv[] = {LVM_PATH,       "lvs", "--foreign", "--noheadings",
                         "--separator",  "|",   "-o",        "vg_name,lv_name,vg_systemid",
                         (char *)device, NULL};
@@ -58,7 +58,7 @@ static const char *volume_group_name(const struct logical_volume *v, char group[
  * Stores the last one in `disk`. */
 static int count_disks(char *const *argv, char disk[static VOLUME_NAME_SIZE])
 {
-        char message[MOUNT_OUTPUT_SIZE], *save = NULL;
+        char message[MOUNT_PROGRAM_OUTPUT_SIZE], *save = NULL;
         int count = 0;
 
         disk[0] = '\0';
@@ -109,7 +109,7 @@ dev_t logical_volume_get_disk(const struct logical_volume *v)
  * volume, to this node. */
 static void take_over_volume_group(const struct mount_params *w, const struct logical_volume *v)
 {
-        char message[MOUNT_OUTPUT_SIZE], group[VOLUME_NAME_SIZE], before[VOLUME_NAME_SIZE + 32],
+        char message[MOUNT_PROGRAM_OUTPUT_SIZE], group[VOLUME_NAME_SIZE], before[VOLUME_NAME_SIZE + 32],
                 own[VOLUME_NAME_SIZE] = "";
         char *ask[] = {LVM_PATH, "systemid", NULL};
         char *take[] = {LVM_PATH, "vgchange",   "-y", "--config",
@@ -141,7 +141,7 @@ static void take_over_volume_group(const struct mount_params *w, const struct lo
 
 void logical_volume_activate(const struct mount_params *w, const struct logical_volume *v)
 {
-        char message[MOUNT_OUTPUT_SIZE];
+        char message[MOUNT_PROGRAM_OUTPUT_SIZE];
         char *activate[] = {LVM_PATH, "lvchange", "-ay", "-K", (char *)v->name, NULL};
         char *again[] = {LVM_PATH, "lvchange", "--refresh", (char *)v->name, NULL};
         char *make_names[] = {LVM_PATH, "vgmknodes", NULL};
@@ -162,7 +162,7 @@ void logical_volume_activate(const struct mount_params *w, const struct logical_
                 (void)mount_run_program(make_names, message);
 }
 
-bool logical_volume_deactivate(const char *name, char message[static MOUNT_OUTPUT_SIZE])
+bool logical_volume_deactivate(const char *name, char message[static MOUNT_PROGRAM_OUTPUT_SIZE])
 {
         char path[VOLUME_NAME_SIZE + 16];
         char *argv[] = {LVM_PATH, "lvchange", "-an", path, NULL};

@@ -28,7 +28,7 @@ static void read_line(const char *path, char *text, size_t size)
  * The file's path alone does not prove this, because the loop device may have been set up in another mount
  * namespace. A file on another file system that is mounted below does not count, because its data does not
  * belong to the resource. */
-static bool is_backed_by(const struct loop_device *loop, const struct mount_subtree *s)
+static bool has_backing_file_on_device(const struct loop_device *loop, const struct mount_subtree *s)
 {
         struct loop_info64 info;
         struct statx st;
@@ -50,7 +50,7 @@ static bool is_backed_by(const struct loop_device *loop, const struct mount_subt
         return false;
 }
 
-static void add_devices(struct loop_device *loop, const char *suffix)
+static void add_device_numbers_from_sysfs(struct loop_device *loop, const char *suffix)
 {
         char pattern[64], text[32];
         unsigned high, low;
@@ -84,9 +84,9 @@ void loop_device_for_each(const struct mount_subtree *s,
                 if (!subtree_has_path(s, loop.backing_file))
                         continue;
                 loop.fd = open(loop.node, O_RDONLY | O_CLOEXEC);
-                if (is_backed_by(&loop, s)) {
-                        add_devices(&loop, "loop*p*/dev");
-                        add_devices(&loop, "dev");
+                if (has_backing_file_on_device(&loop, s)) {
+                        add_device_numbers_from_sysfs(&loop, "loop*p*/dev");
+                        add_device_numbers_from_sysfs(&loop, "dev");
                         found(&loop, user);
                 }
                 if (loop.fd != -1)

@@ -17,11 +17,11 @@
 #include <time.h>
 #include <unistd.h>
 
-#define CRYPTSETUP_PATH "/sbin/cryptsetup"
-#define EXIT_WRONG_KEY  2  /* The exit status with which cryptsetup reports a wrong key. */
-#define ARGUMENTS_MAX   64 /* Maximum number of arguments in `key-command`. */
-#define RETEST_DELAY_S  60 /* Delay before an inconclusive key test is repeated. */
-#define TEST_NICE       5
+#define CRYPTSETUP_PATH     "/sbin/cryptsetup"
+#define EXIT_WRONG_KEY      2  /* The exit status with which cryptsetup reports a wrong key. */
+#define ARGUMENTS_MAX       64 /* Maximum number of arguments in `key-command`. */
+#define RETEST_DELAY_S      60 /* Delay before an inconclusive key test is repeated. */
+#define KEY_TEST_NICE_LEVEL 5
 
 /* The result of the last test of a key file. It is cached in the run directory, because the test is
  * expensive, and is reused while `input` is unchanged. It contains no part of the key. */
@@ -34,7 +34,7 @@ struct key_test {
         } input;
         int64_t time_s;
         int64_t status;
-        char output[MOUNT_OUTPUT_SIZE];
+        char output[MOUNT_PROGRAM_OUTPUT_SIZE];
 };
 
 bool luks_is_configured(const struct mount_params *w)
@@ -90,7 +90,7 @@ static void wait_for_key_command(const struct mount_params *w, pid_t pid)
 
 void luks_open(const struct mount_params *w, const char *name)
 {
-        char message[MOUNT_OUTPUT_SIZE];
+        char message[MOUNT_PROGRAM_OUTPUT_SIZE];
         char *argv[] = {CRYPTSETUP_PATH,
                         "open",
                         "--type",
@@ -130,7 +130,7 @@ static int begin_key_test(const struct mount_params *w)
                 dprintf(fd, "1000");
                 close(fd);
         }
-        setpriority(PRIO_PROCESS, 0, TEST_NICE);
+        setpriority(PRIO_PROCESS, 0, KEY_TEST_NICE_LEVEL);
         text_format(path, sizeof(path), "%.*skey-test.lock", slash ? (int)(slash + 1 - w->state_path) : 0,
                     w->state_path);
         fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
@@ -159,7 +159,7 @@ static void run_key_test(const struct mount_params *w, struct key_test *test)
         test->status = mount_run_program(argv, test->output);
         test->time_s = time(NULL);
         if (!test->output[0])
-                text_format(test->output, MOUNT_OUTPUT_SIZE, "cryptsetup ended with status %d",
+                text_format(test->output, MOUNT_PROGRAM_OUTPUT_SIZE, "cryptsetup ended with status %d",
                             (int)test->status);
         if (lock != -1)
                 close(lock);
@@ -175,7 +175,7 @@ static bool is_cached_test_valid(const struct key_test *last, const struct key_t
 }
 
 bool luks_test_key(const struct mount_params *w, const uint8_t header[static LUKS_HEADER_SIZE],
-                   char message[static MOUNT_OUTPUT_SIZE])
+                   char message[static MOUNT_PROGRAM_OUTPUT_SIZE])
 {
         char path[PATH_MAX];
         struct stat st;
@@ -200,11 +200,11 @@ bool luks_test_key(const struct mount_params *w, const uint8_t header[static LUK
                 /* If the result cannot be cached, the test is simply repeated next time. */
                 (void)file_replace(path, &test, sizeof(test), 0600);
         }
-        text_format(message, MOUNT_OUTPUT_SIZE, "%.*s", MOUNT_OUTPUT_SIZE - 1, test.output);
+        text_format(message, MOUNT_PROGRAM_OUTPUT_SIZE, "%.*s", MOUNT_PROGRAM_OUTPUT_SIZE - 1, test.output);
         return test.status == 0;
 }
 
-bool luks_close(const char *name, char message[static MOUNT_OUTPUT_SIZE])
+bool luks_close(const char *name, char message[static MOUNT_PROGRAM_OUTPUT_SIZE])
 {
         char *argv[] = {CRYPTSETUP_PATH, "close", (char *)name, NULL};
 

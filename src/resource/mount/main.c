@@ -33,7 +33,8 @@
 #define IO_BLOCK_SIZE      4096
 #define OUTPUT_BUFFER_SIZE 65536 /* Buffer size for the output of a program. */
 
-static int run_and_capture(char *const *argv, int input, bool errors, char message[static MOUNT_OUTPUT_SIZE])
+static int run_and_capture(char *const *argv, int input, bool errors,
+                           char message[static MOUNT_PROGRAM_OUTPUT_SIZE])
 {
         static char all[OUTPUT_BUFFER_SIZE];
         struct child_run r = {.argv = argv,
@@ -49,23 +50,24 @@ static int run_and_capture(char *const *argv, int input, bool errors, char messa
         size_t n = strlen(text_sanitize(all));
         while (n > 0 && all[n - 1] == ' ')
                 all[--n] = '\0';
-        text_copy(message, MOUNT_OUTPUT_SIZE, all + (n < MOUNT_OUTPUT_SIZE ? 0 : n - MOUNT_OUTPUT_SIZE + 1));
+        text_copy(message, MOUNT_PROGRAM_OUTPUT_SIZE,
+                  all + (n < MOUNT_PROGRAM_OUTPUT_SIZE ? 0 : n - MOUNT_PROGRAM_OUTPUT_SIZE + 1));
         if (error || r.status == -1)
                 return 127;
         return WIFEXITED(r.status) ? WEXITSTATUS(r.status) : 128 + WTERMSIG(r.status);
 }
 
-int mount_run_program(char *const *argv, char message[static MOUNT_OUTPUT_SIZE])
+int mount_run_program(char *const *argv, char message[static MOUNT_PROGRAM_OUTPUT_SIZE])
 {
         return run_and_capture(argv, 0, true, message);
 }
 
-int mount_run_with_input(char *const *argv, int input, char message[static MOUNT_OUTPUT_SIZE])
+int mount_run_with_input(char *const *argv, int input, char message[static MOUNT_PROGRAM_OUTPUT_SIZE])
 {
         return run_and_capture(argv, input, true, message);
 }
 
-int mount_run_capture_stdout(char *const *argv, char message[static MOUNT_OUTPUT_SIZE])
+int mount_run_capture_stdout(char *const *argv, char message[static MOUNT_PROGRAM_OUTPUT_SIZE])
 {
         return run_and_capture(argv, 0, false, message);
 }
@@ -111,7 +113,7 @@ void mount_state_set_mounted(const struct mount_params *w)
         mount_state_write(text);
 }
 
-static dev_t parse_state(char *text, ssize_t n, uint64_t *ret_claim)
+static dev_t parse_state_file(char *text, ssize_t n, uint64_t *ret_claim)
 {
         unsigned major, minor;
         char was[NAME_MAX] = "", is[NAME_MAX];
@@ -131,13 +133,13 @@ dev_t mount_state_get_device(uint64_t *ret_claim)
 {
         char text[STATE_TEXT_SIZE];
 
-        return parse_state(text, pread(state_fd, text, sizeof(text) - 1, 0), ret_claim);
+        return parse_state_file(text, pread(state_fd, text, sizeof(text) - 1, 0), ret_claim);
 }
 
 /* Returns true if `other` and `own` name the state files of two different file systems in the same group. A
  * state file is named filesystem.GROUP.MOUNT-POINT, with underscores for slashes. Other groups are excluded,
  * because reservation keys can be compared only within one group. */
-static bool is_sibling_state_file(const char *own, const char *other)
+static bool is_state_file_of_same_group(const char *own, const char *other)
 {
         const char *point = strstr(own, "._");
 
@@ -145,7 +147,7 @@ static bool is_sibling_state_file(const char *own, const char *other)
                strcmp(own, other) != 0;
 }
 
-uint64_t mount_state_find_shared_claim(const struct mount_params *w)
+uint64_t mount_state_find_shared_disk_key(const struct mount_params *w)
 {
         char directory[PATH_MAX], text[STATE_TEXT_SIZE], path[PATH_MAX];
         const char *slash = strrchr(w->state_path, '/');
@@ -156,14 +158,14 @@ uint64_t mount_state_find_shared_claim(const struct mount_params *w)
                     w->state_path);
         DIR *d = slash && w->claim && !w->lease[0] && w->device_number ? opendir(directory) : NULL;
         while (d && !found && (e = readdir(d))) {
-                if (!is_sibling_state_file(slash + 1, e->d_name))
+                if (!is_state_file_of_same_group(slash + 1, e->d_name))
                         continue;
                 struct mount_params other = {.device = e->d_name, .source = ""};
                 text_format(path, sizeof(path), "%s/%s", directory, e->d_name);
                 other.device_number =
-                        parse_state(text, file_read(path, text, sizeof(text) - 1), &other.claim);
+                        parse_state_file(text, file_read(path, text, sizeof(text) - 1), &other.claim);
                 if (other.device_number && other.claim &&
-                    reservation_covers(w->device_number, other.device_number, other.claim) &&
+                    reservation_is_shared_by_devices(w->device_number, other.device_number, other.claim) &&
                     !mount_is_disk_unused(&other))
                         found = other.claim;
         }
@@ -195,9 +197,9 @@ static void check_disk_readable(const struct mount_params *w)
  * running. */
 static enum reservation_state check_reservation(struct mount_params *w)
 {
-        char text[STATE_TEXT_SIZE], who[RESERVATION_OWNER_SIZE];
-        struct claim_state held = {0};
-        dev_t device = parse_state(text, file_read(w->state_path, text, sizeof(text) - 1), &w->claim);
+        char text[STATE_TEXT_SIZE], who[RESERVATION_OWNER_NAME_SIZE];
+        struct claim_renewal_state held = {0};
+        dev_t device = parse_state_file(text, file_read(w->state_path, text, sizeof(text) - 1), &w->claim);
 
         if (!device || !w->claim)
                 return RESERVATION_OURS;
@@ -240,8 +242,8 @@ static void __attribute__((noreturn)) exit_not_mounted(const struct mount_params
 {
         char text[STATE_TEXT_SIZE];
         uint64_t claim;
-        static struct holder list[HOLDERS_MAX];
-        bool recorded = parse_state(text, file_read(w->state_path, text, sizeof(text) - 1), &claim);
+        static struct holder_process list[HOLDER_PROCESSES_MAX];
+        bool recorded = parse_state_file(text, file_read(w->state_path, text, sizeof(text) - 1), &claim);
 
         /* A busy disk counts as a failure only if haven has recorded a mount of it, or if a process or mount
          * namespace is found that uses it. Otherwise the disk may be busy for a harmless reason, for example
@@ -357,7 +359,7 @@ int main(int argc, char **argv)
         umask(022);
         if (stat(w.device, &st) == 0 && S_ISBLK(st.st_mode))
                 w.device_number = st.st_rdev;
-        layers_resolve_source(&w);
+        layers_resolve_mount_source(&w);
         if (strcmp(action, "start") == 0)
                 (void)agent_make_directories(directory);
         if (strcmp(action, "start") == 0 || strcmp(action, "monitor") == 0)

@@ -39,14 +39,14 @@ struct mount_params {
         dev_t device_number;
 };
 
-#define MOUNT_OUTPUT_SIZE 512
+#define MOUNT_PROGRAM_OUTPUT_SIZE 512
 /* Runs a program and returns its exit status, or 128 plus the signal that killed it. `message` receives the
  * end of its output as one line, because the error message follows any warnings. */
-int mount_run_program(char *const *argv, char message[static MOUNT_OUTPUT_SIZE]);
+int mount_run_program(char *const *argv, char message[static MOUNT_PROGRAM_OUTPUT_SIZE]);
 /* Like mount_run_program(), with the descriptor `input` as standard input, or 0 for none. */
-int mount_run_with_input(char *const *argv, int input, char message[static MOUNT_OUTPUT_SIZE]);
+int mount_run_with_input(char *const *argv, int input, char message[static MOUNT_PROGRAM_OUTPUT_SIZE]);
 /* Like mount_run_program(), but `message` excludes standard error. Use this for output that is parsed. */
-int mount_run_capture_stdout(char *const *argv, char message[static MOUNT_OUTPUT_SIZE]);
+int mount_run_capture_stdout(char *const *argv, char message[static MOUNT_PROGRAM_OUTPUT_SIZE]);
 
 /* The start and stop actions. Each returns on success, and otherwise calls agent_fail(). */
 void mount_action_start(struct mount_params *w);
@@ -67,8 +67,8 @@ bool mount_list_has_host(const char *list, const char *host);
 #define MOUNT_PROTECTION_TEXT_SIZE 160
 /* Checks the multiple mount protection of the open `device`, and fails if another host is still writing to
  * the file system. Describes in `text` how the file system is protected from a second mount. */
-void mount_check_protection(const struct mount_params *w, int device,
-                            char text[static MOUNT_PROTECTION_TEXT_SIZE]);
+void mount_check_not_mounted_elsewhere(const struct mount_params *w, int device,
+                                       char text[static MOUNT_PROTECTION_TEXT_SIZE]);
 /* Prints whether the disk supports SCSI reservations, and whether ext4's multiple mount protection is
  * enabled. */
 void mount_print_protections(const struct mount_params *w);
@@ -84,4 +84,4 @@ dev_t mount_state_get_device(uint64_t *ret_claim);
 /* Returns the reservation key with which this node has already mounted another file system of the group from
  * the same disk, or 0 if there is none. This happens with several logical volumes on one disk, which must
  * share the disk's single reservation. */
-uint64_t mount_state_find_shared_claim(const struct mount_params *w);
+uint64_t mount_state_find_shared_disk_key(const struct mount_params *w);

@@ -64,7 +64,7 @@ static enum mmp_activity observe_mmp_block(int device, const struct extfs_state 
  * is off and the block has stopped changing. */
 static void clear_stale_mmp(const struct mount_params *w, int device, const struct extfs_state *e)
 {
-        char message[MOUNT_OUTPUT_SIZE];
+        char message[MOUNT_PROGRAM_OUTPUT_SIZE];
         char *argv[] = {"/sbin/tune2fs", "-f", "-E", "clear_mmp", (char *)w->source, NULL};
 
         /* If a SCSI reservation excludes the other host, that host cannot write, so skip the wait for a
@@ -94,8 +94,8 @@ static void clear_stale_mmp(const struct mount_params *w, int device, const stru
                         w->device, e->owner);
 }
 
-void mount_check_protection(const struct mount_params *w, int device,
-                            char text[static MOUNT_PROTECTION_TEXT_SIZE])
+void mount_check_not_mounted_elsewhere(const struct mount_params *w, int device,
+                                       char text[static MOUNT_PROTECTION_TEXT_SIZE])
 {
         struct extfs_state e;
         bool is_ext = extfs_read_state(device, &e);

@@ -75,7 +75,7 @@ static int read_device_header(const char *device, uint8_t *head)
  * it. With --readonly, LVM takes no locks. */
 static bool is_inactive_volume(const char *device)
 {
-        char message[MOUNT_OUTPUT_SIZE],
+        char message[MOUNT_PROGRAM_OUTPUT_SIZE],
                 *argv[] = {LVM_PATH, "lvs", "--readonly", "--foreign", "-o", "lv_name", (char *)device, NULL};
 
         if (config_lvm_prefix_length(device) == 0 || access(device, F_OK) == 0)
@@ -94,7 +94,7 @@ static bool is_inactive_volume(const char *device)
  * system on the device, or "" if the type is unknown. */
 static const char *check_device(const struct mount_params *w, uint8_t *head, bool test_key)
 {
-        char user[2 * NAME_MAX + 100], message[MOUNT_OUTPUT_SIZE];
+        char user[2 * NAME_MAX + 100], message[MOUNT_PROGRAM_OUTPUT_SIZE];
         const char *found = "";
         int fd = is_inactive_volume(w->device) ? -1 : read_device_header(w->device, head);
 
@@ -159,7 +159,8 @@ static bool is_fs_type_registered(const char *type)
  * the modules. */
 static bool can_load_module(const char *type)
 {
-        char alias[128], message[MOUNT_OUTPUT_SIZE], *argv[] = {MODPROBE_PATH, "--dry-run", alias, NULL};
+        char alias[128], message[MOUNT_PROGRAM_OUTPUT_SIZE],
+                *argv[] = {MODPROBE_PATH, "--dry-run", alias, NULL};
 
         if (access("/proc/modules", F_OK) == -1)
                 return false;
@@ -192,7 +193,7 @@ static void check_fs_type(const struct mount_params *w, const char *found)
 /* --- The mount point --- */
 
 /* Checks that the start could create the missing mount point, together with its parents. */
-static void check_creatable(const char *directory)
+static void check_mount_point_creatable(const char *directory)
 {
         char path[PATH_MAX];
         struct stat st;
@@ -234,7 +235,7 @@ static void check_mount_point(const struct mount_params *w)
                 if (errno != ENOENT)
                         FAIL_NOT_READY(PROBLEM_MOUNT_POINT, "cannot use the mount point %s: %s", w->directory,
                                        strerror(errno));
-                check_creatable(w->directory);
+                check_mount_point_creatable(w->directory);
                 return;
         }
         if (!S_ISDIR(st.st_mode))

@@ -21,7 +21,7 @@
 /* --- Operations on all paths --- */
 
 /* Reads the disk's registered reservation keys through the first SCSI path that responds. */
-static int read_keys(const struct scsi_paths *p, struct scsi_keys *ret_keys)
+static int read_registered_keys(const struct scsi_paths *p, struct scsi_keys *ret_keys)
 {
         int error = -ENODEV;
 
@@ -31,13 +31,13 @@ static int read_keys(const struct scsi_paths *p, struct scsi_keys *ret_keys)
         return error;
 }
 
-static int read_holder(const struct scsi_paths *p, struct scsi_holder *ret_holder)
+static int read_reservation_holder(const struct scsi_paths *p, struct scsi_reservation *ret_holder)
 {
         int error = -ENODEV;
 
-        *ret_holder = (struct scsi_holder){0};
+        *ret_holder = (struct scsi_reservation){0};
         for (size_t i = 0; i < p->count && error; i++)
-                error = scsi_read_holder(p->fd[i], ret_holder);
+                error = scsi_read_reservation(p->fd[i], ret_holder);
         return error;
 }
 
@@ -89,7 +89,7 @@ static void __attribute__((noreturn)) fail_to_reserve(const struct mount_params 
 static void fail_on_conflicting_key(const struct mount_params *w, const struct scsi_paths *p,
                                     const struct scsi_keys *keys)
 {
-        char who[RESERVATION_OWNER_SIZE];
+        char who[RESERVATION_OWNER_NAME_SIZE];
 
         for (size_t i = 0; i < keys->count; i++) {
                 enum claim_type kind = claim_classify(w->claim, keys->key[i]);
@@ -117,8 +117,8 @@ static void fail_on_conflicting_key(const struct mount_params *w, const struct s
 static int run_acquire_step(const struct mount_params *w, const struct scsi_paths *p,
                             const struct scsi_keys *keys)
 {
-        struct scsi_holder holder;
-        int error = read_holder(p, &holder);
+        struct scsi_reservation holder;
+        int error = read_reservation_holder(p, &holder);
 
         if (error)
                 return error;
@@ -153,7 +153,7 @@ static bool has_key(const struct scsi_keys *keys, uint64_t key)
 
 static bool log_previous_owner(const struct mount_params *w, const struct scsi_keys *keys)
 {
-        char who[RESERVATION_OWNER_SIZE];
+        char who[RESERVATION_OWNER_NAME_SIZE];
 
         for (size_t i = 0; i < keys->count; i++)
                 if (claim_classify(w->claim, keys->key[i]) == CLAIM_OLDER) {
@@ -177,7 +177,7 @@ void reservation_acquire(const struct mount_params *w)
                         AGENT_INVALID_ARGUMENTS,
                         "cannot reserve %s: %s; to mount it without a SCSI reservation, set 'guard = cluster' (a failover then waits until the failed node is confirmed to be off)",
                         w->device, why);
-        int error = read_keys(&p, &keys);
+        int error = read_registered_keys(&p, &keys);
         if (error)
                 fail_to_reserve(w, error);
         fail_on_conflicting_key(w, &p, &keys);
@@ -185,7 +185,7 @@ void reservation_acquire(const struct mount_params *w)
         error = -EAGAIN;
         for (int i = 0; i < ACQUIRE_ATTEMPTS && error == -EAGAIN; i++) {
                 error = has_key(&keys, w->claim) && i > 0 ? 0 : register_all_paths(&p, w->claim);
-                error = error ? error : read_keys(&p, &keys);
+                error = error ? error : read_registered_keys(&p, &keys);
                 if (error)
                         fail_to_reserve(w, error);
                 fail_on_conflicting_key(w, &p, &keys);
@@ -218,7 +218,7 @@ static bool register_new_paths(const struct mount_params *w, const struct scsi_p
         *ret_count = 0;
         for (size_t i = 0; i < p->count; i++) {
                 int error = scsi_change_reservation(p->fd[i], SCSI_REGISTER, w->claim, w->claim);
-                if (error == -EBADE && (read_keys(p, &keys) != 0 || !has_key(&keys, w->claim)))
+                if (error == -EBADE && (read_registered_keys(p, &keys) != 0 || !has_key(&keys, w->claim)))
                         return false;
                 if (error == -EBADE)
                         error = scsi_change_reservation(p->fd[i], SCSI_REGISTER_IGNORE_EXISTING, 0, w->claim);
@@ -226,7 +226,7 @@ static bool register_new_paths(const struct mount_params *w, const struct scsi_p
                  * again. */
                 *ret_count += error == 0;
         }
-        if (read_keys(p, &keys) != 0)
+        if (read_registered_keys(p, &keys) != 0)
                 return true;
         for (size_t i = 0; i < keys.count; i++)
                 if (claim_classify(w->claim, keys.key[i]) == CLAIM_NEWER)
@@ -235,21 +235,21 @@ static bool register_new_paths(const struct mount_params *w, const struct scsi_p
 }
 
 static void describe_owner(const struct mount_params *w, const struct scsi_paths *p,
-                           char who[static RESERVATION_OWNER_SIZE])
+                           char who[static RESERVATION_OWNER_NAME_SIZE])
 {
-        struct scsi_holder holder;
+        struct scsi_reservation holder;
 
-        if (read_holder(p, &holder) != 0 || holder.key == 0)
-                text_copy(who, RESERVATION_OWNER_SIZE,
+        if (read_reservation_holder(p, &holder) != 0 || holder.key == 0)
+                text_copy(who, RESERVATION_OWNER_NAME_SIZE,
                           "another machine, which has since released its reservation");
         else if (claim_classify(w->claim, holder.key) == CLAIM_FOREIGN)
-                text_copy(who, RESERVATION_OWNER_SIZE, "a machine outside this cluster");
+                text_copy(who, RESERVATION_OWNER_NAME_SIZE, "a machine outside this cluster");
         else
-                claim_node_name(holder.key, w->nodes, who, RESERVATION_OWNER_SIZE);
+                claim_node_name(holder.key, w->nodes, who, RESERVATION_OWNER_NAME_SIZE);
 }
 
 enum reservation_state reservation_maintain(const struct mount_params *w, size_t *paths_seen,
-                                            char who[static RESERVATION_OWNER_SIZE])
+                                            char who[static RESERVATION_OWNER_NAME_SIZE])
 {
         struct scsi_paths p;
         struct scsi_keys keys;
@@ -258,7 +258,7 @@ enum reservation_state reservation_maintain(const struct mount_params *w, size_t
 
         if (scsi_paths_open(w->device_number, &p, why) != 0)
                 return RESERVATION_UNKNOWN;
-        if (read_keys(&p, &keys) != 0)
+        if (read_registered_keys(&p, &keys) != 0)
                 state = RESERVATION_UNKNOWN;
         else if (!has_key(&keys, w->claim) ||
                  (p.count != *paths_seen && !register_new_paths(w, &p, paths_seen)) ||
@@ -272,7 +272,7 @@ enum reservation_state reservation_maintain(const struct mount_params *w, size_t
         return state;
 }
 
-bool reservation_covers(dev_t device, dev_t other, uint64_t key)
+bool reservation_is_shared_by_devices(dev_t device, dev_t other, uint64_t key)
 {
         struct scsi_paths p, q;
         struct scsi_keys keys;
@@ -285,7 +285,7 @@ bool reservation_covers(dev_t device, dev_t other, uint64_t key)
         for (size_t i = 0; i < p.count; i++)
                 for (size_t k = 0; k < q.count; k++)
                         same |= strcmp(p.name[i], q.name[k]) == 0;
-        same = same && read_keys(&p, &keys) == 0 && has_key(&keys, key);
+        same = same && read_registered_keys(&p, &keys) == 0 && has_key(&keys, key);
         scsi_paths_close(&p);
         scsi_paths_close(&q);
         return same;
@@ -302,7 +302,7 @@ void reservation_release(const struct mount_params *w)
         /* CLEAR, below, removes the keys of all nodes. That is safe even if the next owner has just
          * registered its key, because reservation_acquire() on that node notices that its key is gone, and
          * registers again. */
-        if (w->unconfirmed_node[0] && read_keys(&p, &keys) == 0 && has_key(&keys, w->claim))
+        if (w->unconfirmed_node[0] && read_registered_keys(&p, &keys) == 0 && has_key(&keys, w->claim))
                 agent_log_event(
                         "%s stays reserved by this node, because it is not confirmed that %s has unmounted the file system; the next node that starts the group takes over the reservation",
                         w->device, w->unconfirmed_node);

@@ -95,7 +95,7 @@ int scsi_read_keys(int fd, struct scsi_keys *ret_keys)
         return error;
 }
 
-int scsi_read_holder(int fd, struct scsi_holder *ret_holder)
+int scsi_read_reservation(int fd, struct scsi_reservation *ret_holder)
 {
         uint8_t bytes[24];
         struct reader r;
@@ -104,9 +104,9 @@ int scsi_read_holder(int fd, struct scsi_holder *ret_holder)
         reader_init(&r, bytes, sizeof(bytes));
         (void)reader_get_u32(&r);
         bool held = reader_get_u32(&r) >= 16;
-        *ret_holder = (struct scsi_holder){0};
+        *ret_holder = (struct scsi_reservation){0};
         if (!error && held)
-                *ret_holder = (struct scsi_holder){.key = reader_get_u64(&r), .type = bytes[21] & 0x0f};
+                *ret_holder = (struct scsi_reservation){.key = reader_get_u64(&r), .type = bytes[21] & 0x0f};
         return error;
 }
 

@@ -18,7 +18,7 @@ struct scsi_keys {
 };
 
 /* The key and type of a disk's current SCSI reservation. */
-struct scsi_holder {
+struct scsi_reservation {
         uint64_t key; /* 0 if there is no reservation. */
         uint8_t type;
 };
@@ -41,5 +41,5 @@ enum scsi_service_action {
  * support the command, and -EIO or another value if the disk does not respond. Each SCSI command times out
  * after 5 seconds. */
 int scsi_read_keys(int fd, struct scsi_keys *ret_keys);
-int scsi_read_holder(int fd, struct scsi_holder *ret_holder);
+int scsi_read_reservation(int fd, struct scsi_reservation *ret_holder);
 int scsi_change_reservation(int fd, enum scsi_service_action change, uint64_t key, uint64_t other);

@@ -18,8 +18,8 @@
 
 /* Maximum number of stacked devices to follow. A volume on a partition of a multipath device has four
  * levels. */
-#define STACK_DEPTH_MAX 8
-#define WWID_SIZE       256
+#define DEVICE_STACK_DEPTH_MAX 8
+#define WWID_SIZE              256
 
 struct path_search {
         struct scsi_paths *paths;
@@ -131,7 +131,7 @@ static int walk_device_stack(struct path_search *s, const char *directory, int d
         char real[PATH_MAX], path[PATH_MAX], name[NAME_MAX + 1];
         int error = 0;
 
-        if (depth == STACK_DEPTH_MAX || !realpath(directory, real))
+        if (depth == DEVICE_STACK_DEPTH_MAX || !realpath(directory, real))
                 return set_error(s, -ENODEV, "cannot find the physical disks that underlie %s", directory);
         text_format(path, sizeof(path), "%s/partition", real);
         if (access(path, F_OK) == 0)

@@ -45,7 +45,7 @@ static void wait_for_device(struct mount_params *w, struct logical_volume *v)
                                    ? " but a regular file; attach it to a loop device with losetup"
                                    : "");
         w->device_number = st.st_rdev;
-        layers_resolve_source(w);
+        layers_resolve_mount_source(w);
 }
 
 /* Returns true if the device is already mounted on the mount point. Fails if another mount is in the way,
@@ -115,7 +115,7 @@ static int prepare_disk(struct mount_params *w, struct logical_volume *v)
 {
         if (!v->name[0])
                 (void)logical_volume_find(w->device, v);
-        layers_close(w);
+        layers_close_luks_and_lvm(w);
         if (!v->name[0])
                 return open_exclusively(w);
         if (w->claim && !w->lease[0])
@@ -159,7 +159,7 @@ static pid_t fork_progress_reader(const int progress[static 2])
  * has repaired all errors. A higher status means that an operator must repair the file system. */
 static void run_fsck(const struct mount_params *w)
 {
-        char message[MOUNT_OUTPUT_SIZE], to[16];
+        char message[MOUNT_PROGRAM_OUTPUT_SIZE], to[16];
         char *argv[] = {"/sbin/e2fsck", "-p", "-C", to, (char *)w->source, NULL};
         int progress[2];
 
@@ -214,7 +214,7 @@ static void diagnose_mount_failure(const struct mount_params *w, const char *mes
  * of the protections against a second mount would detect that. */
 static void mount_file_system(const struct mount_params *w)
 {
-        char message[MOUNT_OUTPUT_SIZE];
+        char message[MOUNT_PROGRAM_OUTPUT_SIZE];
         char *argv[10];
         int n = 0;
 
@@ -253,8 +253,8 @@ static void mount_file_system(const struct mount_params *w)
  * unwritten data that is older than what another node has written since. */
 static void adopt_existing_mount(struct mount_params *w)
 {
-        struct claim_state held = {0};
-        char who[RESERVATION_OWNER_SIZE];
+        struct claim_renewal_state held = {0};
+        char who[RESERVATION_OWNER_NAME_SIZE];
         uint64_t wanted = w->claim, had;
 
         (void)mount_state_get_device(&had);
@@ -288,7 +288,7 @@ void mount_action_start(struct mount_params *w)
         if (luks_is_configured(w))
                 layers_close_crypttab_mapping(w);
         int fd = prepare_disk(w, &volume);
-        uint64_t shared = mount_state_find_shared_claim(w);
+        uint64_t shared = mount_state_find_shared_disk_key(w);
         /* Another file system of the group is already mounted from the same disk. Reuse its reservation key,
          * because registering a new key would replace the existing one. */
         if (shared)
@@ -301,12 +301,12 @@ void mount_action_start(struct mount_params *w)
         if (volume.name[0] || luks_is_configured(w)) {
                 if (fd != -1)
                         close(fd);
-                layers_open(w, &volume);
+                layers_open_lvm_and_luks(w, &volume);
                 fd = open_exclusively(w);
         }
         /* Drop cached blocks, which may be older than what another node has written since. */
         (void)ioctl(fd, BLKFLSBUF, 0);
-        mount_check_protection(w, fd, guard);
+        mount_check_not_mounted_elsewhere(w, fd, guard);
         bool asks = extfs_read_state(fd, &e) && e.needs_fsck;
         close(fd);
         if (asks)

@@ -21,12 +21,12 @@
 
 #define SIGTERM_WAIT_S 5 /* Seconds to wait for processes after SIGTERM. */
 /* Seconds to wait for processes after SIGKILL. A process that takes longer is hung in the kernel. */
-#define SIGKILL_WAIT_S       5
-#define LISTED_PROCESSES_MAX 12 /* Maximum number of processes named in a message. */
-#define POLL_INTERVAL_US     100000
-#define NESTING_MAX          8 /* Maximum depth of nested loop devices. */
+#define SIGKILL_WAIT_S          5
+#define LISTED_PROCESSES_MAX    12 /* Maximum number of processes named in a message. */
+#define POLL_INTERVAL_US        100000
+#define LOOP_DEVICE_NESTING_MAX 8 /* Maximum depth of nested loop devices. */
 
-static void read_subtree(const struct mount_params *w, struct mount_subtree *ret)
+static void read_mount_subtree(const struct mount_params *w, struct mount_subtree *ret)
 {
         int error = subtree_read(getpid(), w->device_number, ret);
 
@@ -41,17 +41,17 @@ static bool unmount_subtree(const struct mount_params *w, char busy[static PATH_
         struct mount_subtree s;
         int error = 0;
 
-        read_subtree(w, &s);
+        read_mount_subtree(w, &s);
         while (s.count > 0 && !error) {
                 error = subtree_unmount_one(&s, busy);
                 subtree_free(&s);
-                read_subtree(w, &s);
+                read_mount_subtree(w, &s);
         }
         for (size_t i = 0; i < s.count; i++) {
                 const struct mount_entry *e = s.entry[i], *cover = mount_find_overmount(&s.table, e);
                 /* Fail if an unrelated file system is mounted over this mount. The mount's path then leads
                  * into that other file system, so unmounting by path could remove the wrong mount. */
-                if (cover && !subtree_has_id(&s, cover->id))
+                if (cover && !subtree_has_mount_id(&s, cover->id))
                         agent_fail(
                                 AGENT_FAILED,
                                 "cannot unmount %s: it is hidden by %s, which is mounted on %s; unmount that file system first",
@@ -99,7 +99,7 @@ static bool find_other_group_mount(const struct mount_params *w, bool inner, cha
         struct mount_subtree s;
         bool found = false;
 
-        read_subtree(w, &s);
+        read_mount_subtree(w, &s);
         for (size_t i = 0; i < s.count && !found; i++) {
                 if (!inner && mount_matches_device(s.entry[i], w->device_number))
                         continue;
@@ -118,7 +118,7 @@ static bool find_other_group_mount(const struct mount_params *w, bool inner, cha
 /* Waits until other groups have unmounted their file systems below this one, and fails if they do not. This
  * process must not unmount them itself: the other group's services would keep running, and write into the
  * directory that was hidden under the mount. */
-static void wait_for_other_groups(const struct mount_params *w, bool inner)
+static void wait_for_other_groups_to_unmount(const struct mount_params *w, bool inner)
 {
         char point[PATH_MAX];
 
@@ -139,7 +139,7 @@ static bool report_submounts(const struct mount_params *w)
         const char *first = NULL;
         size_t count = 0;
 
-        read_subtree(w, &s);
+        read_mount_subtree(w, &s);
         for (size_t i = 0; i < s.count; i++) {
                 if (strcmp(s.entry[i]->point, "/") == 0)
                         agent_fail(
@@ -158,7 +158,7 @@ static bool report_submounts(const struct mount_params *w)
         return count > 0;
 }
 
-static void format_holders(const struct holder *list, size_t count, char *text, size_t size)
+static void format_process_list(const struct holder_process *list, size_t count, char *text, size_t size)
 {
         size_t used = 0;
 
@@ -172,41 +172,43 @@ static void format_holders(const struct holder *list, size_t count, char *text, 
 
 /* Finds the users of the mounted file system or, if there are none, those that still use it after `umount
  * -l`. */
-static size_t find_holders(const struct mount_params *w, struct holder list[static HOLDERS_MAX])
+static size_t find_processes_using_mount(const struct mount_params *w,
+                                         struct holder_process list[static HOLDER_PROCESSES_MAX])
 {
         size_t count = holders_find(w->device_number, list);
 
         return count > 0 ? count : holders_find_after_lazy_unmount(w->device_number, list);
 }
 
-static void signal_holders(const struct mount_params *w, const struct holder *list, size_t count, int number)
+static void signal_listed_processes(const struct mount_params *w, const struct holder_process *list,
+                                    size_t count, int number)
 {
         char names[700];
 
         if (count == 0)
                 return;
-        format_holders(list, count, names, sizeof(names));
+        format_process_list(list, count, names, sizeof(names));
         agent_log_event("%s is busy; %s the processes that use it: %s", w->directory,
                         number == SIGKILL ? "killing" : "terminating", names);
         for (size_t i = 0; i < count; i++)
                 holders_send_signal(&list[i], w->device_number, number);
 }
 
-static void signal_all_holders(const struct mount_params *w, int number)
+static void signal_processes_using_mount(const struct mount_params *w, int number)
 {
-        static struct holder list[HOLDERS_MAX];
+        static struct holder_process list[HOLDER_PROCESSES_MAX];
 
-        signal_holders(w, list, find_holders(w, list), number);
+        signal_listed_processes(w, list, find_processes_using_mount(w, list), number);
 }
 
 static void __attribute__((noreturn)) fail_busy(const struct mount_params *w, const char *busy)
 {
-        static struct holder list[HOLDERS_MAX];
+        static struct holder_process list[HOLDER_PROCESSES_MAX];
         char text[700];
-        size_t count = find_holders(w, list);
+        size_t count = find_processes_using_mount(w, list);
 
         if (count > 0)
-                format_holders(list, count, text, sizeof(text));
+                format_process_list(list, count, text, sizeof(text));
         else if (!layers_describe_upper_device(w->device_number, text, sizeof(text)) &&
                  !holders_describe_kernel_use(busy, text, sizeof(text)))
                 text_copy(
@@ -250,7 +252,7 @@ bool mount_is_disk_unused(const struct mount_params *w)
  * otherwise keep writing to it. */
 static void unmount_other_namespaces(const struct mount_params *w)
 {
-        static struct holder list[HOLDERS_MAX];
+        static struct holder_process list[HOLDER_PROCESSES_MAX];
         size_t count = holders_find_in_other_namespaces(w->device_number, list);
 
         for (size_t i = 0; i < count; i++)
@@ -269,9 +271,9 @@ static void ensure_disk_unused(const struct mount_params *w)
                         2) { /* Try once per second, starting 0.2 s after the unmount, because the kernel may need a moment to release the device. */
                         unmount_other_namespaces(w);
                         if (i > 10)
-                                signal_all_holders(w, i < SIGTERM_WAIT_S * 1000000 / POLL_INTERVAL_US
-                                                              ? SIGTERM
-                                                              : SIGKILL);
+                                signal_processes_using_mount(
+                                        w,
+                                        i < SIGTERM_WAIT_S * 1000000 / POLL_INTERVAL_US ? SIGTERM : SIGKILL);
                 }
                 usleep(POLL_INTERVAL_US);
         }
@@ -280,9 +282,10 @@ static void ensure_disk_unused(const struct mount_params *w)
 /* Gives the processes that `find` returns `delay` seconds to go away. Then sends them SIGTERM, later SIGKILL,
  * and waits for them to exit. */
 static void terminate_and_wait(const struct mount_params *w,
-                               size_t (*find)(dev_t, struct holder[static HOLDERS_MAX]), int delay)
+                               size_t (*find)(dev_t, struct holder_process[static HOLDER_PROCESSES_MAX]),
+                               int delay)
 {
-        static struct holder list[HOLDERS_MAX];
+        static struct holder_process list[HOLDER_PROCESSES_MAX];
         const int second = 1000000 / POLL_INTERVAL_US;
         size_t count;
 
@@ -290,7 +293,7 @@ static void terminate_and_wait(const struct mount_params *w,
              i < (SIGTERM_WAIT_S + SIGKILL_WAIT_S) * second && (count = find(w->device_number, list)) > 0;
              i++) {
                 if (i == 0 || i == SIGTERM_WAIT_S * second)
-                        signal_holders(w, list, count, i == 0 ? SIGTERM : SIGKILL);
+                        signal_listed_processes(w, list, count, i == 0 ? SIGTERM : SIGKILL);
                 usleep(POLL_INTERVAL_US);
         }
 }
@@ -324,9 +327,9 @@ static void release_loop_devices(const struct mount_params *w, int depth)
 {
         struct mount_subtree s;
 
-        if (depth == NESTING_MAX)
+        if (depth == LOOP_DEVICE_NESTING_MAX)
                 return;
-        read_subtree(w, &s);
+        read_mount_subtree(w, &s);
         loop_device_for_each(&s, release_loop_device, &(struct loop_nesting){w, depth});
         subtree_free(&s);
 }
@@ -335,17 +338,17 @@ static void force_unmount(const struct mount_params *w, int depth)
 {
         char busy[PATH_MAX] = "";
 
-        wait_for_other_groups(w, depth > 0);
+        wait_for_other_groups_to_unmount(w, depth > 0);
         /* If other file systems are mounted below this one, terminate all users before unmounting anything. A
          * process that kept running after such an unmount would write into the directory that was hidden
          * under the mount. */
         if (report_submounts(w))
                 terminate_and_wait(w, holders_find, 0);
         if (!unmount_subtree(w, busy)) {
-                signal_all_holders(w, SIGTERM);
+                signal_processes_using_mount(w, SIGTERM);
                 release_loop_devices(w, depth);
                 if (!unmount_with_timeout(w, SIGTERM_WAIT_S, busy)) {
-                        signal_all_holders(w, SIGKILL);
+                        signal_processes_using_mount(w, SIGKILL);
                         if (!unmount_with_timeout(w, SIGKILL_WAIT_S, busy))
                                 fail_busy(w, busy);
                 }
@@ -369,7 +372,7 @@ void mount_action_stop(struct mount_params *w)
         if (mounted) {
                 w->device_number = mounted;
                 w->claim = claim;
-                layers_resolve_source(w);
+                layers_resolve_mount_source(w);
         }
         /* Without a device number, the device has never existed on this node, and there is nothing to
          * unmount. */
@@ -377,11 +380,11 @@ void mount_action_stop(struct mount_params *w)
                 if (luks_is_configured(w))
                         layers_close_crypttab_mapping(w);
                 force_unmount(w, 0);
-                layers_close(w);
+                layers_close_luks_and_lvm(w);
         }
         if (w->claim) {
                 claim_renewer_stop(w);
-                if (!mount_state_find_shared_claim(w))
+                if (!mount_state_find_shared_disk_key(w))
                         claim_release(w);
         }
         mount_state_write("");

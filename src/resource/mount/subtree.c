@@ -30,7 +30,7 @@ static const struct mount_entry *find_mount_by_id(const struct mount_subtree *s,
         return NULL;
 }
 
-bool subtree_has_id(const struct mount_subtree *s, int id)
+bool subtree_has_mount_id(const struct mount_subtree *s, int id)
 {
         return find_mount_by_id(s, id) != NULL;
 }
@@ -112,7 +112,7 @@ static const char *chdir_to_parent(const struct mount_entry *e)
  * slave mount, which propagates nothing. A parent that is hidden by another mount cannot be reached by its
  * path, so the change is then applied recursively to its nearest visible ancestor. Returns 0 or a negative
  * errno. */
-static int stop_propagation(const struct mount_subtree *s, const struct mount_entry *e)
+static int prevent_unmount_propagation(const struct mount_subtree *s, const struct mount_entry *e)
 {
         const struct mount_entry *above = find_mount_by_id(s, e->parent);
 
@@ -128,7 +128,7 @@ static int stop_propagation(const struct mount_subtree *s, const struct mount_en
 
 static int unmount_entry(const struct mount_subtree *s, const struct mount_entry *e)
 {
-        int error = stop_propagation(s, e);
+        int error = prevent_unmount_propagation(s, e);
 
         if (!error) {
                 const char *name = chdir_to_parent(e);
@@ -138,7 +138,7 @@ static int unmount_entry(const struct mount_subtree *s, const struct mount_entry
         return error;
 }
 
-static bool is_leaf(const struct mount_subtree *s, const struct mount_entry *e)
+static bool has_no_submounts(const struct mount_subtree *s, const struct mount_entry *e)
 {
         for (size_t i = 0; i < s->count; i++)
                 if (s->entry[i]->parent == e->id)
@@ -153,7 +153,7 @@ int subtree_unmount_one(const struct mount_subtree *s, char failed[static PATH_M
         text_copy(failed, PATH_MAX, s->count > 0 ? s->entry[0]->point : "");
         for (size_t i = s->count; i-- > 0;) {
                 const struct mount_entry *e = s->entry[i];
-                if (!is_leaf(s, e) || mount_find_overmount(&s->table, e))
+                if (!has_no_submounts(s, e) || mount_find_overmount(&s->table, e))
                         continue;
                 int result = unmount_entry(s, e);
                 if (result == 0)

@@ -23,7 +23,7 @@ void subtree_set_mount_point(const char *directory);
 int subtree_read(pid_t pid, dev_t device, struct mount_subtree *ret);
 void subtree_free(struct mount_subtree *s);
 
-bool subtree_has_id(const struct mount_subtree *s, int id);
+bool subtree_has_mount_id(const struct mount_subtree *s, int id);
 /* Returns true if the path is at or below one of the mount points in `s`. No file is accessed. */
 bool subtree_has_path(const struct mount_subtree *s, const char *path);
 

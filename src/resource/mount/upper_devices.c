@@ -61,7 +61,7 @@ static bool is_in_crypttab(const char *name)
 
 void layers_close_crypttab_mapping(const struct mount_params *w)
 {
-        char name[NAME_MAX], message[MOUNT_OUTPUT_SIZE];
+        char name[NAME_MAX], message[MOUNT_PROGRAM_OUTPUT_SIZE];
         dev_t above = w->device_number ? layers_adjacent_device(w->device_number, "holders", 0) : 0;
 
         if (!above || !has_dm_uuid_prefix("CRYPT-", above) || !is_in_crypttab(layers_dm_name(above, name)) ||

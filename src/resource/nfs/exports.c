@@ -99,7 +99,7 @@ bool nfs_check_state_directory(const struct nfs_server *s, char *why, size_t siz
         struct statvfs fs;
         const char *reason = NULL;
 
-        if (statvfs(s->state, &fs) == -1)
+        if (statvfs(s->state_directory, &fs) == -1)
                 reason = strerror(errno);
         else if (fs.f_flag & ST_RDONLY)
                 reason = "the file system is read-only";
@@ -111,6 +111,6 @@ bool nfs_check_state_directory(const struct nfs_server *s, char *why, size_t siz
                 text_format(why, size,
                             "NFS clients can lose their locks in a failover, because their recovery records "
                             "cannot be stored in %s: %s",
-                            s->state, reason);
+                            s->state_directory, reason);
         return !reason;
 }

@@ -57,7 +57,7 @@ static void write_clients(const struct nfs_server *s, FILE *to)
          * uses the first block that matches, so it cannot reduce the rights of a configured client with the
          * same address. */
         fprintf(to, "  CLIENT { Clients = %s; Access_Type = MDONLY_RO; Squash = All_Squash; }\n",
-                nfs_probe_address(s));
+                nfs_health_check_address(s));
 }
 
 static void write_export(const struct nfs_server *s, const char *path, FILE *to)
@@ -110,7 +110,7 @@ int nfs_write_ganesha_config(const struct nfs_server *s, FILE *to)
         fprintf(to,
                 " }\nNFSv4 { Lease_Lifetime = %d; Grace_Period = %d; RecoveryBackend = fs_ng; RecoveryRoot = \"%s\"; "
                 "Only_Numeric_Owners = true; }\nLOG { Default_Log_Level = EVENT; }\n",
-                grace - GRACE_EXTRA_S, grace, s->state);
+                grace - GRACE_EXTRA_S, grace, s->state_directory);
         for (const char *at = s->exports; nfs_next_line(&at, path);) {
                 number[count] = export_id(path);
                 for (size_t i = 0; i < count; i++)

@@ -43,7 +43,7 @@ static const struct rpc_service {
 
 static const char *state_file_path(const struct nfs_server *s, const char *name, char path[static PATH_MAX])
 {
-        text_format(path, PATH_MAX, "%s/%s", s->state, name);
+        text_format(path, PATH_MAX, "%s/%s", s->state_directory, name);
         return path;
 }
 
@@ -76,7 +76,7 @@ bool nfs_locking_is_running(const struct nfs_server *s)
 {
         char path[PATH_MAX];
 
-        return nfs_find_daemon(pid_file_path(s, "statd", path)) != 0;
+        return nfs_running_daemon_pid(pid_file_path(s, "statd", path)) != 0;
 }
 
 /* Must be called before ganesha is stopped. During its shutdown, ganesha tells rpc.statd to delete the client
@@ -103,7 +103,8 @@ bool nfs_locking_can_start(const struct nfs_server *s, bool is_shared, char *why
                 }
                 /* A registered port does not prove that another NFSv3 service is running, because the
                  * registration remains when a daemon is killed. Call the service to be sure. */
-                if (port > 0 && !is_shared && !nfs_locking_is_running(s) && !nfs_find_daemon(s->pid_file) &&
+                if (port > 0 && !is_shared && !nfs_locking_is_running(s) &&
+                    !nfs_running_daemon_pid(s->pid_file) &&
                     nfs_rpc_ping_program(v->program, v->version, port, PROBE_TIMEOUT_MS)) {
                         text_format(why, size,
                                     "another NFSv3 %s is running on port %d, and a node can have only one",
@@ -136,7 +137,7 @@ static void chown_to_statd(const struct nfs_server *s, int directory)
         user = user ? user : getpwnam("rpcuser");
         if (fchown(directory, user ? user->pw_uid : NOBODY_ID, user ? user->pw_gid : NOBODY_ID) == -1)
                 agent_fail(AGENT_FAILED, "cannot change the owner of %s/" MONITORED_CLIENTS_DIR ": %s",
-                           s->state, strerror(errno));
+                           s->state_directory, strerror(errno));
 }
 
 /* Moves rpc.statd's records of the clients that hold locks to NOTIFY_CLIENTS_DIR, so that these clients can
@@ -149,14 +150,14 @@ static void move_records_to_notify_dir(const struct nfs_server *s)
         struct dirent *e;
 
         if (!d)
-                agent_fail(AGENT_FAILED, "cannot read %s/" MONITORED_CLIENTS_DIR ": %s", s->state,
+                agent_fail(AGENT_FAILED, "cannot read %s/" MONITORED_CLIENTS_DIR ": %s", s->state_directory,
                            strerror(errno));
         while ((e = readdir(d)))
                 if (e->d_name[0] != '.' && renameat(from, e->d_name, to, e->d_name) == -1 && errno != ENOENT)
                         agent_log_event(
                                 "NFSv3 client %s will lose its locks, because its record cannot be moved to %s/" NOTIFY_CLIENTS_DIR
                                 ": %s",
-                                e->d_name, s->state, strerror(errno));
+                                e->d_name, s->state_directory, strerror(errno));
         chown_to_statd(s, from);
         closedir(d);
         close(to);
@@ -185,7 +186,7 @@ static void __attribute__((noreturn)) run_statd(const struct nfs_server *s)
         _exit(127);
 }
 
-static bool is_available(const struct rpc_service *v, int ms)
+static bool is_rpc_service_available(const struct rpc_service *v, int ms)
 {
         return nfs_rpc_get_port(v->program, v->version, ms) == v->port &&
                nfs_rpc_ping_program(v->program, v->version, v->port, ms);
@@ -202,7 +203,7 @@ void nfs_locking_start(const struct nfs_server *s)
         pid_t statd = fork_daemon(s, "statd");
         if (statd == 0)
                 run_statd(s);
-        while (!is_available(&services[0], PROBE_TIMEOUT_MS)) {
+        while (!is_rpc_service_available(&services[0], PROBE_TIMEOUT_MS)) {
                 if (waitpid(statd, NULL, WNOHANG) == statd)
                         agent_fail(
                                 AGENT_FAILED,
@@ -216,7 +217,7 @@ void nfs_locking_start(const struct nfs_server *s)
  * saves it. A client ignores a notification whose number it has already seen, so the number must grow with
  * each start. The protocol requires an odd number for a running server. The number is also derived from the
  * clock, so that it grows even if a full disk prevents saving it. */
-static uint32_t next_state_number(const struct nfs_server *s)
+static uint32_t next_sm_notify_state_number(const struct nfs_server *s)
 {
         char path[PATH_MAX], text[16];
         ssize_t n = file_read(state_file_path(s, STATE_NUMBER_FILE, path), text, sizeof(text) - 1);
@@ -232,7 +233,8 @@ static uint32_t next_state_number(const struct nfs_server *s)
 /* Asks the NFSv3 clients to reclaim their locks, and stops rpc.statd when ganesha exits. haven-core notices a
  * failure at once only if all processes of the resource have exited, so rpc.statd must not outlive
  * ganesha. */
-static void __attribute__((noreturn)) run_notifier(const struct nfs_server *s, pid_t ganesha, uint32_t state)
+static void __attribute__((noreturn))
+run_lock_reclaim_notifier(const struct nfs_server *s, pid_t ganesha, uint32_t state)
 {
         char path[PATH_MAX];
         struct pollfd exited = {.fd = (int)syscall(SYS_pidfd_open, ganesha, 0), .events = POLLIN};
@@ -247,19 +249,19 @@ static void __attribute__((noreturn)) run_notifier(const struct nfs_server *s, p
 
 void nfs_locking_recover(const struct nfs_server *s, pid_t ganesha)
 {
-        uint32_t state = next_state_number(s);
+        uint32_t state = next_sm_notify_state_number(s);
 
         /* Wait until all NFSv3 services are registered with rpcbind before notifying the clients. A client
          * that cannot find a service does not try again to reclaim its locks. */
         for (const struct rpc_service *v = services; v < services + ARRAY_SIZE(services); v++)
-                for (int i = 0; !is_available(v, PROBE_TIMEOUT_MS); i++) {
+                for (int i = 0; !is_rpc_service_available(v, PROBE_TIMEOUT_MS); i++) {
                         if (i == CHECK_TIMEOUT_MS * 1000 / NFS_POLL_INTERVAL_US)
                                 agent_fail(AGENT_FAILED, "the NFSv3 %s did not start on port %d; see %s",
                                            v->name, v->port, s->log_path);
                         usleep(NFS_POLL_INTERVAL_US);
                 }
         if (fork_daemon(s, "notifier") == 0)
-                run_notifier(s, ganesha, state);
+                run_lock_reclaim_notifier(s, ganesha, state);
 }
 
 void nfs_locking_check(const struct nfs_server *s)
@@ -280,7 +282,7 @@ void nfs_locking_check(const struct nfs_server *s)
                 if (!nfs_rpc_ping_program(v->program, v->version, port, CHECK_TIMEOUT_MS))
                         agent_fail(AGENT_FAILED, "the NFSv3 %s does not respond on port %d", v->name, port);
         }
-        if (!nfs_find_daemon(pid_file_path(s, "notifier", path)))
+        if (!nfs_running_daemon_pid(pid_file_path(s, "notifier", path)))
                 agent_fail(
                         AGENT_FAILED,
                         "the process that asks NFSv3 clients to reclaim their locks has exited; see %s.log",

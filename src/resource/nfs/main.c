@@ -26,7 +26,7 @@
 
 #define GANESHA_PATH        "/usr/bin/ganesha.nfsd"
 #define GANESHA_CONFIG_PATH "/run/ganesha/haven.conf" /* Inside the server's private /run. */
-#define LOG_MAX             65536
+#define LOG_READ_BYTES_MAX  65536
 /* Written after the process ID in the PID file. Shows that this server's configuration allows haven's health
  * check to access the exports. */
 #define PROBE_ALLOWED_MARKER "probe\n"
@@ -49,10 +49,10 @@ static bool is_probe_allowed(const struct nfs_server *s)
  * messages are of no use, because ganesha logs them at every start. */
 static void read_last_fatal_message(const struct nfs_server *s, char *text, size_t size)
 {
-        static char log[LOG_MAX + 1];
+        static char log[LOG_READ_BYTES_MAX + 1];
         const char *found = NULL;
         int fd = open(s->log_path, O_RDONLY | O_CLOEXEC);
-        ssize_t n = fd == -1 ? -1 : read(fd, log, LOG_MAX);
+        ssize_t n = fd == -1 ? -1 : read(fd, log, LOG_READ_BYTES_MAX);
 
         log[n > 0 ? n : 0] = '\0';
         if (fd != -1)
@@ -108,7 +108,7 @@ static void remove_stale_recovery_dirs(const struct nfs_server *s)
         size_t n = strlen(s->name);
         struct dirent *e;
 
-        text_format(path, sizeof(path), "%s/v4recov", s->state);
+        text_format(path, sizeof(path), "%s/v4recov", s->state_directory);
         DIR *d = opendir(path);
         ssize_t length = d ? readlinkat(dirfd(d), s->name, kept, sizeof(kept) - 1) : -1;
         kept[length > 0 ? length : 0] = '\0';
@@ -116,7 +116,7 @@ static void remove_stale_recovery_dirs(const struct nfs_server *s)
                 if (strncmp(e->d_name, s->name, n) != 0 || e->d_name[n] != '.' ||
                     strcmp(e->d_name, kept) == 0)
                         continue;
-                text_format(path, sizeof(path), "%s/v4recov/%s", s->state, e->d_name);
+                text_format(path, sizeof(path), "%s/v4recov/%s", s->state_directory, e->d_name);
                 nftw(path, remove_entry, 8, FTW_PHYS | FTW_MOUNT | FTW_DEPTH);
         }
         if (d)
@@ -133,8 +133,9 @@ static void prepare_start(const struct nfs_server *s)
         for (const char *at = s->exports; nfs_next_line(&at, path);)
                 if (agent_make_directories(path))
                         agent_log_event("created the missing directory %s, owned by root", path);
-        if (mkdir(s->state, 0700) == -1 && errno != EEXIST)
-                agent_fail(AGENT_INVALID_ARGUMENTS, "cannot create %s: %s", s->state, strerror(errno));
+        if (mkdir(s->state_directory, 0700) == -1 && errno != EEXIST)
+                agent_fail(AGENT_INVALID_ARGUMENTS, "cannot create %s: %s", s->state_directory,
+                           strerror(errno));
         remove_stale_recovery_dirs(s);
 }
 
@@ -143,7 +144,7 @@ static void start_server(const struct nfs_server *s)
         char pid[32], why[512];
         int status;
 
-        if (nfs_find_daemon(s->pid_file))
+        if (nfs_running_daemon_pid(s->pid_file))
                 return;
         prepare_start(s);
         if (nfs_rpc_ping_server(s, 1000))
@@ -187,10 +188,10 @@ static void monitor_server(const struct nfs_server *s)
 {
         char exports[512] = "", state[512] = "";
 
-        if (!nfs_find_daemon(s->pid_file) && nfs_locking_is_running(s))
+        if (!nfs_running_daemon_pid(s->pid_file) && nfs_locking_is_running(s))
                 agent_fail(AGENT_FAILED,
                            "the NFS server ganesha has exited, but its rpc.statd is still running");
-        if (!nfs_find_daemon(s->pid_file))
+        if (!nfs_running_daemon_pid(s->pid_file))
                 exit(AGENT_NOT_RUNNING);
         if (!nfs_rpc_ping_server(s, 10000))
                 agent_fail(
@@ -231,7 +232,7 @@ static void check_readiness(const struct nfs_server *s, bool port_is_shared)
         if (access(GANESHA_PATH, X_OK) == 0 && !has_vfs_module())
                 agent_report_problem("nfs-module-missing", "",
                                      "ganesha's VFS module, libfsalvfs.so, is not installed");
-        else if (!port_is_shared && !nfs_find_daemon(s->pid_file) && nfs_rpc_ping_server(&other, 1000))
+        else if (!port_is_shared && !nfs_running_daemon_pid(s->pid_file) && nfs_rpc_ping_server(&other, 1000))
                 agent_report_problem("nfs-port-in-use", "", "another NFS server is using port %d", s->port);
         else if (s->nfsv3 && !nfs_locking_can_start(s, port_is_shared, why, sizeof(why)))
                 agent_report_problem("nfs-locking-unavailable", "", "%s", why);
@@ -251,7 +252,7 @@ int main(int argc, char **argv)
                                .address = agent_get_parameter("OCF_RESKEY_address"),
                                .virtual_ips = agent_get_parameter("OCF_RESKEY_virtual_ips"),
                                .nfsv3 = agent_get_parameter("OCF_RESKEY_nfsv3")[0] == '1',
-                               .state = agent_get_parameter("OCF_RESKEY_state"),
+                               .state_directory = agent_get_parameter("OCF_RESKEY_state"),
                                .pid_file = agent_get_parameter("OCF_RESKEY_record"),
                                .log_path = log,
                                .port = atoi(agent_get_parameter("OCF_RESKEY_port")),

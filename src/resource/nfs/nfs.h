@@ -33,7 +33,7 @@ struct nfs_server {
         const char *virtual_ips; /* The group's virtual IPs, one per line. */
         /* The directory for the clients' lock recovery records. It is on the group's file system, so it fails
          * over with the exports. */
-        const char *state;
+        const char *state_directory;
         const char *pid_file; /* Path of ganesha's PID file, which does not survive a reboot. */
         const char *log_path; /* Path of ganesha's log. */
         int port;
@@ -50,7 +50,7 @@ int nfs_write_ganesha_config(const struct nfs_server *s, FILE *to);
 int nfs_grace_period(const struct nfs_server *s);
 
 /* Returns the local IP address that the health checks connect to, and also use as their source address. */
-const char *nfs_probe_address(const struct nfs_server *s);
+const char *nfs_health_check_address(const struct nfs_server *s);
 /* Returns true if an NFS server answers on the server's port within `ms` milliseconds. */
 bool nfs_rpc_ping_server(const struct nfs_server *s, int ms);
 /* Looks up a path as a client does when it mounts. Returns the NFS status, or -1 if there is no valid
@@ -61,17 +61,17 @@ int nfs_rpc_lookup(const struct nfs_server *s, const char *path, int ms);
 int nfs_rpc_get_port(uint32_t program, uint32_t version, int ms);
 /* Returns true if the RPC program answers on `port` of the loopback interface. */
 bool nfs_rpc_ping_program(uint32_t program, uint32_t version, int port, int ms);
-void nfs_rpc_put_call(struct writer *w, const struct rpc_call *call);
+void nfs_rpc_put_call_header(struct writer *w, const struct rpc_call *call);
 void nfs_rpc_put_string(struct writer *w, const char *text, size_t length);
 #define RPCBIND_GETPORT 3
 /* Writes the arguments of the GETPORT procedure of rpcbind version 2. */
-void nfs_rpc_put_mapping(struct writer *w, uint32_t program, uint32_t version, uint32_t protocol);
+void nfs_rpc_put_getport_args(struct writer *w, uint32_t program, uint32_t version, uint32_t protocol);
 /* Parses the header of an RPC reply. `r` must be positioned after the call ID, and is left at the results.
  * Returns false if the call was not executed. */
-bool nfs_rpc_get_reply(struct reader *r);
+bool nfs_rpc_parse_reply_header(struct reader *r);
 
 /* Returns the PID in the PID file `record` if that daemon is running, and 0 otherwise. */
-pid_t nfs_find_daemon(const char *record);
+pid_t nfs_running_daemon_pid(const char *record);
 void nfs_stop_daemon(const char *record);
 /* The following four functions are for a newly forked child. On failure, they write to the child's log and
  * exit. nfs_daemonize() turns the child into a daemon whose output goes to `log_path`. */

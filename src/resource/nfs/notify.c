@@ -128,7 +128,7 @@ static void bind_source_sockets(struct notifier *n)
  * the port of its status monitor, and then sending SM_NOTIFY to that port. The call's ID is `first_id` plus
  * twice the notification's index, plus 1 for the second step, so that a reply identifies both the
  * notification and the step. */
-static void send_call(const struct notifier *n, size_t index)
+static void send_notification_rpc(const struct notifier *n, size_t index)
 {
         const struct notification *t = &n->list[index];
         uint32_t id = n->first_id + (uint32_t)index * 2;
@@ -139,15 +139,15 @@ static void send_call(const struct notifier *n, size_t index)
 
         writer_init(&w, packet, sizeof(packet));
         if (t->port) {
-                nfs_rpc_put_call(&w, &(struct rpc_call){id + 1, RPC_STATD, 1, SM_NOTIFY, false});
+                nfs_rpc_put_call_header(&w, &(struct rpc_call){id + 1, RPC_STATD, 1, SM_NOTIFY, false});
                 ip_format(&n->source[t->source], name);
                 nfs_rpc_put_string(&w, name, strlen(name));
                 writer_put_u32(&w, n->state);
         } else if (t->client.family == AF_INET) {
-                nfs_rpc_put_call(&w, &(struct rpc_call){id, RPC_RPCBIND, 2, RPCBIND_GETPORT, false});
-                nfs_rpc_put_mapping(&w, RPC_STATD, 1, IPPROTO_UDP);
+                nfs_rpc_put_call_header(&w, &(struct rpc_call){id, RPC_RPCBIND, 2, RPCBIND_GETPORT, false});
+                nfs_rpc_put_getport_args(&w, RPC_STATD, 1, IPPROTO_UDP);
         } else {
-                nfs_rpc_put_call(&w, &(struct rpc_call){id, RPC_RPCBIND, 3, RPCBIND_GETADDR, false});
+                nfs_rpc_put_call_header(&w, &(struct rpc_call){id, RPC_RPCBIND, 3, RPCBIND_GETADDR, false});
                 writer_put_u32(&w, RPC_STATD);
                 writer_put_u32(&w, 1);
                 nfs_rpc_put_string(&w, "udp6", 4);
@@ -160,7 +160,7 @@ static void send_call(const struct notifier *n, size_t index)
 
 /* Returns the port in an rpcbind reply, or 0 if there is none. For IPv6, GETADDR returns an address followed
  * by the two bytes of the port, as in "::.15.206". */
-static uint16_t get_port(struct reader *r, int family)
+static uint16_t parse_rpcbind_port(struct reader *r, int family)
 {
         char text[64];
         uint32_t value = reader_get_u32(r);
@@ -183,13 +183,13 @@ static void receive_reply(struct notifier *n, int fd)
 
         reader_init(&r, packet, length > 0 ? (size_t)length : 0);
         uint32_t id = reader_get_u32(&r) - n->first_id;
-        if (id / 2 >= n->count || !nfs_rpc_get_reply(&r))
+        if (id / 2 >= n->count || !nfs_rpc_parse_reply_header(&r))
                 return;
         struct notification *t = &n->list[id / 2];
         if (id % 2 == 1)
                 t->acknowledged = true;
-        else if (!t->port && (t->port = get_port(&r, t->client.family)))
-                send_call(n, id / 2);
+        else if (!t->port && (t->port = parse_rpcbind_port(&r, t->client.family)))
+                send_notification_rpc(n, id / 2);
 }
 
 /* Sends the notifications that are due. Returns true if any is unacknowledged. A retry first queries the
@@ -205,7 +205,7 @@ static bool send_due_notifications(struct notifier *n, int64_t now, int retry_ms
                         continue;
                 t->port = 0;
                 t->due_ms = now + retry_ms;
-                send_call(n, i);
+                send_notification_rpc(n, i);
         }
         return waiting;
 }

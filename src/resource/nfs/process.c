@@ -31,7 +31,7 @@ static bool is_nfs_daemon(pid_t pid)
                strstr(program, "/rpc.statd");
 }
 
-pid_t nfs_find_daemon(const char *record)
+pid_t nfs_running_daemon_pid(const char *record)
 {
         char text[16];
         ssize_t n = file_read(record, text, sizeof(text) - 1);
@@ -45,7 +45,7 @@ void nfs_stop_daemon(const char *record)
 {
         pid_t pid;
 
-        for (int i = 0; (pid = nfs_find_daemon(record)); i++) {
+        for (int i = 0; (pid = nfs_running_daemon_pid(record)); i++) {
                 if (i == 0 || i > SIGTERM_POLLS_MAX)
                         kill(pid, i == 0 ? SIGTERM : SIGKILL);
                 usleep(NFS_POLL_INTERVAL_US);

@@ -12,15 +12,15 @@
 #define LAST_FRAGMENT 0x80000000u
 /* Buffer size for a call. The largest is the lookup of an export path, which has at most 128 components with
  * 12 bytes of overhead each. */
-#define CALL_MAX  2048
-#define REPLY_MAX 2048
-#define CALL_ID   0x6861766e
+#define RPC_CALL_BYTES_MAX  2048
+#define RPC_REPLY_BYTES_MAX 2048
+#define CALL_ID             0x6861766e
 
 enum { PROCEDURE_NULL = 0, PROCEDURE_COMPOUND = 1 };
 enum { AUTH_NONE = 0, AUTH_SYS = 1 };
 enum { OP_GETFH = 10, OP_LOOKUP = 15, OP_PUTROOTFH = 24 };
 
-const char *nfs_probe_address(const struct nfs_server *s)
+const char *nfs_health_check_address(const struct nfs_server *s)
 {
         /* If the server listens on a wildcard address, use the loopback address. A wildcard is not a valid
          * source address. The result is also added to the exports' lists of clients, where a wildcard would
@@ -30,18 +30,18 @@ const char *nfs_probe_address(const struct nfs_server *s)
         return s->address[0] && strcmp(s->address, "0.0.0.0") != 0 ? s->address : "127.0.0.1";
 }
 
-/* Connects to the server. The source address is also nfs_probe_address(), because the exports admit that
+/* Connects to the server. The source address is also nfs_health_check_address(), because the exports admit that
  * address. */
 static int connect_to_server(const struct nfs_server *s, int ms)
 {
         struct sockaddr_in6 six = {.sin6_family = AF_INET6};
         struct sockaddr_in four = {.sin_family = AF_INET};
-        bool is_six = inet_pton(AF_INET6, nfs_probe_address(s), &six.sin6_addr) == 1;
+        bool is_six = inet_pton(AF_INET6, nfs_health_check_address(s), &six.sin6_addr) == 1;
         struct timeval limit = {.tv_sec = ms / 1000, .tv_usec = ms % 1000 * 1000};
         void *address = is_six ? (void *)&six : (void *)&four;
         socklen_t size = is_six ? sizeof(six) : sizeof(four);
 
-        inet_pton(AF_INET, nfs_probe_address(s), &four.sin_addr);
+        inet_pton(AF_INET, nfs_health_check_address(s), &four.sin_addr);
         int fd = socket(is_six ? AF_INET6 : AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
         if (fd == -1)
                 return -1;
@@ -61,7 +61,7 @@ static void put_zeros(struct writer *w, size_t count)
                 writer_put_u8(w, 0);
 }
 
-void nfs_rpc_put_call(struct writer *w, const struct rpc_call *call)
+void nfs_rpc_put_call_header(struct writer *w, const struct rpc_call *call)
 {
         /* Length of the AUTH_SYS credentials. They are sent as all zeros, which means root without a host
          * name. */
@@ -87,7 +87,7 @@ void nfs_rpc_put_string(struct writer *w, const char *text, size_t length)
         put_zeros(w, (4 - length % 4) % 4);
 }
 
-void nfs_rpc_put_mapping(struct writer *w, uint32_t program, uint32_t version, uint32_t protocol)
+void nfs_rpc_put_getport_args(struct writer *w, uint32_t program, uint32_t version, uint32_t protocol)
 {
         writer_put_u32(w, program);
         writer_put_u32(w, version);
@@ -95,7 +95,7 @@ void nfs_rpc_put_mapping(struct writer *w, uint32_t program, uint32_t version, u
         writer_put_u32(w, 0);
 }
 
-bool nfs_rpc_get_reply(struct reader *r)
+bool nfs_rpc_parse_reply_header(struct reader *r)
 {
         uint32_t direction = reader_get_u32(r);
 
@@ -106,14 +106,14 @@ bool nfs_rpc_get_reply(struct reader *r)
         return reader_get_u32(r) == 0 && !r->failed;
 }
 
-static void begin_call(struct writer *w, uint8_t call[static CALL_MAX], uint32_t program, uint32_t version,
-                       uint32_t procedure)
+static void begin_call(struct writer *w, uint8_t call[static RPC_CALL_BYTES_MAX], uint32_t program,
+                       uint32_t version, uint32_t procedure)
 {
-        writer_init(w, call, CALL_MAX);
+        writer_init(w, call, RPC_CALL_BYTES_MAX);
         /* Placeholder for the RPC record mark (the message length), which send_and_receive() fills in. */
         writer_put_u32(w, 0);
-        nfs_rpc_put_call(w, &(struct rpc_call){CALL_ID, program, version, procedure,
-                                               program == RPC_NFS && procedure != PROCEDURE_NULL});
+        nfs_rpc_put_call_header(w, &(struct rpc_call){CALL_ID, program, version, procedure,
+                                                      program == RPC_NFS && procedure != PROCEDURE_NULL});
 }
 
 /* Sends the call that `w` has written. Returns true if the server has replied to it. `r` is then positioned
@@ -121,7 +121,7 @@ static void begin_call(struct writer *w, uint8_t call[static CALL_MAX], uint32_t
 static bool send_and_receive(const struct nfs_server *s, int ms, uint8_t *call, const struct writer *w,
                              struct reader *r)
 {
-        static uint8_t reply[REPLY_MAX];
+        static uint8_t reply[RPC_REPLY_BYTES_MAX];
         size_t length = (size_t)(w->at - call);
         uint32_t mark = htonl(LAST_FRAGMENT | (uint32_t)(length - sizeof(mark)));
         int fd = w->failed ? -1 : connect_to_server(s, ms);
@@ -132,7 +132,8 @@ static bool send_and_receive(const struct nfs_server *s, int ms, uint8_t *call, 
         bool replied = send(fd, call, length, MSG_NOSIGNAL) == (ssize_t)length &&
                        recv(fd, &mark, sizeof(mark), MSG_WAITALL) == sizeof(mark);
         length = ntohl(mark) & ~LAST_FRAGMENT;
-        replied = replied && length <= REPLY_MAX && recv(fd, reply, length, MSG_WAITALL) == (ssize_t)length;
+        replied = replied && length <= RPC_REPLY_BYTES_MAX &&
+                  recv(fd, reply, length, MSG_WAITALL) == (ssize_t)length;
         close(fd);
         reader_init(r, reply, replied ? length : 0);
         return reader_get_u32(r) == CALL_ID;
@@ -140,7 +141,7 @@ static bool send_and_receive(const struct nfs_server *s, int ms, uint8_t *call, 
 
 bool nfs_rpc_ping_server(const struct nfs_server *s, int ms)
 {
-        uint8_t call[CALL_MAX];
+        uint8_t call[RPC_CALL_BYTES_MAX];
         struct writer w;
         struct reader r;
 
@@ -152,25 +153,25 @@ bool nfs_rpc_ping_server(const struct nfs_server *s, int ms)
 
 bool nfs_rpc_ping_program(uint32_t program, uint32_t version, int port, int ms)
 {
-        uint8_t call[CALL_MAX];
+        uint8_t call[RPC_CALL_BYTES_MAX];
         struct writer w;
         struct reader r;
 
         begin_call(&w, call, program, version, PROCEDURE_NULL);
         return send_and_receive(&(struct nfs_server){.address = "", .port = port}, ms, call, &w, &r) &&
-               nfs_rpc_get_reply(&r);
+               nfs_rpc_parse_reply_header(&r);
 }
 
 int nfs_rpc_get_port(uint32_t program, uint32_t version, int ms)
 {
-        uint8_t call[CALL_MAX];
+        uint8_t call[RPC_CALL_BYTES_MAX];
         struct writer w;
         struct reader r;
 
         begin_call(&w, call, RPC_RPCBIND, 2, RPCBIND_GETPORT);
-        nfs_rpc_put_mapping(&w, program, version, IPPROTO_TCP);
+        nfs_rpc_put_getport_args(&w, program, version, IPPROTO_TCP);
         if (!send_and_receive(&(struct nfs_server){.address = "", .port = PORT_RPCBIND}, ms, call, &w, &r) ||
-            !nfs_rpc_get_reply(&r))
+            !nfs_rpc_parse_reply_header(&r))
                 return -1;
         uint32_t port = reader_get_u32(&r);
         return r.failed || port > UINT16_MAX ? -1 : (int)port;
@@ -178,7 +179,7 @@ int nfs_rpc_get_port(uint32_t program, uint32_t version, int ms)
 
 int nfs_rpc_lookup(const struct nfs_server *s, const char *path, int ms)
 {
-        uint8_t call[CALL_MAX];
+        uint8_t call[RPC_CALL_BYTES_MAX];
         uint32_t components = 0;
         struct writer w;
         struct reader r;
@@ -197,7 +198,7 @@ int nfs_rpc_lookup(const struct nfs_server *s, const char *path, int ms)
                 at += length;
         }
         writer_put_u32(&w, OP_GETFH);
-        if (!send_and_receive(s, ms, call, &w, &r) || !nfs_rpc_get_reply(&r))
+        if (!send_and_receive(s, ms, call, &w, &r) || !nfs_rpc_parse_reply_header(&r))
                 return -1;
         uint32_t status = reader_get_u32(&r);
         return r.failed || status > INT32_MAX ? -1 : (int)status;

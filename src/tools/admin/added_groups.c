@@ -8,7 +8,7 @@
 
 /* How long to keep waiting for a group that is stopped or failed. It can be in that state briefly between two
  * attempts to start it. */
-#define SETTLE_TIME span_s(3)
+#define GROUP_STATE_SETTLE_TIME span_s(3)
 
 /* A new group needs an explicit start request. A group of the same name may have been stopped and removed
  * earlier, for example by a rollback, and the cluster still remembers that it was stopped. */
@@ -51,9 +51,10 @@ static void update_group_state(json_t *entry, const json_t *status, const char *
                                          reason[0] ? ": " : "", reason));
 }
 
-static void wait_until_settled(const char *run_dir, json_t *added, span limit)
+static void wait_for_stable_group_states(const char *run_dir, json_t *added, span limit)
 {
-        instant end = instant_add(instant_now(), limit), settled = instant_add(instant_now(), SETTLE_TIME);
+        instant end = instant_add(instant_now(), limit),
+                settled = instant_add(instant_now(), GROUP_STATE_SETTLE_TIME);
 
         for (;; usleep(100000)) {
                 char why[ADMIN_ERROR_SIZE] = "the group is not in the status of this node";
@@ -68,7 +69,7 @@ static void wait_until_settled(const char *run_dir, json_t *added, span limit)
                         all_started &= has_state(entry, "started");
                         if (has_state(entry, "starting") || has_state(entry, "stopping") ||
                             has_state(entry, "unknown"))
-                                settled = instant_add(now, SETTLE_TIME);
+                                settled = instant_add(now, GROUP_STATE_SETTLE_TIME);
                 }
                 json_decref(response);
                 if (all_started || instant_reached(now, settled) || instant_reached(now, end))
@@ -81,7 +82,7 @@ bool admin_wait_for_added_groups(const char *run_dir, json_t *added, span limit,
 {
         why[0] = '\0';
         if (json_array_size(added) > 0)
-                wait_until_settled(run_dir, added, limit);
+                wait_for_stable_group_states(run_dir, added, limit);
         for (size_t i = 0; i < json_array_size(added); i++) {
                 json_t *entry = json_array_get(added, i);
                 const char *name = json_get_string(entry, "group");

@@ -114,7 +114,8 @@ json_t *admin_daemon_request(const char *run_dir, json_t *request, char why[stat
         return NULL;
 }
 
-bool admin_daemon_operation(const char *run_dir, const char *operation, char why[static ADMIN_ERROR_SIZE])
+bool admin_request_daemon_operation(const char *run_dir, const char *operation,
+                                    char why[static ADMIN_ERROR_SIZE])
 {
         json_t *response = admin_daemon_request(
                 run_dir, json_pack("{s:s, s:s}", "command", "admin", "operation", operation), why);

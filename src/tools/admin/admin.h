@@ -36,7 +36,8 @@ json_t *admin_sanitize_text(const char *text);
  * if havend refuses the request. */
 json_t *admin_daemon_request(const char *run_dir, json_t *request, char why[static ADMIN_ERROR_SIZE]);
 /* Sends the request "admin" with the given operation to the local havend. */
-bool admin_daemon_operation(const char *run_dir, const char *operation, char why[static ADMIN_ERROR_SIZE]);
+bool admin_request_daemon_operation(const char *run_dir, const char *operation,
+                                    char why[static ADMIN_ERROR_SIZE]);
 /* Loads the configuration that is in effect on this node. The caller frees the result with config_free(). */
 struct config *admin_load_running_config(const char *run_dir, char why[static ADMIN_ERROR_SIZE]);
 

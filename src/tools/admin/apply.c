@@ -13,8 +13,8 @@
 #include <sodium.h>
 #include <time.h>
 
-#define ANCESTORS_MAX       64
-#define GROUP_START_TIMEOUT span_s(30)
+#define EARLIER_CONFIG_DIGESTS_MAX 64
+#define GROUP_START_TIMEOUT        span_s(30)
 
 struct apply_transaction {
         struct admin_session *session;
@@ -71,8 +71,8 @@ static void end_transaction(struct apply_transaction *c)
 /* Returns a snapshot of this node's configuration files from which `node` has been deleted, or NULL with the
  * reason in `why`. The files must match the running configuration, so that unrelated edits do not take effect
  * along with the removal. */
-static json_t *build_removal_snapshot(const struct apply_transaction *c, const char *node,
-                                      char why[static ADMIN_ERROR_SIZE])
+static json_t *build_config_without_node(const struct apply_transaction *c, const char *node,
+                                         char why[static ADMIN_ERROR_SIZE])
 {
         const json_t *own = c->node_state[c->session->self], *disk = json_object_get(own, "disk");
 
@@ -89,16 +89,16 @@ static json_t *build_removal_snapshot(const struct apply_transaction *c, const c
         return NULL;
 }
 
-static json_t *build_new_snapshot(struct apply_transaction *c, char why[static ADMIN_ERROR_SIZE])
+static json_t *build_new_config_snapshot(struct apply_transaction *c, char why[static ADMIN_ERROR_SIZE])
 {
         const char *file = json_get_string(c->args, "file");
 
         if (json_get_string(c->args, "remove_node")[0])
-                return build_removal_snapshot(c, json_get_string(c->args, "remove_node"), why);
+                return build_config_without_node(c, json_get_string(c->args, "remove_node"), why);
         if (!json_get_integer(c->args, "restore"))
-                return snapshot_from_input(file[0] ? file
-                                                   : json_get_string(c->node_state[c->session->self], "path"),
-                                           json_object_get(c->result, "notes"), why);
+                return snapshot_from_validated_files(
+                        file[0] ? file : json_get_string(c->node_state[c->session->self], "path"),
+                        json_object_get(c->result, "notes"), why);
         json_t *request =
                 json_pack("{s:s, s:I}", "op", "snapshot", "number", json_get_integer(c->args, "restore"));
         json_t *snapshot = NULL;
@@ -115,35 +115,35 @@ static json_t *build_new_snapshot(struct apply_transaction *c, char why[static A
 /* Returns a snapshot of the configuration that is in effect before the change. The original files, with their
  * comments, are used if the current version or any node's disk still has them. Otherwise the text is
  * generated from the loaded configuration. */
-static json_t *find_previous_snapshot(const struct apply_transaction *c)
+static json_t *find_running_config_snapshot(const struct apply_transaction *c)
 {
-        if (snapshot_matches_config(version_target_snapshot(c->current_version), c->session->config))
-                return json_incref(version_target_snapshot(c->current_version));
+        if (snapshot_matches_config(version_snapshot_to_install(c->current_version), c->session->config))
+                return json_incref(version_snapshot_to_install(c->current_version));
         for (int i = 0; i < c->session->count; i++)
                 if (snapshot_matches_config(json_object_get(c->node_state[i], "disk"), c->session->config))
                         return json_incref(json_object_get(c->node_state[i], "disk"));
         return snapshot_from_config(c->session->config);
 }
 
-static json_t *build_ancestor_list(const struct apply_transaction *c)
+static json_t *list_earlier_config_digests(const struct apply_transaction *c)
 {
         json_t *ancestors = json_array();
 
         json_array_extend(ancestors, json_object_get(c->current_version, "ancestors"));
         json_array_append(ancestors, json_object_get(json_object_get(c->current_version, "next"), "digest"));
         json_array_append_new(ancestors, snapshot_digest(c->session->config));
-        while (json_array_size(ancestors) > ANCESTORS_MAX)
+        while (json_array_size(ancestors) > EARLIER_CONFIG_DIGESTS_MAX)
                 json_array_remove(ancestors, 0);
         return ancestors;
 }
 
 /* Builds the record of the new configuration version, whose files are the snapshot `next`. Takes over the
  * caller's reference to `next`. */
-static json_t *build_new_version(const struct apply_transaction *c, json_t *next)
+static json_t *build_new_config_version(const struct apply_transaction *c, json_t *next)
 {
         json_int_t term = json_get_integer(c->session->status, "term"), number = 0;
-        json_t *previous = find_previous_snapshot(c);
-        bool found = previous != version_target_snapshot(c->current_version);
+        json_t *previous = find_running_config_snapshot(c);
+        bool found = previous != version_snapshot_to_install(c->current_version);
         uint8_t random[8];
         char id[2 * sizeof(random) + 1];
 
@@ -161,7 +161,7 @@ static json_t *build_new_version(const struct apply_transaction *c, json_t *next
                                     sodium_bin2hex(id, sizeof(id), random, sizeof(random)), "time",
                                     (json_int_t)time(NULL), "user", json_get_string(c->args, "user"), "node",
                                     c->session->node[c->session->self].name, "next", next, "previous",
-                                    previous, "found", found, "ancestors", build_ancestor_list(c));
+                                    previous, "found", found, "ancestors", list_earlier_config_digests(c));
         version_set_state(version,
                           json_get_integer(c->args, "confirm_ms") ? VERSION_UNCONFIRMED : VERSION_APPLIED);
         return version;
@@ -177,7 +177,7 @@ static bool is_snapshot_in_effect(const struct apply_transaction *c, const json_
                             ? !snapshot_files_equal(json_object_get(c->node_state[i], "disk"), next) ||
                                       !json_equal(json_object_get(c->node_state[i], "running"),
                                                   json_object_get(next, "digest"))
-                            : !snapshot_files_equal(version_target_snapshot(c->current_version), next))
+                            : !snapshot_files_equal(version_snapshot_to_install(c->current_version), next))
                         return false;
         return true;
 }
@@ -237,7 +237,7 @@ static void show_differences(struct apply_transaction *c)
 static void show_group_effects(struct apply_transaction *c)
 {
         const json_t *check = json_object_get(c->session->node[c->session->self].response, "check");
-        struct config *fresh = snapshot_parse_config(version_target_snapshot(c->version));
+        struct config *fresh = snapshot_parse_config(version_snapshot_to_install(c->version));
         json_t *effects =
                 fresh ? admin_predict_effects(c->session, fresh, json_object_get(check, "resources"))
                       : json_array();
@@ -260,7 +260,7 @@ static void show_group_effects(struct apply_transaction *c)
  * cluster, and nodes whose connection broke. */
 static void show_pending_nodes(struct apply_transaction *c)
 {
-        struct config *fresh = snapshot_parse_config(version_target_snapshot(c->version));
+        struct config *fresh = snapshot_parse_config(version_snapshot_to_install(c->version));
 
         for (int i = 0; fresh && i < c->session->count; i++) {
                 const struct session_node *n = &c->session->node[i];
@@ -324,7 +324,7 @@ static bool commit_on_all_nodes(struct apply_transaction *c, char why[static ADM
 
 static void start_added_groups(const struct apply_transaction *c)
 {
-        struct config *fresh = snapshot_parse_config(version_target_snapshot(c->version));
+        struct config *fresh = snapshot_parse_config(version_snapshot_to_install(c->version));
 
         if (fresh)
                 admin_start_added_groups(c->session, fresh, json_object_get(c->result, "added"));
@@ -348,14 +348,14 @@ static bool prepare_on_all_nodes(struct apply_transaction *c, char why[static AD
                                   (long long)json_get_integer(c->current_version, "number"));
         if (removed[0] && config_find_node(c->session->config, removed) < 0)
                 return true;
-        json_t *next = build_new_snapshot(c, why);
+        json_t *next = build_new_config_snapshot(c, why);
         if (!next)
                 return false;
         if (is_snapshot_in_effect(c, next)) {
                 json_decref(next);
                 return true;
         }
-        c->version = build_new_version(c, next);
+        c->version = build_new_config_version(c, next);
         return admin_session_request_all(c->session,
                                          json_pack("{s:s, s:O, s:b, s:b}", "op", "prepare", "version",
                                                    c->version, "force", force, "dry_run",

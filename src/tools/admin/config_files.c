@@ -13,8 +13,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define STAGED_SUFFIX "haven-new"
-#define FLAT_SUFFIX   "haven-flat"
+#define STAGED_SUFFIX           "haven-new"
+#define FLATTENED_CONFIG_SUFFIX "haven-flat"
 
 struct staging_paths {
         char path[PATH_MAX]; /* the destination, with symbolic links resolved so that they are not replaced */
@@ -98,17 +98,17 @@ bool admin_files_stage(const char *main, const json_t *snapshot, char why[static
                                   why);
         }
         if (good && may_have_includes(snapshot)) {
-                build_staging_paths(main, snapshot_find_file(snapshot, ""), FLAT_SUFFIX, &p);
+                build_staging_paths(main, snapshot_find_file(snapshot, ""), FLATTENED_CONFIG_SUFFIX, &p);
                 good = stage_file(&p, json_object_get(snapshot, "flat"), 0600, why) &&
                        (chmod(p.staged_path, 0600) == 0 ||
                         admin_fail(why, "%s: %s", p.staged_path, strerror(errno)));
         }
         if (!good)
-                admin_files_discard(main, snapshot);
+                admin_files_discard_staged(main, snapshot);
         return good;
 }
 
-void admin_files_discard(const char *main, const json_t *snapshot)
+void admin_files_discard_staged(const char *main, const json_t *snapshot)
 {
         const json_t *files = json_object_get(snapshot, "files");
         struct staging_paths p;
@@ -117,11 +117,11 @@ void admin_files_discard(const char *main, const json_t *snapshot)
                 build_staging_paths(main, json_array_get(files, i), STAGED_SUFFIX, &p);
                 unlink(p.staged_path);
         }
-        build_staging_paths(main, snapshot_find_file(snapshot, ""), FLAT_SUFFIX, &p);
+        build_staging_paths(main, snapshot_find_file(snapshot, ""), FLATTENED_CONFIG_SUFFIX, &p);
         unlink(p.staged_path);
 }
 
-static bool publish_staged_file(const char *main, const json_t *file, const char *suffix,
+static bool install_staged_file(const char *main, const json_t *file, const char *suffix,
                                 char why[static ADMIN_ERROR_SIZE])
 {
         struct staging_paths p;
@@ -161,8 +161,8 @@ static bool parses_to_same_config(const char *main, const json_t *snapshot)
         return same;
 }
 
-bool admin_files_publish(const char *main, const json_t *snapshot, const json_t *old, json_t *notes,
-                         char why[static ADMIN_ERROR_SIZE])
+bool admin_files_install_staged(const char *main, const json_t *snapshot, const json_t *old, json_t *notes,
+                                char why[static ADMIN_ERROR_SIZE])
 {
         const json_t *files = json_object_get(snapshot, "files"), *first = json_array_get(files, 0);
         bool includes = may_have_includes(snapshot);
@@ -170,19 +170,19 @@ bool admin_files_publish(const char *main, const json_t *snapshot, const json_t 
         /* Replacing the main file switches to the new configuration in one atomic step. If there are
          * includes, first install a main file in which they are all expanded. That file depends on no other,
          * so the other files can then be replaced safely one by one. */
-        bool good = publish_staged_file(main, first, includes ? FLAT_SUFFIX : STAGED_SUFFIX, why);
+        bool good = install_staged_file(main, first, includes ? FLATTENED_CONFIG_SUFFIX : STAGED_SUFFIX, why);
         for (size_t i = 1; i < json_array_size(files) && good; i++)
-                good = publish_staged_file(main, json_array_get(files, i), STAGED_SUFFIX, why);
+                good = install_staged_file(main, json_array_get(files, i), STAGED_SUFFIX, why);
         if (good)
                 remove_obsolete_files(main, snapshot, old);
         if (good && includes && parses_to_same_config(main, snapshot))
-                good = publish_staged_file(main, first, STAGED_SUFFIX, why);
+                good = install_staged_file(main, first, STAGED_SUFFIX, why);
         else if (good && includes)
                 json_array_append_new(
                         notes,
                         json_sprintf(
                                 "%s was written with its includes expanded, because the directory of an include pattern is missing or has additional files on this node",
                                 main));
-        admin_files_discard(main, snapshot);
+        admin_files_discard_staged(main, snapshot);
         return good;
 }

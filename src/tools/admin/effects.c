@@ -10,14 +10,14 @@
 
 #include <stdlib.h>
 
-static void save_no_failure_case(void *user, const struct prove_case *c)
+static void save_no_failure_case(void *user, const struct prove_scenario *c)
 {
         if (c->failed_count == 0)
-                *(struct prove_case *)user = *c;
+                *(struct prove_scenario *)user = *c;
 }
 
 /* Computes where the groups run when all nodes are online. */
-static void compute_healthy_placement(const struct config *c, struct prove_case *ret_case)
+static void compute_healthy_placement(const struct config *c, struct prove_scenario *ret_case)
 {
         struct cluster_settings *settings = config_xcalloc(1, sizeof(*settings));
 
@@ -27,7 +27,7 @@ static void compute_healthy_placement(const struct config *c, struct prove_case 
         free(settings);
 }
 
-static const char *preferred_node(const struct config *c, const struct prove_case *placed, int group)
+static const char *preferred_node(const struct config *c, const struct prove_scenario *placed, int group)
 {
         return placed->running_on[group] ? c->node[__builtin_ctzll(placed->running_on[group])].name : "";
 }
@@ -66,7 +66,7 @@ static json_t *describe_restart(const json_t *resources)
 json_t *admin_predict_effects(const struct admin_session *s, const struct config *fresh,
                               const json_t *changed)
 {
-        struct prove_case *placed = config_xcalloc(2, sizeof(*placed));
+        struct prove_scenario *placed = config_xcalloc(2, sizeof(*placed));
         json_t *effects = json_array();
 
         compute_healthy_placement(s->config, &placed[0]);

@@ -16,7 +16,7 @@
 #define INSTALLED_MARKER_FILE "installed.json"
 
 /* Where the configuration files on this node's disk came from. */
-enum files_origin {
+enum config_files_origin {
         /* the files are identical to those of a version that `haven apply` has recorded */
         ORIGIN_KNOWN_VERSION,
         /* a single file with all includes expanded, left by an installation that was interrupted or could not
@@ -24,19 +24,19 @@ enum files_origin {
         ORIGIN_FLATTENED,
         /* the settings equal those of an earlier configuration of the cluster, but the comments or layout
          * differ */
-        ORIGIN_ANCESTOR,
+        ORIGIN_EARLIER_CONFIG,
         ORIGIN_EDITED,
 };
 
 /* The configuration files that are currently on this node. */
-struct local_files {
+struct local_config_files {
         json_t *disk;
         json_t *installed; /* the configuration files that haven-admin last installed on this node, or NULL */
-        enum files_origin origin;
+        enum config_files_origin origin;
         char edited_path[PATH_MAX]; /* for ORIGIN_EDITED: an affected file, for messages */
 };
 
-static bool is_ancestor(const json_t *version, const json_t *snapshot)
+static bool matches_known_config_digest(const json_t *version, const json_t *snapshot)
 {
         const json_t *ancestors = json_object_get(version, "ancestors"),
                      *digest = json_object_get(snapshot, "digest");
@@ -54,13 +54,14 @@ static bool is_flattened_snapshot(const json_t *snapshot)
         return text && json_equal(text, json_object_get(snapshot, "flat"));
 }
 
-static enum files_origin determine_origin(const json_t *disk, const json_t *installed, const json_t *version)
+static enum config_files_origin determine_config_files_origin(const json_t *disk, const json_t *installed,
+                                                              const json_t *version)
 {
         if (snapshot_files_equal(disk, installed) ||
             snapshot_files_equal(disk, json_object_get(version, "next")) ||
             snapshot_files_equal(disk, json_object_get(version, "previous")))
                 return ORIGIN_KNOWN_VERSION;
-        if (!is_ancestor(version, disk))
+        if (!matches_known_config_digest(version, disk))
                 return ORIGIN_EDITED;
         if (is_flattened_snapshot(disk))
                 return ORIGIN_FLATTENED;
@@ -69,29 +70,31 @@ static enum files_origin determine_origin(const json_t *disk, const json_t *inst
          * counts as a local edit. */
         return json_equal(json_object_get(disk, "digest"), json_object_get(installed, "digest"))
                        ? ORIGIN_EDITED
-                       : ORIGIN_ANCESTOR;
+                       : ORIGIN_EARLIER_CONFIG;
 }
 
 /* Returns true if installing `file` would overwrite a different existing file that is not part of the present
  * configuration. */
-static bool overwrites_unrelated_file(const struct daemon_options *o, const struct local_files *p,
+static bool overwrites_unrelated_file(const struct daemon_options *o, const struct local_config_files *p,
                                       const json_t *file, char path[static PATH_MAX])
 {
         return p->origin != ORIGIN_FLATTENED && !snapshot_find_file(p->disk, json_get_string(file, "name")) &&
                admin_file_differs(snapshot_file_path(o->config, file, path), file);
 }
 
-static void inspect_local_files(const struct daemon_options *o, const json_t *version, struct local_files *p)
+static void inspect_local_files(const struct daemon_options *o, const json_t *version,
+                                struct local_config_files *p)
 {
-        const json_t *files = json_object_get(version_target_snapshot(version), "files");
+        const json_t *files = json_object_get(version_snapshot_to_install(version), "files");
         json_t *marker = version_store_read(o, INSTALLED_MARKER_FILE);
         char path[PATH_MAX];
 
         p->disk = snapshot_from_disk(o->config);
         p->installed = json_incref(json_object_get(marker, "snapshot"));
         json_decref(marker);
-        p->origin = access(o->config, F_OK) == 0 ? determine_origin(p->disk, p->installed, version)
-                                                 : ORIGIN_KNOWN_VERSION;
+        p->origin = access(o->config, F_OK) == 0
+                            ? determine_config_files_origin(p->disk, p->installed, version)
+                            : ORIGIN_KNOWN_VERSION;
         text_format(p->edited_path, PATH_MAX, "%s%s", o->config,
                     json_array_size(json_object_get(p->disk, "files")) > 1 ? " or a file that it includes"
                                                                            : "");
@@ -102,7 +105,7 @@ static void inspect_local_files(const struct daemon_options *o, const json_t *ve
                 }
 }
 
-static void free_local_files(struct local_files *p)
+static void free_local_files(struct local_config_files *p)
 {
         json_decref(p->disk);
         json_decref(p->installed);
@@ -158,9 +161,9 @@ json_t *install_check_version(const struct daemon_options *o, const json_t *vers
                               json_t *notes, char why[static ADMIN_ERROR_SIZE])
 {
         char path[2 * PATH_SIZE],
-                *flat = admin_decode_base64(json_object_get(version_target_snapshot(version), "flat"));
+                *flat = admin_decode_base64(json_object_get(version_snapshot_to_install(version), "flat"));
         json_t *check = NULL;
-        struct local_files p;
+        struct local_config_files p;
         int error;
 
         inspect_local_files(o, version, &p);
@@ -206,9 +209,10 @@ static bool back_up_file(const char *path, const json_t *version, json_t *notes,
 }
 
 static bool back_up_local_files(const struct daemon_options *o, const json_t *version,
-                                const struct local_files *p, json_t *notes, char why[static ADMIN_ERROR_SIZE])
+                                const struct local_config_files *p, json_t *notes,
+                                char why[static ADMIN_ERROR_SIZE])
 {
-        const json_t *target = version_target_snapshot(version), *old = json_object_get(p->disk, "files"),
+        const json_t *target = version_snapshot_to_install(version), *old = json_object_get(p->disk, "files"),
                      *fresh = json_object_get(target, "files");
         char path[PATH_MAX];
         bool good = true;
@@ -227,12 +231,12 @@ static bool back_up_local_files(const struct daemon_options *o, const json_t *ve
 bool install_stage_version(const struct daemon_options *o, const json_t *version, json_t *notes,
                            char why[static ADMIN_ERROR_SIZE])
 {
-        const json_t *target = version_target_snapshot(version);
-        struct local_files p;
+        const json_t *target = version_snapshot_to_install(version);
+        struct local_config_files p;
 
         inspect_local_files(o, version, &p);
         bool good = snapshot_files_equal(p.disk, target) ||
-                    ((p.origin < ORIGIN_ANCESTOR || back_up_local_files(o, version, &p, notes, why)) &&
+                    ((p.origin < ORIGIN_EARLIER_CONFIG || back_up_local_files(o, version, &p, notes, why)) &&
                      admin_files_stage(o->config, target, why));
         free_local_files(&p);
         return good;
@@ -244,7 +248,7 @@ static bool replace_files(const struct daemon_options *o, const json_t *version,
                           char why[static ADMIN_ERROR_SIZE])
 {
         json_t *old = json_array();
-        struct local_files p;
+        struct local_config_files p;
 
         inspect_local_files(o, version, &p);
         json_array_extend(old, json_object_get(p.disk, "files"));
@@ -254,15 +258,16 @@ static bool replace_files(const struct daemon_options *o, const json_t *version,
                 json_array_extend(old, json_object_get(p.installed, "files"));
                 json_array_extend(old, json_object_get(json_object_get(version, "previous"), "files"));
         }
-        bool good = snapshot_files_equal(p.disk, version_target_snapshot(version)) ||
-                    admin_files_publish(o->config, version_target_snapshot(version), old, notes, why);
+        bool good =
+                snapshot_files_equal(p.disk, version_snapshot_to_install(version)) ||
+                admin_files_install_staged(o->config, version_snapshot_to_install(version), old, notes, why);
         json_decref(old);
         free_local_files(&p);
         return good;
 }
 
-bool install_publish_version(const struct daemon_options *o, const json_t *version, json_t *notes,
-                             char why[static ADMIN_ERROR_SIZE])
+bool install_activate_version(const struct daemon_options *o, const json_t *version, json_t *notes,
+                              char why[static ADMIN_ERROR_SIZE])
 {
         char ignored[ADMIN_ERROR_SIZE];
         json_t *response =
@@ -279,7 +284,7 @@ bool install_publish_version(const struct daemon_options *o, const json_t *versi
                  version_get_state(version) == VERSION_REVERTED ? "was reverted" : "is in effect");
         json_t *marker = json_pack("{s:s, s:b, s:O}", "id", json_get_string(version, "id"), "reverted",
                                    version_get_state(version) == VERSION_REVERTED, "snapshot",
-                                   version_target_snapshot(version));
+                                   version_snapshot_to_install(version));
         /* A failure to record the installed version is harmless. The installation is then repeated, and finds
          * nothing to change. */
         (void)version_store_write(o, INSTALLED_MARKER_FILE, marker, ignored);
@@ -353,7 +358,7 @@ bool install_version_if_needed(const struct daemon_options *o, const json_t *ver
                 stop_added_groups(o, version);
         json_t *notes = json_array(), *check = install_check_version(o, version, false, false, notes, why);
         bool good = check && install_stage_version(o, version, notes, why) &&
-                    install_publish_version(o, version, notes, why);
+                    install_activate_version(o, version, notes, why);
         log_result(o, version, notes, good ? NULL : why);
         json_decref(check);
         json_decref(notes);

@@ -17,10 +17,10 @@ bool install_stage_version(const struct daemon_options *o, const json_t *version
                            char why[static ADMIN_ERROR_SIZE]);
 /* Replaces this node's configuration files with those of `version`, and reloads havend. Call
  * install_stage_version() first. */
-bool install_publish_version(const struct daemon_options *o, const json_t *version, json_t *notes,
-                             char why[static ADMIN_ERROR_SIZE]);
+bool install_activate_version(const struct daemon_options *o, const json_t *version, json_t *notes,
+                              char why[static ADMIN_ERROR_SIZE]);
 
-/* Returns true if install_publish_version() has succeeded for this version. */
+/* Returns true if install_activate_version() has succeeded for this version. */
 bool install_is_done(const struct daemon_options *o, const json_t *version);
 /* Validates the configuration version, writes its files and reloads havend, unless it is already installed.
  * Logs the result, but does not log the same failure twice in a row. */

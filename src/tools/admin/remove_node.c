@@ -14,7 +14,7 @@
 /* marks a byte of `text` for deletion; config_scan_text() rejects files that already contain this byte */
 #define DELETED_MARKER '\1'
 
-struct editor {
+struct node_removal_editor {
         char *text;
         char *without_comments; /* a copy of `text` with spaces in place of comments */
         const char *node;
@@ -92,7 +92,7 @@ static const char *find_value(const char *body, const char *word, int index)
 
 /* Returns the position of the node that is being removed in the list setting `word`, or -1 if it is not
  * listed. */
-static int find_node_in_list(const struct editor *e, const char *body, const char *word)
+static int find_node_in_list(const struct node_removal_editor *e, const char *body, const char *word)
 {
         const char *value;
 
@@ -102,7 +102,7 @@ static int find_node_in_list(const struct editor *e, const char *body, const cha
         return -1;
 }
 
-static void delete_range(struct editor *e, const char *from, const char *to)
+static void delete_range(struct node_removal_editor *e, const char *from, const char *to)
 {
         for (; from < to; from++)
                 if (*from != '\n')
@@ -111,7 +111,7 @@ static void delete_range(struct editor *e, const char *from, const char *to)
 
 /* Deletes a value and one adjacent comma. A value without an adjacent comma is the only one in its list, and
  * is not deleted. */
-static void delete_value(struct editor *e, const char *value)
+static void delete_value(struct node_removal_editor *e, const char *value)
 {
         if (!value)
                 return;
@@ -131,8 +131,8 @@ static void delete_value(struct editor *e, const char *value)
 
 /* Deletes the node's name from the list setting `word`. Also deletes the node's value, at position `index`,
  * from the related list setting `other` (`plug` or `preference`), if that value exists. */
-static void delete_from_lists(struct editor *e, const char *body, const char *word, const char *other,
-                              int index)
+static void delete_from_lists(struct node_removal_editor *e, const char *body, const char *word,
+                              const char *other, int index)
 {
         delete_value(e, find_value(body, word, find_node_in_list(e, body, word)));
         delete_value(e, find_value(body, other, index));
@@ -140,7 +140,7 @@ static void delete_from_lists(struct editor *e, const char *body, const char *wo
 
 /* Deletes the node from one section, or deletes the whole section. `type` is the section's first token, and
  * `brace` is its opening brace. */
-static void remove_node_from_section(struct editor *e, const char *type, const char *brace)
+static void remove_node_from_section(struct node_removal_editor *e, const char *type, const char *brace)
 {
         const char *body = next_token(brace);
         bool fence = token_matches(type, "fence");
@@ -179,7 +179,7 @@ static void remove_marked_bytes(char *text, bool keep_lines)
         *to = '\0';
 }
 
-static void remove_node_from_sections(struct editor *e)
+static void remove_node_from_sections(struct node_removal_editor *e)
 {
         for (const char *type = skip_space(e->without_comments), *at = type; *at; at = next_token(at)) {
                 if (*at == '{') {
@@ -193,7 +193,7 @@ static void remove_node_from_sections(struct editor *e)
 
 char *remove_node_from_text(const char *text, const char *node, bool keep_lines)
 {
-        struct editor e = {
+        struct node_removal_editor e = {
                 .text = config_xstrdup(text), .without_comments = config_xstrdup(text), .node = node};
         struct config_tree t;
 

@@ -75,7 +75,7 @@ bool admin_install_keys(const char *run_dir, const json_t *keys, char why[static
 
 /* Checks that every node is online, and that its configuration files match its running configuration. The
  * rotation reloads each node, and these reloads must not put pending edits into effect. */
-static bool check_nodes_ready(const struct admin_session *s, char why[static ADMIN_ERROR_SIZE])
+static bool check_nodes_ready_for_rotation(const struct admin_session *s, char why[static ADMIN_ERROR_SIZE])
 {
         for (int i = 0; i < s->count; i++) {
                 const struct session_node *n = &s->node[i];
@@ -110,7 +110,7 @@ static bool distribute_keys(struct admin_session *s, const struct keyring *keys,
  * node also needs time to rewrite its record there with the new key. */
 static void wait_until_old_key_is_unused(const struct config *c)
 {
-        bool disk = c->arbiter.type == ARBITER_DISK || config_pill_device(c);
+        bool disk = c->arbiter.type == ARBITER_DISK || config_poison_pill_device(c);
         span wait = span_add(span_multiply(c->heartbeat, 4), span_s(disk ? 2 : 1));
 
         nanosleep(&(struct timespec){wait.us / 1000000, wait.us % 1000000 * 1000}, NULL);
@@ -145,7 +145,8 @@ bool admin_rotate_key_main(const char *run_dir, const json_t *a, char why[static
         struct admin_session *s = admin_session_new(run_dir, why);
         struct keyring keys = {0};
         bool good = s && admin_session_connect(s, true, why) && admin_session_lock(s, why) &&
-                    check_nodes_ready(s, why) && key_load(s->config->key_path, &keys, why) == 0 &&
+                    check_nodes_ready_for_rotation(s, why) &&
+                    key_load(s->config->key_path, &keys, why) == 0 &&
                     run_rotation_steps(s, &keys, json_get_bool(a, "json"), why);
 
         if (good && json_get_bool(a, "json")) {

@@ -83,13 +83,13 @@ static void discard_staged_version(struct server *s)
 {
         if (!s->prepared)
                 return;
-        admin_files_discard(s->options->config, version_target_snapshot(s->prepared));
-        version_store_discard(s->options);
+        admin_files_discard_staged(s->options->config, version_snapshot_to_install(s->prepared));
+        version_store_discard_staged(s->options);
         json_decref(s->prepared);
         s->prepared = NULL;
 }
 
-static json_t *get_request_version(const json_t *request, char why[static ADMIN_ERROR_SIZE])
+static json_t *config_version_from_request(const json_t *request, char why[static ADMIN_ERROR_SIZE])
 {
         json_t *version = json_object_get(request, "version");
 
@@ -102,7 +102,7 @@ static json_t *get_request_version(const json_t *request, char why[static ADMIN_
 static json_t *handle_prepare_request(struct server *s, const json_t *request,
                                       char why[static ADMIN_ERROR_SIZE])
 {
-        json_t *version = get_request_version(request, why), *notes = json_array(), *response = NULL;
+        json_t *version = config_version_from_request(request, why), *notes = json_array(), *response = NULL;
         json_t *check =
                 version ? install_check_version(s->options, version, json_get_bool(request, "force"),
                                                 version_get_state(version) == VERSION_UNCONFIRMED, notes, why)
@@ -129,7 +129,7 @@ static json_t *handle_prepare_request(struct server *s, const json_t *request,
 static bool commit_staged_version(struct server *s, const json_t *version, const json_t *request,
                                   char why[static ADMIN_ERROR_SIZE])
 {
-        return admin_daemon_operation(s->options->run_dir, "sync", why) &&
+        return admin_request_daemon_operation(s->options->run_dir, "sync", why) &&
                version_store_commit(s->options, version, span_ms(json_get_integer(request, "remaining_ms")),
                                     why);
 }
@@ -142,7 +142,7 @@ static json_t *handle_commit_request(struct server *s, const json_t *request,
         if (!s->prepared)
                 admin_fail(why, "no version was prepared");
         else if (commit_staged_version(s, s->prepared, request, why) &&
-                 install_publish_version(s->options, s->prepared, notes, why))
+                 install_activate_version(s->options, s->prepared, notes, why))
                 response = json_pack("{s:O}", "notes", notes);
         json_decref(notes);
         discard_staged_version(s);
@@ -152,10 +152,11 @@ static json_t *handle_commit_request(struct server *s, const json_t *request,
 /* Handles the request "offer", which passes on a configuration version that some node has already committed.
  * Records and installs the version if it is newer than this node's. A failure to install the version is
  * reported in the member "failure" of the response, but does not fail the request. */
-static json_t *handle_offer_request(struct server *s, const json_t *request,
-                                    char why[static ADMIN_ERROR_SIZE])
+static json_t *handle_version_offer_request(struct server *s, const json_t *request,
+                                            char why[static ADMIN_ERROR_SIZE])
 {
-        json_t *version = get_request_version(request, why), *current = version_store_current(s->options);
+        json_t *version = config_version_from_request(request, why),
+               *current = version_store_current(s->options);
         bool newer = admin_compare_versions(version, current) > 0;
 
         json_decref(current);
@@ -167,7 +168,8 @@ static json_t *handle_offer_request(struct server *s, const json_t *request,
         return json_pack("{s:o}", "failure", admin_sanitize_text(failed ? why : ""));
 }
 
-static json_t *handle_keys_request(struct server *s, const json_t *request, char why[static ADMIN_ERROR_SIZE])
+static json_t *handle_install_keys_request(struct server *s, const json_t *request,
+                                           char why[static ADMIN_ERROR_SIZE])
 {
         return admin_install_keys(s->options->run_dir, json_object_get(request, "keys"), why) ? json_object()
                                                                                               : NULL;
@@ -181,8 +183,8 @@ static const struct operation {
         {"status", false, handle_status_request},     {"history", false, handle_history_request},
         {"snapshot", false, handle_snapshot_request}, {"report", false, handle_report_request},
         {"lock", true, handle_lock_request},          {"prepare", true, handle_prepare_request},
-        {"commit", true, handle_commit_request},      {"offer", true, handle_offer_request},
-        {"keys", true, handle_keys_request},
+        {"commit", true, handle_commit_request},      {"offer", true, handle_version_offer_request},
+        {"keys", true, handle_install_keys_request},
 };
 
 static json_t *dispatch_request(struct server *s, const json_t *request)

@@ -90,7 +90,7 @@ bool admin_session_connect(struct admin_session *s, bool to_self, char why[stati
         if (to_self && s->config->apply == APPLY_NO)
                 return admin_fail(why, "this command is turned off by the setting 'apply = no'");
         do {
-                if (!admin_daemon_operation(s->run_dir, "listen", why))
+                if (!admin_request_daemon_operation(s->run_dir, "listen", why))
                         return false;
                 if (connect_remaining_nodes(s, to_self, why))
                         return true;

@@ -12,7 +12,7 @@
 #include <sys/stat.h>
 
 /* maximum total size of a configuration file and its included files, in bytes */
-#define TOTAL_SIZE_MAX (16 << 20)
+#define CONFIG_FILES_TOTAL_SIZE_MAX (16 << 20)
 
 static void print_error(void *user, const char *file, int line, const char *text)
 {
@@ -23,7 +23,7 @@ static void ignore_error(void *user, const char *file, int line, const char *tex
 {
 }
 
-static int directory_length(const char *path)
+static int directory_prefix_length(const char *path)
 {
         const char *slash = strrchr(path, '/');
 
@@ -34,7 +34,7 @@ static int directory_length(const char *path)
  * file had to be left out. */
 static ssize_t read_config_files(const char *path, json_t *files)
 {
-        size_t prefix = (size_t)directory_length(path), total = 0;
+        size_t prefix = (size_t)directory_prefix_length(path), total = 0;
         bool complete = true;
         char why[SOURCE_REASON_SIZE];
         struct config_tree t;
@@ -67,8 +67,8 @@ static json_t *build_snapshot(const struct config *c, json_t *files)
 {
         if (!c)
                 return json_pack("{s:s, s:s, s:o}", "digest", "", "flat", "", "files", files);
-        char *text = config_round_trip_text(c), *flat;
-        if (asprintf(&flat, SNAPSHOT_FLAT_HEADER "%s", text) < 0)
+        char *text = config_reparsable_text(c), *flat;
+        if (asprintf(&flat, SNAPSHOT_FLATTENED_CONFIG_HEADER "%s", text) < 0)
                 abort();
         json_t *snapshot = json_pack("{s:o, s:o, s:o}", "digest", snapshot_digest(c), "flat",
                                      admin_encode_base64(flat), "files", files);
@@ -84,15 +84,15 @@ static void add_warnings(struct config *c, json_t *notes)
                         json_array_append_new(notes, json_sprintf("warning: %s", text_sanitize(line)));
 }
 
-json_t *snapshot_from_input(const char *path, json_t *notes, char why[static ADMIN_ERROR_SIZE])
+json_t *snapshot_from_validated_files(const char *path, json_t *notes, char why[static ADMIN_ERROR_SIZE])
 {
         json_t *files = json_array(), *again = json_array(), *snapshot = NULL;
         ssize_t total = read_config_files(path, files);
-        struct config *c = total > TOTAL_SIZE_MAX ? NULL : config_load(path, print_error, NULL);
+        struct config *c = total > CONFIG_FILES_TOTAL_SIZE_MAX ? NULL : config_load(path, print_error, NULL);
 
-        if (total > TOTAL_SIZE_MAX)
+        if (total > CONFIG_FILES_TOTAL_SIZE_MAX)
                 admin_fail(why, "%s and its included files are larger than %d MiB", path,
-                           TOTAL_SIZE_MAX >> 20);
+                           CONFIG_FILES_TOTAL_SIZE_MAX >> 20);
         else if (!c)
                 admin_fail(why, "%s has errors", path);
         else if (total < 0)
@@ -199,8 +199,8 @@ const char *snapshot_file_path(const char *main, const json_t *file, char path[s
 {
         const char *name = json_get_string(file, "name");
 
-        text_format(path, PATH_MAX, "%.*s%s", name[0] && name[0] != '/' ? directory_length(main) : 0, main,
-                    name[0] ? name : main);
+        text_format(path, PATH_MAX, "%.*s%s", name[0] && name[0] != '/' ? directory_prefix_length(main) : 0,
+                    main, name[0] ? name : main);
         return path;
 }
 

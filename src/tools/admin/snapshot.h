@@ -14,12 +14,12 @@
 
 /* The first line of a generated configuration file in which all includes are expanded (a snapshot's member
  * "flat"). */
-#define SNAPSHOT_FLAT_HEADER "# Written by 'haven apply', with all included files expanded.\n"
+#define SNAPSHOT_FLATTENED_CONFIG_HEADER "# Written by 'haven apply', with all included files expanded.\n"
 
 /* Reads the configuration file that `haven apply` is to install, and its included files, into a JSON
  * snapshot. Prints their errors on stderr, and appends their warnings to `notes`. Returns NULL on failure,
  * with the reason in `why`. */
-json_t *snapshot_from_input(const char *path, json_t *notes, char why[static ADMIN_ERROR_SIZE]);
+json_t *snapshot_from_validated_files(const char *path, json_t *notes, char why[static ADMIN_ERROR_SIZE]);
 /* Returns a copy of the snapshot `disk`, whose main file is `path`, with the node deleted from the main file.
  * Returns NULL on failure, with the reason in `why`, and prints any configuration errors on stderr. */
 json_t *snapshot_without_node(const json_t *disk, const char *path, const char *node,

@@ -52,7 +52,7 @@ json_t *admin_collect_report_files(const char *run_dir, char why[static ADMIN_ER
 
         if (!c)
                 return NULL;
-        secret_register_all(c);
+        secret_register_for_redaction(c);
         json_t *files = json_object(), *words = mask_collect_secret_words(c);
         FILE *to = open_memstream(&text, &size);
         if (!to)

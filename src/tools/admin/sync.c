@@ -69,7 +69,7 @@ static bool offer_version_to_peers(const struct daemon_options *o, json_t *versi
         /* Do not pass the configuration version on to other nodes if it was installed here, but this node now
          * runs a different configuration. An operator has then reloaded this node by hand, so the version may
          * be obsolete. */
-        bool wanted = s && (snapshot_matches_config(version_target_snapshot(version), s->config) ||
+        bool wanted = s && (snapshot_matches_config(version_snapshot_to_install(version), s->config) ||
                             !install_is_done(o, version));
 
         if (wanted)

@@ -15,8 +15,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define ID_DIGITS    16
-#define LOCK_TIMEOUT span_s(30)
+#define VERSION_ID_HEX_DIGITS 16
+#define LOCK_TIMEOUT          span_s(30)
 
 static const char *const state_names[] = {"applied", "unconfirmed", "reverted", "confirmed"};
 
@@ -46,7 +46,7 @@ int admin_compare_versions(const json_t *a, const json_t *b)
         return order ? order : (int)version_get_state(a) - (int)version_get_state(b);
 }
 
-json_t *version_target_snapshot(const json_t *version)
+json_t *version_snapshot_to_install(const json_t *version)
 {
         return json_object_get(version, version_get_state(version) == VERSION_REVERTED ? "previous" : "next");
 }
@@ -61,7 +61,7 @@ json_t *version_summary(const json_t *version)
         return summary;
 }
 
-static bool has_files(const json_t *snapshot)
+static bool snapshot_has_main_file(const json_t *snapshot)
 {
         const json_t *first = json_array_get(json_object_get(snapshot, "files"), 0);
 
@@ -74,9 +74,10 @@ bool version_is_valid(const json_t *version)
         const char *id = json_get_string(version, "id");
 
         return json_get_integer(version, "format") == VERSION_FORMAT &&
-               json_get_integer(version, "number") > 0 && strlen(id) == ID_DIGITS &&
-               strspn(id, "0123456789abcdef") == ID_DIGITS && has_files(json_object_get(version, "next")) &&
-               has_files(json_object_get(version, "previous"));
+               json_get_integer(version, "number") > 0 && strlen(id) == VERSION_ID_HEX_DIGITS &&
+               strspn(id, "0123456789abcdef") == VERSION_ID_HEX_DIGITS &&
+               snapshot_has_main_file(json_object_get(version, "next")) &&
+               snapshot_has_main_file(json_object_get(version, "previous"));
 }
 
 /* --- files --- */
@@ -223,7 +224,7 @@ bool version_store_stage(const struct daemon_options *o, const json_t *version,
         return version_store_write(o, "staged.json", version, why);
 }
 
-void version_store_discard(const struct daemon_options *o)
+void version_store_discard_staged(const struct daemon_options *o)
 {
         char path[2 * PATH_SIZE];
 
@@ -233,7 +234,7 @@ void version_store_discard(const struct daemon_options *o)
 /* Returns the path of the file that holds the deadline for confirming a version. The deadline is a time on a
  * clock that restarts at boot. The file is therefore kept in the run directory, which does not survive a
  * reboot. */
-static const char *deadline_path(const struct daemon_options *o, char path[static 2 * PATH_SIZE])
+static const char *confirm_deadline_path(const struct daemon_options *o, char path[static 2 * PATH_SIZE])
 {
         text_format(path, 2 * PATH_SIZE, "%s/%s", o->run_dir, PATH_APPLY_DEADLINE);
         return path;
@@ -246,7 +247,7 @@ bool version_store_commit(const struct daemon_options *o, const json_t *version,
         bool unconfirmed = version_get_state(version) == VERSION_UNCONFIRMED;
         size_t n = text_format(line, sizeof(line), "%s %" PRId64 "\n", json_get_string(version, "id"),
                                instant_add(instant_now(), remaining).us);
-        int error = unconfirmed ? -file_replace(deadline_path(o, path), line, n, 0600) : 0;
+        int error = unconfirmed ? -file_replace(confirm_deadline_path(o, path), line, n, 0600) : 0;
 
         if (!error && rename(version_store_path(o, "staged.json", staged),
                              version_store_path(o, PATH_VERSION_CURRENT, path)) == -1)
@@ -254,7 +255,7 @@ bool version_store_commit(const struct daemon_options *o, const json_t *version,
         if (error)
                 return admin_fail(why, "cannot write %s: %s", path, strerror(error));
         if (!unconfirmed)
-                unlink(deadline_path(o, path));
+                unlink(confirm_deadline_path(o, path));
         add_to_history(o, version);
         error = -directory_sync_parent(version_store_path(o, PATH_VERSION_CURRENT, path));
         return !error || admin_fail(why, "cannot write %s: %s", path, strerror(error));
@@ -265,9 +266,9 @@ span version_confirm_time_left(const struct daemon_options *o, const json_t *ver
         char path[2 * PATH_SIZE], line[64] = "";
         instant now = instant_now();
 
-        if (file_read(deadline_path(o, path), line, sizeof(line) - 1) <= ID_DIGITS ||
+        if (file_read(confirm_deadline_path(o, path), line, sizeof(line) - 1) <= VERSION_ID_HEX_DIGITS ||
             strstr(line, json_get_string(version, "id")) != line)
                 return SPAN_ZERO;
-        instant deadline = {strtoll(line + ID_DIGITS, NULL, 10)};
+        instant deadline = {strtoll(line + VERSION_ID_HEX_DIGITS, NULL, 10)};
         return instant_before(now, deadline) ? span_between(now, deadline) : SPAN_ZERO;
 }

@@ -32,7 +32,7 @@ void version_set_state(json_t *version, enum version_state state);
 int admin_compare_versions(const json_t *a, const json_t *b);
 /* Returns a borrowed reference to the configuration files that the nodes must install for this version:
  * "previous" if the version is reverted, otherwise "next". Returns NULL if `version` is NULL. */
-json_t *version_target_snapshot(const json_t *version);
+json_t *version_snapshot_to_install(const json_t *version);
 /* Returns a copy of a configuration version without its file contents and its list of earlier digests.
  * Returns NULL if `version` is NULL. */
 json_t *version_summary(const json_t *version);
@@ -58,7 +58,7 @@ json_t *version_store_current(const struct daemon_options *o);
  * disk space. */
 bool version_store_stage(const struct daemon_options *o, const json_t *version,
                          char why[static ADMIN_ERROR_SIZE]);
-void version_store_discard(const struct daemon_options *o);
+void version_store_discard_staged(const struct daemon_options *o);
 /* Durably makes the configuration version that version_store_stage() wrote the current one. An unconfirmed
  * version is reverted unless an operator confirms it within `remaining`. */
 bool version_store_commit(const struct daemon_options *o, const json_t *version, span remaining,

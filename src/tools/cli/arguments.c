@@ -43,11 +43,12 @@ static const struct {
         [OPTION_TRY] = {"try", 0, "SECTION",
                         "test SECTION, a configuration section written as 'TYPE { ... }'"},
         [OPTION_ROTATE] = {"rotate", 0, NULL, "perform the next of the three steps of a key rotation"},
-        [OPTION_WAIT] = {"wait", 'w', NULL, "wait until the group runs on this node"},
+        [OPTION_WAIT_FOR_GROUP] = {"wait", 'w', NULL, "wait until the group runs on this node"},
         [OPTION_GRACE] = {"grace", 0, "DURATION",
                           "time between SIGTERM and SIGKILL when COMMAND must stop (default 10s)"},
-        [OPTION_WAIT_FOR] = {"wait", 'w', "SECONDS",
-                             "wait up to this long if the lock is held (seconds, or a duration such as 5m)"},
+        [OPTION_WAIT_FOR_LOCK] =
+                {"wait", 'w', "SECONDS",
+                 "wait up to this long if the lock is held (seconds, or a duration such as 5m)"},
         [OPTION_WITHIN] = {"within", 0, "DURATION",
                            "how long the one-time join token is valid (default 10m, maximum 1h)"},
         [OPTION_OUTPUT] = {"output", 'o', "FILE",
@@ -66,10 +67,11 @@ static const struct {
         [OPTION_REPAIR] = {"repair", 0, NULL, "repair the copies that differ"},
         [OPTION_SINCE] = {"since", 0, "DURATION", "select only the files that were deleted within DURATION"},
         [OPTION_USER] = {"user", 'u', "USER", "run COMMAND as USER, with the groups of that user"},
-        [OPTION_CONFLICT] = {"conflict-exit-code", 'E', "NUMBER",
-                             "exit status if another node or program has the group or lock (default 125)"},
+        [OPTION_CONFLICT_EXIT_CODE] =
+                {"conflict-exit-code", 'E', "NUMBER",
+                 "exit status if another node or program has the group or lock (default 125)"},
         [OPTION_READ_ONLY] = {"read-only", 0, NULL, "the account may read, but may not give commands"},
-        [OPTION_WAIT_DONE] = {"wait", 'w', NULL, "wait until the command has taken full effect"},
+        [OPTION_WAIT_UNTIL_DONE] = {"wait", 'w', NULL, "wait until the command has taken full effect"},
         [OPTION_IF_MISSING] = {"if-missing", 0, NULL,
                                "succeed without a change if this has already been done"},
 };
@@ -194,7 +196,7 @@ enum cli_status arguments_parse(const struct command *c, int argc, char **argv, 
         return CLI_OK;
 }
 
-enum cli_status command_usage_status(const struct command *c)
+enum cli_status command_usage_exit_status(const struct command *c)
 {
         return c && c->run == command_health ? CLI_HEALTH_UNKNOWN : CLI_USAGE;
 }
@@ -209,7 +211,7 @@ enum cli_status command_usage_error(const struct command *c, const char *format,
         va_end(args);
         fprintf(stderr, "; usage: haven %s%s%s%s (see 'haven %s --help')\n", c->name,
                 *c->arguments ? " " : "", c->arguments, c->options ? " [OPTION...]" : "", c->name);
-        return command_usage_status(c);
+        return command_usage_exit_status(c);
 }
 
 static void print_option(int i, FILE *to)
@@ -250,7 +252,7 @@ void cli_print_usage(FILE *to)
               to);
 }
 
-void cli_complete_options(const struct command *c, const char *start, FILE *to)
+void cli_print_option_completions(const struct command *c, const char *start, FILE *to)
 {
         for (int i = 0; i < NUM_CLI_OPTIONS; i++) {
                 char text[32];

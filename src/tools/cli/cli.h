@@ -26,8 +26,8 @@ enum cli_status {
         /* Exit statuses with which `haven run` reports its own outcome: the group has left this node, or the
          * program was not run. As with timeout(1), the values are chosen so that they are unlikely to clash
          * with the program's own statuses. */
-        CLI_GROUP_LEFT = 124,
-        CLI_NOT_RUN = 125,
+        CLI_GROUP_LEFT_NODE = 124,
+        CLI_PROGRAM_NOT_RUN = 125,
 };
 
 /* The options of all commands. Each value is a bit number in `command.options`, and an index into the arrays
@@ -62,17 +62,17 @@ enum cli_option {
         OPTION_WITHIN,
         OPTION_OUTPUT,
         OPTION_ROTATE,
-        OPTION_WAIT,
+        OPTION_WAIT_FOR_GROUP,
         OPTION_GRACE,
-        OPTION_WAIT_FOR,
+        OPTION_WAIT_FOR_LOCK,
         OPTION_RECEIVER,
         OPTION_TIMEOUT,
         OPTION_REPAIR,
         OPTION_SINCE,
         OPTION_USER,
-        OPTION_CONFLICT,
+        OPTION_CONFLICT_EXIT_CODE,
         OPTION_READ_ONLY,
-        OPTION_WAIT_DONE,
+        OPTION_WAIT_UNTIL_DONE,
         OPTION_IF_MISSING,
         NUM_CLI_OPTIONS,
 };
@@ -109,8 +109,8 @@ const struct command *command_find(const char *name);
 const char *command_find_similar(const char *name);
 /* Returns the exit status for a usage error. This is CLI_USAGE (2), except for `haven health`, whose status 2
  * would report the cluster as critical. */
-enum cli_status command_usage_status(const struct command *command);
-/* Prints the reason and how to ask for help on stderr. Returns command_usage_status(). */
+enum cli_status command_usage_exit_status(const struct command *command);
+/* Prints the reason and how to ask for help on stderr. Returns command_usage_exit_status(). */
 enum cli_status command_usage_error(const struct command *command, const char *format, ...)
         __attribute__((format(printf, 2, 3)));
 /* Prints "haven: REASON" on stderr. Returns CLI_FAILED. */
@@ -128,7 +128,7 @@ const char *arguments_option_name(enum cli_option option);
 void cli_print_usage(FILE *to);
 void cli_print_command_usage(const struct command *command, FILE *to);
 /* Prints the command's options that begin with `start`, one per line. */
-void cli_complete_options(const struct command *c, const char *start, FILE *to);
+void cli_print_option_completions(const struct command *c, const char *start, FILE *to);
 /* Implements `haven --complete WORD...`: prints the completions of the last word, one per line. Prints
  * nothing if that word is a file name, which the shell completes itself. */
 void cli_print_completions(const char *socket, int count, char **word, FILE *to);

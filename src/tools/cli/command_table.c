@@ -7,9 +7,9 @@
 #include <stddef.h>
 #include <string.h>
 
-#define BIT(option)  (1ULL << (option))
-#define WAIT_OPTIONS (BIT(OPTION_WAIT_DONE) | BIT(OPTION_TIMEOUT))
-#define JOB_OPTIONS  (BIT(OPTION_GRACE) | BIT(OPTION_USER) | BIT(OPTION_CONFLICT))
+#define BIT(option)          (1ULL << (option))
+#define WAIT_OPTIONS         (BIT(OPTION_WAIT_UNTIL_DONE) | BIT(OPTION_TIMEOUT))
+#define RUN_AND_LOCK_OPTIONS (BIT(OPTION_GRACE) | BIT(OPTION_USER) | BIT(OPTION_CONFLICT_EXIT_CODE))
 
 const struct command cli_commands[] = {
         {"status", "", 0, 0, BIT(OPTION_JSON) | BIT(OPTION_LINKS), "show the state of the cluster",
@@ -103,7 +103,7 @@ const struct command cli_commands[] = {
          "  haven active shop && /usr/local/bin/send-invoices\n"
          "  ExecCondition=haven active shop          in a systemd unit\n",
          command_active},
-        {"run", "GROUP COMMAND...", 2, 1024, BIT(OPTION_WAIT) | JOB_OPTIONS,
+        {"run", "GROUP COMMAND...", 2, 1024, BIT(OPTION_WAIT_FOR_GROUP) | RUN_AND_LOCK_OPTIONS,
          "run a command only while a group runs on this node",
          "Runs COMMAND if the group runs on this node. Before the group moves, COMMAND receives SIGTERM,\n"
          "and the move waits until COMMAND has exited. If this node loses its lease (its time-limited\n"
@@ -115,7 +115,7 @@ const struct command cli_commands[] = {
          "  haven run shop -- /usr/local/bin/send-invoices --all\n"
          "  haven run --wait --user www-data shop -- php worker.php\n",
          command_run},
-        {"lock", "NAME COMMAND...", 2, 1024, BIT(OPTION_WAIT_FOR) | JOB_OPTIONS,
+        {"lock", "NAME COMMAND...", 2, 1024, BIT(OPTION_WAIT_FOR_LOCK) | RUN_AND_LOCK_OPTIONS,
          "run a command while holding a cluster-wide lock",
          "Acquires the lock NAME, runs COMMAND, and releases the lock when COMMAND exits. Locks need no\n"
          "configuration. If the lock is already held, COMMAND is not run, unless --wait is given. If this\n"

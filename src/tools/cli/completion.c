@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-static void offer_completion(const char *candidate, const char *start, FILE *to)
+static void print_completion_if_matching(const char *candidate, const char *start, FILE *to)
 {
         if (strncmp(candidate, start, strlen(start)) == 0)
                 fprintf(to, "%s\n", candidate);
@@ -18,14 +18,14 @@ static void offer_completion(const char *candidate, const char *start, FILE *to)
 
 /* Prints the names of the cluster's groups or nodes as shell completions. `key` is "groups" or "nodes", and
  * selects the array in havend's status. */
-static void complete_status_names(const char *socket, const char *key, const char *start, FILE *to)
+static void print_group_or_node_completions(const char *socket, const char *key, const char *start, FILE *to)
 {
         json_t *answer = cli_request_quietly(socket, "status"), *item;
         size_t i;
 
         json_array_foreach(json_object_get(json_object_get(answer, "view"), key), i, item)
         {
-                offer_completion(json_get_string(item, "name"), start, to);
+                print_completion_if_matching(json_get_string(item, "name"), start, to);
         }
         json_decref(answer);
 }
@@ -33,7 +33,7 @@ static void complete_status_names(const char *socket, const char *key, const cha
 /* Prints as shell completions the names of monitored services, which have the form WATCH, WATCH:SERVICE or
  * WATCH:SERVICE@HOST. There may be thousands, so only the WATCH names are offered until the user types a
  * colon. Hosts are offered as @HOST after the user types "@". */
-static void complete_watched_services(const char *socket, const char *start, FILE *to)
+static void print_watched_service_completions(const char *socket, const char *start, FILE *to)
 {
         json_t *answer = cli_request_quietly(socket, "checks"), *item, *seen = json_object();
         size_t i;
@@ -54,7 +54,7 @@ static void complete_watched_services(const char *socket, const char *start, FIL
                         snprintf(name[3], sizeof(name[3]), "@%s", json_get_string(item, "host"));
                 for (int k = 0; k < 4; k++) {
                         if (name[k][0] && !json_object_get(seen, name[k]))
-                                offer_completion(name[k], start, to);
+                                print_completion_if_matching(name[k], start, to);
                         json_object_set_new(seen, name[k], json_true());
                 }
         }
@@ -64,19 +64,19 @@ static void complete_watched_services(const char *socket, const char *start, FIL
 
 /* Prints the shell completions for `haven enable`: the monitored services and hosts whose alerts are
  * suppressed by `haven ack`, `haven silence` or `haven disable`. */
-static void complete_suppressed_names(const char *socket, const char *start, FILE *to)
+static void print_silenced_service_completions(const char *socket, const char *start, FILE *to)
 {
         json_t *answer = cli_request_quietly(socket, "checks"), *item;
         size_t i;
 
         json_array_foreach(json_object_get(json_object_get(answer, "checks"), "marks"), i, item)
         {
-                offer_completion(json_get_string(item, "about"), start, to);
+                print_completion_if_matching(json_get_string(item, "about"), start, to);
         }
         json_decref(answer);
 }
 
-static void complete_real_servers(const char *socket, const char *start, FILE *to)
+static void print_real_server_completions(const char *socket, const char *start, FILE *to)
 {
         json_t *answer = cli_request_quietly(socket, "lvs"), *director, *service, *server,
                *seen = json_object();
@@ -91,7 +91,7 @@ static void complete_real_servers(const char *socket, const char *start, FILE *t
                                 const char *name = json_get_string(server, "address");
 
                                 if (!json_object_get(seen, name))
-                                        offer_completion(name, start, to);
+                                        print_completion_if_matching(name, start, to);
                                 json_object_set_new(seen, name, json_true());
                         }
                 }
@@ -103,7 +103,8 @@ static void complete_real_servers(const char *socket, const char *start, FILE *t
 /* Prints the possible completions of positional argument `n`, as derived from the command's usage string. For
  * example, "GROUP [NODE]" describes two arguments, "on|off" lists the choices for one argument, and "WHAT..."
  * applies to that argument and all later ones. */
-static void complete_argument(const struct command *c, const char *socket, int n, const char *start, FILE *to)
+static void print_argument_completions(const struct command *c, const char *socket, int n, const char *start,
+                                       FILE *to)
 {
         char usage[96];
         char *rest, *word;
@@ -115,50 +116,50 @@ static void complete_argument(const struct command *c, const char *socket, int n
         if (!word)
                 return;
         if (strcmp(word, "GROUP") == 0) {
-                complete_status_names(socket, "groups", start, to);
+                print_group_or_node_completions(socket, "groups", start, to);
         } else if (strcmp(word, "GROUP|NODE") == 0) {
-                complete_status_names(socket, "groups", start, to);
-                complete_status_names(socket, "nodes", start, to);
+                print_group_or_node_completions(socket, "groups", start, to);
+                print_group_or_node_completions(socket, "nodes", start, to);
         } else if (strcmp(word, "NODE") == 0) {
-                complete_status_names(socket, "nodes", start, to);
+                print_group_or_node_completions(socket, "nodes", start, to);
         } else if (strcmp(word, "WHAT") == 0 || strcmp(word, "WHAT...") == 0) {
                 if (strcmp(c->name, "enable") == 0)
-                        complete_suppressed_names(socket, start, to);
+                        print_silenced_service_completions(socket, start, to);
                 else
-                        complete_watched_services(socket, start, to);
+                        print_watched_service_completions(socket, start, to);
         } else if (strcmp(word, "SERVER") == 0) {
-                complete_real_servers(socket, start, to);
+                print_real_server_completions(socket, start, to);
         } else if (strcmp(word, "AGENT|FILE") == 0) {
                 char **installed = agents_list_installed();
                 for (char **name = installed; *name; name++)
-                        offer_completion(*name, start, to);
+                        print_completion_if_matching(*name, start, to);
                 agents_free_list(installed);
         } else if (strcmp(word, "COMMAND") == 0) {
                 for (const struct command *k = cli_commands; k->name; k++)
-                        offer_completion(k->name, start, to);
+                        print_completion_if_matching(k->name, start, to);
         } else if (word[0] >= 'a') {
                 for (word = strtok_r(word, "|", &rest); word; word = strtok_r(NULL, "|", &rest))
-                        offer_completion(word, start, to);
+                        print_completion_if_matching(word, start, to);
         }
 }
 
 /* Completes the arguments of `haven maintenance` in the forms that begin with "group", "node" or "resource".
  * `word` holds the `n` words after the command name. Returns false if the words do not begin with one of
  * these keywords. */
-static bool complete_maintenance(const char *socket, int n, char **word, const char *start, FILE *to)
+static bool print_maintenance_completions(const char *socket, int n, char **word, const char *start, FILE *to)
 {
         static const char *const objects[] = {"group", "node", "resource"};
 
         for (int i = 0; i < 3; i++) {
                 if (n == 0)
-                        offer_completion(objects[i], start, to);
+                        print_completion_if_matching(objects[i], start, to);
                 if (n == 0 || strcmp(word[0], objects[i]) != 0)
                         continue;
                 if (n == 1)
-                        complete_status_names(socket, i == 1 ? "nodes" : "groups", start, to);
+                        print_group_or_node_completions(socket, i == 1 ? "nodes" : "groups", start, to);
                 if (n == (i == 2 ? 3 : 2)) {
-                        offer_completion("on", start, to);
-                        offer_completion("off", start, to);
+                        print_completion_if_matching("on", start, to);
+                        print_completion_if_matching("off", start, to);
                 }
                 return true;
         }
@@ -172,18 +173,19 @@ void cli_print_completions(const char *socket, int count, char **word, FILE *to)
 
         if (count < 2) {
                 for (const struct command *c = cli_commands; c->name; c++)
-                        offer_completion(c->name, start, to);
+                        print_completion_if_matching(c->name, start, to);
                 return;
         }
         const struct command *c = command_find(word[0]);
         if (!c)
                 return;
         if (start[0] == '-') {
-                cli_complete_options(c, start, to);
+                cli_print_option_completions(c, start, to);
                 return;
         }
         for (int i = 1; i < count - 1; i++)
                 n += word[i][0] != '-';
-        if (strcmp(c->name, "maintenance") != 0 || !complete_maintenance(socket, n, word + 1, start, to))
-                complete_argument(c, socket, n, start, to);
+        if (strcmp(c->name, "maintenance") != 0 ||
+            !print_maintenance_completions(socket, n, word + 1, start, to))
+                print_argument_completions(c, socket, n, start, to);
 }

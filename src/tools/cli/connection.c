@@ -149,7 +149,8 @@ json_t *cli_request_quietly(const char *socket, const char *command)
 
         if (cli_connection_open(&c, socket, true) != CLI_OK)
                 return NULL;
-        json_t *answer = connection_request(&c, json_pack("{s:s}", "command", command), CLI_QUIET_TIMEOUT_S);
+        json_t *answer =
+                connection_request(&c, json_pack("{s:s}", "command", command), CLI_QUIET_REQUEST_TIMEOUT_S);
         connection_close(&c);
         return answer;
 }
@@ -195,7 +196,7 @@ enum cli_status cli_report_refusal(const json_t *answer)
                 differs ? " (" : "", differs ? release : "", differs ? ")" : "");
 }
 
-static bool is_query(const json_t *request)
+static bool is_read_only_request(const json_t *request)
 {
         return cli_has_word("status checks lvs explain events foresee", json_get_string(request, "command"));
 }
@@ -215,7 +216,7 @@ enum cli_status cli_request(const char *socket, json_t *request, int patience_s,
                 return status;
         }
         connection_set_timeout(&c, patience_s);
-        bool query = is_query(request);
+        bool query = is_read_only_request(request);
         int error = connection_send(&c, request);
         if (!error || error == -EPIPE)
                 /* Read even after EPIPE, because havend may have sent its reason for closing. */

@@ -15,7 +15,7 @@ enum cli_status cli_connection_reconnect(struct control_connection *c, const cha
 
 /* Prints on stderr why havend has refused a request. Returns CLI_FAILED. */
 enum cli_status cli_report_refusal(const json_t *answer);
-/* Explains an error of connection_fill() on stderr, and returns the exit status. */
+/* Explains an error of connection_read_into_buffer() on stderr, and returns the exit status. */
 enum cli_status cli_report_connection_error(int error, int patience_s);
 
 /* Connects, sends one request, and stores the response in *ret_answer as a new reference. Releases the
@@ -35,6 +35,6 @@ json_t *cli_request_quietly(const char *socket, const char *command);
 #define VERSION_MESSAGE_SIZE 200
 bool cli_daemon_version_differs(const json_t *answer, char text[static VERSION_MESSAGE_SIZE]);
 
-#define CLI_QUIET_TIMEOUT_S   1   /* timeout for shell completion, during which the user is waiting */
-#define CLI_QUERY_TIMEOUT_S   5   /* timeout for queries, which havend answers from memory */
-#define CLI_COMMAND_TIMEOUT_S 600 /* timeout for commands; services may take minutes to stop */
+#define CLI_QUIET_REQUEST_TIMEOUT_S 1   /* timeout for shell completion, during which the user is waiting */
+#define CLI_QUERY_TIMEOUT_S         5   /* timeout for queries, which havend answers from memory */
+#define CLI_COMMAND_TIMEOUT_S       600 /* timeout for commands; services may take minutes to stop */

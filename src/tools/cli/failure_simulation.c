@@ -88,14 +88,14 @@ static uint64_t compute_instance_nodes(const struct cluster_model *p, uint8_t g,
 /* Fills `c->running_on` with the nodes on which each group actually runs, taking dependencies into account.
  * If a group runs nowhere, the groups that name it in `after` cannot start, and those that name it in
  * `restart-with` also stop where they are already running. */
-static void compute_running_nodes(struct cluster_model *p, struct prove_case *c)
+static void compute_running_nodes(struct cluster_model *p, struct prove_scenario *c)
 {
         const struct cluster_settings *s = p->settings;
         uint64_t down = 0, before;
 
         for (uint8_t g = 0; g < s->group_count; g++)
-                c->running_on[g] = prove_is_group_idle(c, g) ? 0
-                                   : s->group[g].everywhere  ? compute_instance_nodes(p, g, c->quorum)
+                c->running_on[g] = prove_is_group_kept_stopped(c, g) ? 0
+                                   : s->group[g].everywhere          ? compute_instance_nodes(p, g, c->quorum)
                                    : c->quorum && c->group[g].to != NODE_NONE ? 1ULL << c->group[g].to
                                                                               : 0;
         do {
@@ -109,7 +109,7 @@ static void compute_running_nodes(struct cluster_model *p, struct prove_case *c)
         memcpy(p->running_on, c->running_on, sizeof(p->running_on));
 }
 
-static void place_until_stable(struct cluster_model *p, struct prove_case *c)
+static void place_until_stable(struct cluster_model *p, struct prove_scenario *c)
 {
         struct placement_query q;
         struct placement turn[CLUSTER_GROUPS_MAX];
@@ -136,25 +136,25 @@ static void place_until_stable(struct cluster_model *p, struct prove_case *c)
         }
 }
 
-static void simulate_node_failure(struct cluster_model *p, uint8_t node, struct prove_case *c)
+static void simulate_node_failure(struct cluster_model *p, uint8_t node, struct prove_scenario *c)
 {
         c->failed[c->failed_count++] = node;
         p->failed |= 1ULL << node;
         place_until_stable(p, c);
 }
 
-static struct prove_case simulate_two_failures(const struct cluster_model *well, uint8_t first,
-                                               uint8_t second)
+static struct prove_scenario simulate_two_failures(const struct cluster_model *well, uint8_t first,
+                                                   uint8_t second)
 {
         struct cluster_model p = *well;
-        struct prove_case c = {0};
+        struct prove_scenario c = {0};
 
         simulate_node_failure(&p, first, &c);
         simulate_node_failure(&p, second, &c);
         return c;
 }
 
-static bool has_same_placement(const struct prove_case *a, const struct prove_case *b, uint8_t groups)
+static bool has_same_placement(const struct prove_scenario *a, const struct prove_scenario *b, uint8_t groups)
 {
         for (uint8_t g = 0; g < groups; g++)
                 if (a->group[g].to != b->group[g].to || a->running_on[g] != b->running_on[g])
@@ -162,24 +162,24 @@ static bool has_same_placement(const struct prove_case *a, const struct prove_ca
         return true;
 }
 
-void prove_simulate_failures(const struct cluster_settings *settings, prove_case_fn *on_case, void *user)
+void prove_simulate_failures(const struct cluster_settings *settings, prove_scenario_fn *on_case, void *user)
 {
         struct cluster_model well, p;
-        struct prove_case c = {0};
+        struct prove_scenario c = {0};
 
         init_cluster_model(&well, settings);
         place_until_stable(&well, &c);
         on_case(user, &c);
         for (uint8_t i = 0; i < settings->node_count; i++) {
                 p = well;
-                c = (struct prove_case){0};
+                c = (struct prove_scenario){0};
                 simulate_node_failure(&p, i, &c);
                 on_case(user, &c);
         }
         for (uint8_t i = 0; i < settings->node_count; i++)
                 for (uint8_t j = (uint8_t)(i + 1); j < settings->node_count; j++) {
-                        struct prove_case a = simulate_two_failures(&well, i, j),
-                                          b = simulate_two_failures(&well, j, i);
+                        struct prove_scenario a = simulate_two_failures(&well, i, j),
+                                              b = simulate_two_failures(&well, j, i);
                         a.order_independent = has_same_placement(&a, &b, settings->group_count);
                         on_case(user, &a);
                         if (!a.order_independent)
@@ -187,14 +187,16 @@ void prove_simulate_failures(const struct cluster_settings *settings, prove_case
                 }
 }
 
-bool prove_is_group_idle(const struct prove_case *c, uint8_t group)
+bool prove_is_group_kept_stopped(const struct prove_scenario *c, uint8_t group)
 {
         enum placement_reason why = c->group[group].reason;
 
         return why == PLACEMENT_DISABLED || why == PLACEMENT_DEPENDENCY_STOPPED || why == PLACEMENT_SUSPENDED;
 }
 
-bool prove_is_group_down(const struct prove_case *c, const struct cluster_settings *settings, uint8_t group)
+bool prove_is_group_down(const struct prove_scenario *c, const struct cluster_settings *settings,
+                         uint8_t group)
 {
-        return !settings->group[group].everywhere && !c->running_on[group] && !prove_is_group_idle(c, group);
+        return !settings->group[group].everywhere && !c->running_on[group] &&
+               !prove_is_group_kept_stopped(c, group);
 }

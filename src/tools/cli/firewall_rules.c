@@ -7,7 +7,7 @@
 #include <string.h>
 
 /* The nftables syntax that differs between IPv4 and IPv6. */
-static const struct family_syntax {
+static const struct nft_family_syntax {
         sa_family_t family;
         const char *set_suffix; /* suffix for the names of sets */
         const char *type;       /* type of the set elements */
@@ -18,7 +18,7 @@ static const struct family_syntax {
         {AF_INET6, "6", "ipv6_addr", "ip6", "icmpv6 type echo-request"},
 };
 
-#define ADDRESSES_MAX (2 * LINKS_MAX)
+#define NODE_LINK_ADDRESSES_MAX (2 * LINKS_MAX)
 
 static size_t add_unique_address(struct ip *list, size_t count, const struct ip *ip, sa_family_t family)
 {
@@ -36,7 +36,7 @@ static size_t add_unique_address(struct ip *list, size_t count, const struct ip 
  * returns their number. If `all` is set, stores instead every destination address that the node sees in
  * incoming packets: its local addresses, and the multicast and broadcast addresses of its links. */
 static size_t collect_node_addresses(const struct config *c, int node, sa_family_t family, bool all,
-                                     struct ip list[static ADDRESSES_MAX])
+                                     struct ip list[static NODE_LINK_ADDRESSES_MAX])
 {
         size_t count = 0;
 
@@ -44,7 +44,7 @@ static size_t collect_node_addresses(const struct config *c, int node, sa_family
                 const struct ip *own = all ? config_link_local_ip(c, l, node) : config_link_ip(c, l, node);
                 if (own)
                         count = add_unique_address(list, count, own, family);
-                struct ip told = config_link_group_address(c, l, node);
+                struct ip told = config_link_mcast_or_bcast_address(c, l, node);
                 if (own && all && told.family)
                         count = add_unique_address(list, count, &told, family);
         }
@@ -56,7 +56,7 @@ static size_t collect_node_addresses(const struct config *c, int node, sa_family
 static void print_node_addresses(const struct config *c, int node, sa_family_t family, bool all,
                                  const char **separator, FILE *to)
 {
-        struct ip list[ADDRESSES_MAX];
+        struct ip list[NODE_LINK_ADDRESSES_MAX];
         size_t count = collect_node_addresses(c, node, family, all, list);
         char text[IP_TEXT_SIZE];
 
@@ -68,12 +68,12 @@ static void print_node_addresses(const struct config *c, int node, sa_family_t f
 
 static bool has_address_family(const struct config *c, int node, sa_family_t family)
 {
-        struct ip list[ADDRESSES_MAX];
+        struct ip list[NODE_LINK_ADDRESSES_MAX];
 
         return collect_node_addresses(c, node, family, false, list) > 0;
 }
 
-static void print_address_sets(const struct config *c, int self, const struct family_syntax *f, FILE *to)
+static void print_address_sets(const struct config *c, int self, const struct nft_family_syntax *f, FILE *to)
 {
         const char *separator = " ";
 
@@ -92,7 +92,7 @@ static void print_address_sets(const struct config *c, int self, const struct fa
         fputs(*separator == ',' ? " }\n        }\n" : "        }\n", to);
 }
 
-static void print_peers_only_rules(const struct family_syntax *f, const char *want, FILE *to)
+static void print_peers_only_rules(const struct nft_family_syntax *f, const char *want, FILE *to)
 {
         fprintf(to, "                %s daddr @links%s %s %s saddr @peers%s accept\n", f->protocol,
                 f->set_suffix, want, f->protocol, f->set_suffix);
@@ -130,7 +130,8 @@ static size_t collect_mirror_ports(const struct config *c, int self,
         return count;
 }
 
-static void print_rules(const struct config *c, int self, const struct family_syntax *f, FILE *to)
+static void print_input_chain_rules(const struct config *c, int self, const struct nft_family_syntax *f,
+                                    FILE *to)
 {
         struct mirror_tcp_port port[GROUPS_MAX];
         size_t count = collect_mirror_ports(c, self, port);
@@ -170,6 +171,6 @@ void firewall_print_rules(const struct config *c, int self, FILE *to)
               to);
         for (size_t i = 0; i < 2; i++)
                 if (has_address_family(c, self, families[i].family))
-                        print_rules(c, self, &families[i], to);
+                        print_input_chain_rules(c, self, &families[i], to);
         fputs("        }\n}\n", to);
 }

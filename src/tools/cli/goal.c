@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-static bool is_one_of(const char *text, const char *words)
+static bool is_in_word_list(const char *text, const char *words)
 {
         return cli_has_word(words, text);
 }
@@ -27,14 +27,15 @@ static enum goal_state report_group_state(enum goal_state state, const struct vi
 static enum goal_state report_node_state(enum goal_state state, const struct view_node *n, char *text)
 {
         text_format(text, GOAL_TEXT_SIZE, "%s is %s%s%s%s", n->name,
-                    is_one_of(n->state, "standby") ? "in " : "", n->state, n->text[0] ? ": " : "", n->text);
+                    is_in_word_list(n->state, "standby") ? "in " : "", n->state, n->text[0] ? ": " : "",
+                    n->text);
         return state;
 }
 
 /* Returns true if maintenance mode keeps the group from moving. Maintenance of a single resource does not. */
 static bool is_in_maintenance(const struct view *v, const struct view_group *g)
 {
-        return v->maintenance || is_one_of(g->maintenance, "group node");
+        return v->maintenance || is_in_word_list(g->maintenance, "group node");
 }
 
 static enum goal_state report_in_maintenance(const struct view_group *g, char *text)
@@ -42,12 +43,13 @@ static enum goal_state report_in_maintenance(const struct view_group *g, char *t
         text_format(text, GOAL_TEXT_SIZE,
                     "%s is %s and is left as it is until maintenance ends; see 'haven status'", g->name,
                     g->state);
-        return GOAL_STUCK;
+        return GOAL_NEEDS_OPERATOR;
 }
 
-static bool is_in_transition(const struct view_group *g)
+static bool is_group_in_transition(const struct view_group *g)
 {
-        return is_one_of(g->state, "starting stopping") || is_one_of(g->code, "waiting-for-capacity");
+        return is_in_word_list(g->state, "starting stopping") ||
+               is_in_word_list(g->code, "waiting-for-capacity");
 }
 
 static const char *group_state_on_node(const struct view_group *g, const char *node)
@@ -60,42 +62,43 @@ static const char *group_state_on_node(const struct view_group *g, const char *n
 
 static bool is_group_on_node(const struct view_group *g, const char *node)
 {
-        return strcmp(g->node, node) == 0 || is_one_of(node, g->running_on) ||
-               !is_one_of(group_state_on_node(g, node), "stopped failed");
+        return strcmp(g->node, node) == 0 || is_in_word_list(node, g->running_on) ||
+               !is_in_word_list(group_state_on_node(g, node), "stopped failed");
 }
 
 static enum goal_state evaluate_group_started(const struct goal *goal, const struct view *v,
                                               const struct view_group *g, char *text)
 {
-        if (is_one_of(goal->node ? group_state_on_node(g, goal->node) : g->state, "started"))
+        if (is_in_word_list(goal->node ? group_state_on_node(g, goal->node) : g->state, "started"))
                 return report_group_state(GOAL_REACHED, g, text);
-        if (is_in_maintenance(v, g) && !is_in_transition(g))
+        if (is_in_maintenance(v, g) && !is_group_in_transition(g))
                 return report_in_maintenance(g, text);
-        bool stuck = is_one_of(
+        bool stuck = is_in_word_list(
                 g->code,
                 "marked-failed no-eligible-node no-capacity dependency-stopped stopped-by-operator stop-failed");
-        return report_group_state(stuck ? GOAL_STUCK : GOAL_PENDING, g, text);
+        return report_group_state(stuck ? GOAL_NEEDS_OPERATOR : GOAL_PENDING, g, text);
 }
 
 static enum goal_state evaluate_group_stopped(const struct view *v, const struct view_group *g, char *text)
 {
-        bool unassigned = !g->node[0] && is_one_of(g->state, "stopped failed");
+        bool unassigned = !g->node[0] && is_in_word_list(g->state, "stopped failed");
 
         if (unassigned && !g->running_on[0])
                 return report_group_state(GOAL_REACHED, g, text);
-        if (is_in_maintenance(v, g) && !is_one_of(g->state, "stopping"))
+        if (is_in_maintenance(v, g) && !is_in_word_list(g->state, "stopping"))
                 return report_in_maintenance(g, text);
         if (!unassigned)
-                return report_group_state(is_one_of(g->code, "stop-failed") ? GOAL_STUCK : GOAL_PENDING, g,
-                                          text);
+                return report_group_state(is_in_word_list(g->code, "stop-failed") ? GOAL_NEEDS_OPERATOR
+                                                                                  : GOAL_PENDING,
+                                          g, text);
         text_format(text, GOAL_TEXT_SIZE, "%s has not finished stopping on %s", g->name, g->running_on);
         return GOAL_PENDING;
 }
 
 static bool was_group_on_node(const struct goal *goal, const struct view_group *g)
 {
-        for (size_t i = 0; i < goal->moved_count; i++)
-                if (strcmp(goal->moved[i], g->name) == 0)
+        for (size_t i = 0; i < goal->groups_to_move_count; i++)
+                if (strcmp(goal->groups_to_move[i], g->name) == 0)
                         return true;
         return false;
 }
@@ -104,8 +107,8 @@ static void record_groups_on_node(struct goal *goal, const struct view *v)
 {
         for (const struct view_group *g = v->group; g < v->group + v->group_count; g++)
                 if (!g->everywhere && is_group_on_node(g, goal->node) && !was_group_on_node(goal, g) &&
-                    goal->moved_count < GROUPS_MAX)
-                        text_copy(goal->moved[goal->moved_count++], NAME_SIZE, g->name);
+                    goal->groups_to_move_count < GROUPS_MAX)
+                        text_copy(goal->groups_to_move[goal->groups_to_move_count++], NAME_SIZE, g->name);
 }
 
 static enum goal_state evaluate_node_standby(const struct goal *goal, const struct view *v,
@@ -113,43 +116,46 @@ static enum goal_state evaluate_node_standby(const struct goal *goal, const stru
 {
         /* An offline node is shown as "offline" even if it is also in standby. After a standby command,
          * "offline" therefore counts as success too. */
-        if (!is_one_of(n->state, goal->after_command ? "standby offline" : "standby"))
+        if (!is_in_word_list(n->state, goal->from_wait_option ? "standby offline" : "standby"))
                 return report_node_state(GOAL_PENDING, n, text);
         for (const struct view_group *g = v->group; g < v->group + v->group_count; g++) {
                 if (!is_group_on_node(g, n->name))
                         continue;
-                if (is_in_maintenance(v, g) && !is_in_transition(g))
+                if (is_in_maintenance(v, g) && !is_group_in_transition(g))
                         return report_in_maintenance(g, text);
-                if (is_one_of(g->code, "stop-failed"))
-                        return report_group_state(GOAL_STUCK, g, text);
+                if (is_in_word_list(g->code, "stop-failed"))
+                        return report_group_state(GOAL_NEEDS_OPERATOR, g, text);
                 text_format(text, GOAL_TEXT_SIZE, "%s has not finished stopping on %s", g->name, n->name);
                 return GOAL_PENDING;
         }
-        for (const struct view_group *g = v->group; goal->after_command && g < v->group + v->group_count; g++)
+        for (const struct view_group *g = v->group; goal->from_wait_option && g < v->group + v->group_count;
+             g++)
                 if (was_group_on_node(goal, g) &&
-                    (is_in_transition(g) || is_one_of(g->state, "failed blocked")))
-                        return report_group_state(
-                                is_one_of(g->code, "marked-failed stop-failed") ? GOAL_STUCK : GOAL_PENDING,
-                                g, text);
+                    (is_group_in_transition(g) || is_in_word_list(g->state, "failed blocked")))
+                        return report_group_state(is_in_word_list(g->code, "marked-failed stop-failed")
+                                                          ? GOAL_NEEDS_OPERATOR
+                                                          : GOAL_PENDING,
+                                                  g, text);
         text_format(text, GOAL_TEXT_SIZE, "%s is %s and runs no group", n->name,
-                    is_one_of(n->state, "standby") ? "in standby" : n->state);
+                    is_in_word_list(n->state, "standby") ? "in standby" : n->state);
         return GOAL_REACHED;
 }
 
 static enum goal_state evaluate_node_online(const struct goal *goal, const struct view *v,
                                             const struct view_node *n, char *text)
 {
-        if (!is_one_of(n->state, "online"))
+        if (!is_in_word_list(n->state, "online"))
                 return report_node_state(GOAL_PENDING, n, text);
-        for (const struct view_group *g = v->group; goal->after_command && g < v->group + v->group_count; g++)
-                if (is_one_of(group_state_on_node(g, n->name), "starting stopping"))
+        for (const struct view_group *g = v->group; goal->from_wait_option && g < v->group + v->group_count;
+             g++)
+                if (is_in_word_list(group_state_on_node(g, n->name), "starting stopping"))
                         return report_group_state(GOAL_PENDING, g, text);
         return report_node_state(GOAL_REACHED, n, text);
 }
 
-static enum goal_state evaluate_healthy(const struct view *v, char *text)
+static enum goal_state evaluate_cluster_healthy(const struct view *v, char *text)
 {
-        if (is_one_of(v->health, "ok"))
+        if (is_in_word_list(v->health, "ok"))
                 return report_goal_state(GOAL_REACHED, "the cluster is healthy", text);
         if (!v->health[0])
                 return report_goal_state(
@@ -179,11 +185,11 @@ enum goal_state goal_evaluate(struct goal *goal, const struct view *v, char text
                 return goal->type == GOAL_GROUP_STARTED ? evaluate_group_started(goal, v, g, text)
                                                         : evaluate_group_stopped(v, g, text);
         if (n && goal->type == GOAL_NODE_OFFLINE)
-                return report_node_state(is_one_of(n->state, "offline") ? GOAL_REACHED : GOAL_PENDING, n,
-                                         text);
+                return report_node_state(is_in_word_list(n->state, "offline") ? GOAL_REACHED : GOAL_PENDING,
+                                         n, text);
         if (n)
                 return goal->type == GOAL_NODE_STANDBY ? evaluate_node_standby(goal, v, n, text)
                                                        : evaluate_node_online(goal, v, n, text);
-        return goal->type == GOAL_HEALTHY ? evaluate_healthy(v, text)
+        return goal->type == GOAL_HEALTHY ? evaluate_cluster_healthy(v, text)
                                           : report_goal_state(GOAL_REACHED, "this node has quorum", text);
 }

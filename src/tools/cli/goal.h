@@ -20,11 +20,11 @@ struct goal {
         const char *node; /* the node concerned; with GOAL_GROUP_STARTED, NULL means that any node will do */
         /* True for a command given with --wait; false for `haven wait`. If true, haven also waits for the
          * group moves that the command causes, and gives up early if the goal cannot be reached without an
-         * operator (GOAL_STUCK). */
-        bool after_command;
-        size_t moved_count;
+         * operator (GOAL_NEEDS_OPERATOR). */
+        bool from_wait_option;
+        size_t groups_to_move_count;
         /* for GOAL_NODE_STANDBY: the groups that have been seen on the node, and so must move away */
-        char moved[GROUPS_MAX][NAME_SIZE];
+        char groups_to_move[GROUPS_MAX][NAME_SIZE];
 };
 
 enum goal_state {
@@ -32,7 +32,7 @@ enum goal_state {
         GOAL_PENDING,
         /* The goal appears unreachable without an operator's help. This result can also occur briefly while
          * haven recovers from a failure. */
-        GOAL_STUCK,
+        GOAL_NEEDS_OPERATOR,
         GOAL_INVALID, /* the group or node does not exist */
 };
 

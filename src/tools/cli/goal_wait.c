@@ -15,9 +15,9 @@
 #include <string.h>
 
 #define DEFAULT_TIMEOUT span_s(600)
-/* How long the awaited state must appear unreachable (GOAL_STUCK) before the wait fails. A group can look
+/* How long the awaited state must appear unreachable (GOAL_NEEDS_OPERATOR) before the wait fails. A group can look
  * stuck for a moment after a failure, before haven recovers it. */
-#define STUCK_TIMEOUT span_s(2)
+#define UNREACHABLE_GOAL_TIMEOUT span_s(2)
 /* `haven online --wait` returns only after the node has been online for this long with no group starting or
  * stopping on it. The delay is needed because groups begin to fail back shortly after the node comes
  * online. */
@@ -63,7 +63,7 @@ enum goal_state goal_check_once(struct goal *goal, const char *socket, char text
         return state;
 }
 
-static void set_state(struct goal_waiter *w, enum goal_state state)
+static void set_goal_state(struct goal_waiter *w, enum goal_state state)
 {
         if (state != w->state)
                 w->since = instant_now();
@@ -73,21 +73,21 @@ static void set_state(struct goal_waiter *w, enum goal_state state)
 static void disconnect_waiter(struct goal_waiter *w)
 {
         connection_close(&w->connection);
-        set_state(w, GOAL_PENDING);
+        set_goal_state(w, GOAL_PENDING);
         w->connected = false;
 }
 
 static void handle_status_line(struct goal_waiter *w, const json_t *line)
 {
         if (view_from_json(json_object_get(line, "view"), w->view) == 0) {
-                set_state(w, goal_evaluate(w->goal, w->view, w->text));
+                set_goal_state(w, goal_evaluate(w->goal, w->view, w->text));
                 return;
         }
         const char *error = json_get_string(line, "error");
         text_copy(w->text, sizeof(w->text),
                   error[0] ? error
                            : "the response contains no status; check that the socket belongs to havend");
-        set_state(w, strcmp(json_get_string(line, "code"), "busy") == 0 ? GOAL_PENDING : GOAL_INVALID);
+        set_goal_state(w, strcmp(json_get_string(line, "code"), "busy") == 0 ? GOAL_PENDING : GOAL_INVALID);
 }
 
 /* Waits at most `ms` milliseconds for status updates from havend, and checks each one against `w->goal`.
@@ -99,7 +99,7 @@ static bool receive_status_updates(struct goal_waiter *w, int ms)
 
         if (poll(&input, 1, ms) != 1)
                 return false;
-        if (connection_fill(&w->connection) != 0) {
+        if (connection_read_into_buffer(&w->connection) != 0) {
                 disconnect_waiter(w);
                 poll(NULL, 0, RETRY_MS);
                 return false;
@@ -120,13 +120,13 @@ static bool has_state_lasted(const struct goal_waiter *w, span time)
 
 static bool is_wait_finished(const struct goal_waiter *w)
 {
-        bool command = w->goal->after_command;
+        bool command = w->goal->from_wait_option;
 
         if (w->state == GOAL_REACHED)
                 return !command || w->goal->type != GOAL_NODE_ONLINE ||
                        has_state_lasted(w, FAILBACK_SETTLE_TIME);
         return w->state == GOAL_INVALID ||
-               (w->state == GOAL_STUCK && command && has_state_lasted(w, STUCK_TIMEOUT));
+               (w->state == GOAL_NEEDS_OPERATOR && command && has_state_lasted(w, UNREACHABLE_GOAL_TIMEOUT));
 }
 
 /* Evaluates status updates until the goal is reached or cannot be reached. Returns false on a timeout. Even
@@ -162,7 +162,7 @@ static enum cli_status report_timeout(struct goal_waiter *w, const char *socket,
         }
         cli_result_set("code", json_string("timeout"));
         return cli_fail("timed out after %s: %s%s", duration_format(timeout, time), w->text,
-                        w->goal->after_command ? "; the command stays in effect" : "");
+                        w->goal->from_wait_option ? "; the command stays in effect" : "");
 }
 
 enum cli_status goal_wait(struct goal *goal, const char *socket, span timeout)

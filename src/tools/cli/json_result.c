@@ -56,7 +56,7 @@ bool cli_result_begin(void)
         return true;
 }
 
-bool cli_result_is_open(void)
+bool cli_result_is_capturing(void)
 {
         return current_result != NULL;
 }

@@ -10,7 +10,7 @@
 bool cli_result_begin(void);
 /* Stops capturing stdout and stderr, and prints the command's --json result object. Returns `status`. */
 enum cli_status cli_result_end(enum cli_status status);
-bool cli_result_is_open(void);
+bool cli_result_is_capturing(void);
 
 /* Adds a member to the command's --json result object. Takes over the reference to `value`. */
 void cli_result_set(const char *key, json_t *value);

@@ -7,7 +7,7 @@
 #include <string.h>
 
 /* Prints a data rate, such as "1.2 MB/s". */
-static void print_rate(long long bytes_s, FILE *to)
+static void print_data_rate(long long bytes_s, FILE *to)
 {
         static const char *const units[] = {"B/s", "kB/s", "MB/s", "GB/s"};
         double rate = (double)bytes_s;
@@ -24,13 +24,13 @@ static void print_traffic(const json_t *traffic, FILE *to)
         if (!json_object_get(traffic, "bytes_in_s"))
                 return;
         fprintf(to, ", ");
-        print_rate(json_get_integer(traffic, "bytes_in_s"), to);
+        print_data_rate(json_get_integer(traffic, "bytes_in_s"), to);
         fprintf(to, " in, ");
-        print_rate(json_get_integer(traffic, "bytes_out_s"), to);
+        print_data_rate(json_get_integer(traffic, "bytes_out_s"), to);
         fprintf(to, " out");
 }
 
-static void print_checks(const json_t *server, FILE *to)
+static void print_unhealthy_checks(const json_t *server, FILE *to)
 {
         const json_t *check;
         size_t i;
@@ -65,7 +65,7 @@ static void print_server(const json_t *server, bool there, const char *before, F
             json_get_integer(server, "weight") != json_get_integer(server, "weight_wanted"))
                 fprintf(to, "; intended weight %lld", json_get_integer(server, "weight_wanted"));
         putc('\n', to);
-        print_checks(server, to);
+        print_unhealthy_checks(server, to);
 }
 
 /* A standby node normally loads the virtual services into its kernel in advance. If it has loaded this

@@ -55,7 +55,7 @@ enum cli_status cli_fail(const char *format, ...)
         char *text;
 
         va_start(args, format);
-        if (cli_result_is_open() && vasprintf(&text, format, args) != -1) {
+        if (cli_result_is_capturing() && vasprintf(&text, format, args) != -1) {
                 cli_result_set("error", view_json_string(text));
                 free(text);
         }
@@ -128,7 +128,7 @@ static enum cli_status flush_if_successful(enum cli_status status)
 
 /* Makes stdout line-buffered if it shares a pipe or file with stderr. Standard error is unbuffered, so
  * buffered output would otherwise appear after the warnings and errors that follow it. */
-static void keep_output_in_order(void)
+static void keep_stdout_stderr_in_order(void)
 {
         struct stat out, err;
 
@@ -152,7 +152,7 @@ int main(int argc, char **argv)
         const char *socket = getenv("HAVEN_SOCKET");
         int i = 1;
 
-        keep_output_in_order();
+        keep_stdout_stderr_in_order();
         if (!socket || !*socket)
                 socket = CLI_DEFAULT_SOCKET;
         for (; i < argc && argv[i][0] == '-'; i++) {
@@ -176,7 +176,7 @@ int main(int argc, char **argv)
                         "haven: unknown or incomplete option '%s'; the options of a command must follow "
                         "its name; see 'haven --help'\n",
                         argv[i]);
-                return command_usage_status(find_first_command(argc - i, argv + i));
+                return command_usage_exit_status(find_first_command(argc - i, argv + i));
         }
         if (i == argc) {
                 cli_print_usage(stderr);

@@ -34,7 +34,7 @@ void cli_describe_filesystems(const struct config_group *g);
  * may read them. Prints problems on stderr. `installed` means that `c` is this machine's own configuration,
  * so the key must exist. Returns false if havend would not start, or would not work as configured. Defined in
  * check/files.c. */
-bool cli_check_files(const struct config *c, bool installed);
+bool cli_check_referenced_files(const struct config *c, bool installed);
 /* Compares the current state of this machine with the configuration, and prints the result on stdout. Returns
  * false if they differ. Defined in check/against_running.c. */
 bool cli_check_against_running(const struct arguments *a, const struct config *c);

@@ -211,8 +211,8 @@ const char *import_interface_label(const char *text)
         return colon ? colon + 1 : "";
 }
 
-const char *import_insert_placeholders(struct import *im, const char *text, const char *address,
-                                       const char *port)
+const char *import_templatize_host_and_port(struct import *im, const char *text, const char *address,
+                                            const char *port)
 {
         struct arena_string result = {.arena = &im->arena};
         size_t n = strlen(address), m = strlen(port);
@@ -262,7 +262,7 @@ void import_append_argument(struct import *im, struct arena_string *command, con
                             plain ? word : import_shell_quote(im, word));
 }
 
-void import_report_placeholders(struct import *im, const char *text, struct input_location at)
+void import_warn_literal_placeholders(struct import *im, const char *text, struct input_location at)
 {
         if (strstr(text, "%h") || strstr(text, "%p"))
                 import_add_remark(

@@ -143,8 +143,8 @@ const struct machine_address *import_find_local_network(const struct import *im,
 const char *import_interface_label(const char *text);
 /* Replaces a server's address and port in `text` with %h and %p, so that one check can serve all servers of a
  * pool. */
-const char *import_insert_placeholders(struct import *im, const char *text, const char *address,
-                                       const char *port);
+const char *import_templatize_host_and_port(struct import *im, const char *text, const char *address,
+                                            const char *port);
 /* Quotes `text` as a single shell word. */
 const char *import_shell_quote(struct import *im, const char *text);
 #define SHELL_SPECIAL_CHARS "|&;<>()$`*?[]{}~#"
@@ -154,7 +154,7 @@ void import_append_argument(struct import *im, struct arena_string *command, con
 /* Warns in the import report if `text`, part of a health check, contains a literal %h or %p. In the checks of
  * `pool` and `watch` sections, haven always replaces these with the host and port, and they cannot be
  * escaped. */
-void import_report_placeholders(struct import *im, const char *text, struct input_location at);
+void import_warn_literal_placeholders(struct import *im, const char *text, struct input_location at);
 /* Converts a command line to one that haven can run. The line is wrapped in a shell call if it uses shell
  * syntax or does not begin with an absolute path. */
 const char *import_convert_command(struct import *im, const char *text);

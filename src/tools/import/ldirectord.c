@@ -16,7 +16,7 @@ struct ldirectord_importer {
         const char *path;
         const struct ldirectord_file *file;
         const struct ldirectord_service *service; /* the service being imported */
-        struct ldirectord_validation_cache tried;
+        struct ldirectord_validation_cache validation_cache;
         struct ldirectord_error error;
         struct import_item *director;
         /* the `pool` sections generated for this virtual service; real servers with the same forwarding
@@ -102,10 +102,10 @@ static void convert_check(struct ldirectord_importer *l, struct import_item *in,
                         struct value_strings values = {0};
                         w->type->format(w, &(struct setting_target){.object = (void *)c}, &values);
                         for (size_t v = 0; v < values.count; v++) {
-                                import_report_placeholders(im, values.text[v],
-                                                           (struct input_location){l->path, 0});
+                                import_warn_literal_placeholders(im, values.text[v],
+                                                                 (struct input_location){l->path, 0});
                                 const char *value =
-                                        import_insert_placeholders(im, values.text[v], address, port);
+                                        import_templatize_host_and_port(im, values.text[v], address, port);
                                 size_t bytes = strlen(PERL_REGEX_BYTES_PREFIX);
                                 /* The ldirectord parser gives regular expressions a prefix that makes them
                                  * match bytes. In the generated file, use the ordinary Perl prefix instead,
@@ -139,7 +139,7 @@ static struct import_item *find_or_add_pool(struct ldirectord_importer *l, const
         struct import_item checks = {.is_section = true};
         size_t count = 0;
 
-        if (ldirectord_build_checks(l->service, s, &l->tried, check, &count, &l->error) != 0)
+        if (ldirectord_build_checks(l->service, s, &l->validation_cache, check, &count, &l->error) != 0)
                 import_reject_input(l->im, (struct input_location){l->path, l->error.line}, "%s",
                                     l->error.text);
         for (size_t i = 0; i < count && !l->im->failed; i++)
@@ -216,9 +216,9 @@ static void report_unimported_options(struct ldirectord_importer *l)
                         l->im, REMARK_NOT_IMPORTED, at, NULL,
                         "monitorfile: haven writes no such file; programs can read the state of the real "
                         "servers with 'haven lvs --json'");
-        if (ldirectord_check_limitation(f)[0])
+        if (ldirectord_describe_check_limitation(f)[0])
                 import_add_remark(l->im, REMARK_CHANGED, at, NULL, "service %s: %s", f->service,
-                                  ldirectord_check_limitation(f));
+                                  ldirectord_describe_check_limitation(f));
 }
 
 static void convert_virtual_service(struct ldirectord_importer *l)
@@ -229,7 +229,7 @@ static void convert_virtual_service(struct ldirectord_importer *l)
                 f->mark ? arena_format(&im->arena, "mark:%u", f->mark) : format_endpoint(im, &f->ip, f->port);
         struct import_item here = {.is_section = true}, *v = import_add_section(im, &here, "virtual", title);
 
-        l->tried = (struct ldirectord_validation_cache){0};
+        l->validation_cache = (struct ldirectord_validation_cache){0};
         l->pools = (struct arena_map){.arena = &im->arena};
         const char *comment = f->comment ? f->comment : f->servicename;
         v->comment = comment ? arena_strndup(&im->arena, comment, strlen(comment)) : NULL;
@@ -296,8 +296,8 @@ static void add_virtual_ips(struct ldirectord_importer *l, struct import_item *g
         }
 }
 
-static void convert_file(struct import *im, const char *path, struct import_item *group,
-                         struct arena_map *done)
+static void convert_ldirectord_file(struct import *im, const char *path, struct import_item *group,
+                                    struct arena_map *done)
 {
         struct ldirectord_importer l = {.im = im, .path = path};
         struct ldirectord_callbacks lookup = plan_parser_callbacks(path);
@@ -351,7 +351,7 @@ void import_ldirectord(struct import *im, int count, char *const *word)
         struct import_item *group = import_add_section(im, NULL, "group", "lb");
         import_append_value(im, group, "nodes", node->title);
         for (int i = 0; i < count && !im->failed; i++)
-                convert_file(im, word[i], group, &done);
+                convert_ldirectord_file(im, word[i], group, &done);
         import_add_remark(
                 im, REMARK_CHANGED, (struct input_location){word[0], 0}, NULL,
                 "at startup, haven sends connections to a real server until a check reports it down, whereas "

@@ -14,7 +14,7 @@
  * counted */
 #define REMARK_LOCATIONS_MAX 4
 #define LINE_WIDTH           114 /* a section that fits in this width is written on one line */
-#define DEPTH_MAX            8
+#define SECTION_DEPTH_MAX    8
 
 struct remark {
         enum remark_type type;
@@ -60,19 +60,19 @@ void import_add_remark(struct import *im, enum remark_type kind, struct input_lo
 
 /* --- writing the new file --- */
 
-struct printer {
+struct config_printer {
         FILE *to;
         int line;
 };
 
-static void print_newline(struct printer *p)
+static void print_newline(struct config_printer *p)
 {
         fputc('\n', p->to);
         p->line++;
 }
 
 /* Writes each line of `text` with a leading '#', so that no part of the text can escape the comment. */
-static void print_comment(struct printer *p, const char *text, int depth)
+static void print_comment(struct config_printer *p, const char *text, int depth)
 {
         for (; text && *text; text += strcspn(text, "\n"), text += *text == '\n') {
                 int n = (int)strcspn(text, "\n");
@@ -140,7 +140,7 @@ static void set_child_line_numbers(struct import_item *in, int line)
                 c->line = line;
 }
 
-static void print_items(struct printer *p, struct import_item *in, int depth)
+static void print_items(struct config_printer *p, struct import_item *in, int depth)
 {
         bool was_long = false;
 
@@ -158,7 +158,7 @@ static void print_items(struct printer *p, struct import_item *in, int depth)
                         print_setting(i, p->to);
                 } else if (print_one_line_section(i, p->to, depth)) {
                         set_child_line_numbers(i, p->line);
-                } else if (depth < DEPTH_MAX) {
+                } else if (depth < SECTION_DEPTH_MAX) {
                         print_section_header(i, p->to);
                         print_newline(p);
                         print_items(p, i, depth + 1);
@@ -199,7 +199,7 @@ static void on_config_error(void *user, const char *file, int line, const char *
 
 /* --- printing the remarks --- */
 
-static void print_locations(const struct remark *r, const char *name, FILE *to)
+static void print_remark_locations(const struct remark *r, const char *name, FILE *to)
 {
         if (r->type == REMARK_NEEDS_EDIT && r->item) {
                 fprintf(to, "%s:%d: ", name, r->item->line);
@@ -236,7 +236,7 @@ static void print_remarks(const struct import *im, const char *name, FILE *to)
                                 fprintf(to, "%s\n", head);
                         head = NULL;
                         fputs("  ", to);
-                        print_locations(r, name, to);
+                        print_remark_locations(r, name, to);
                         fprintf(to, "%s\n", r->text);
                 }
         }
@@ -258,7 +258,7 @@ static void print_rejected_inputs(const struct import *im, FILE *to)
         for (const struct remark *r = im->remark; r; r = r->next)
                 if (r->type == REMARK_NEEDS_EDIT && !r->item) {
                         fputs("haven: ", to);
-                        print_locations(r, "", to);
+                        print_remark_locations(r, "", to);
                         fprintf(to, "%s\n", r->text);
                 }
 }
@@ -276,7 +276,7 @@ enum import_result import_finish(struct import *im, const char *name, FILE *to, 
         FILE *memory = open_memstream(&text, &size);
         if (!memory)
                 abort();
-        print_items(&(struct printer){memory, 1}, &im->root, 0);
+        print_items(&(struct config_printer){memory, 1}, &im->root, 0);
         fclose(memory);
         config_free(config_parse(text, name, on_config_error, &judge));
         fwrite(text, 1, size, to);

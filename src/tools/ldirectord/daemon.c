@@ -24,7 +24,7 @@ static const int handled_signals[] = {SIGTERM, SIGINT, SIGQUIT, SIGHUP};
 #define SIGNAL_COUNT (sizeof(handled_signals) / sizeof(handled_signals[0]))
 
 struct daemon_context {
-        struct ldirectord_instance *s;
+        struct ldirectord_instance *instance;
         uv_loop_t loop;
         uv_signal_t signal[SIGNAL_COUNT];
         uv_timer_t poll_timer, retry_timer;
@@ -67,7 +67,7 @@ static void finish_shutdown(struct daemon_context *r)
         uv_close((uv_handle_t *)&r->retry_timer, NULL);
         uv_close((uv_handle_t *)&r->log_flush, NULL);
         director_free(r->director);
-        ldirectord_remove_pid_file(r->s);
+        ldirectord_remove_pid_file(r->instance);
         ldirectord_mail_shutdown();
 }
 
@@ -95,7 +95,7 @@ static void on_director_event(void *user, enum director_event event, const char 
         switch (event) {
         case DIRECTOR_EV_STARTED:
                 if (r->state == LDIRECTORD_STARTING)
-                        ldirectord_run_child_instances(&r->s->file, "start");
+                        ldirectord_run_child_instances(&r->instance->file, "start");
                 r->state = LDIRECTORD_RUNNING;
                 notify_parent_ready(r);
                 break;
@@ -111,8 +111,8 @@ static void on_director_event(void *user, enum director_event event, const char 
                 break;
         case DIRECTOR_EV_STOPPED: finish_shutdown(r); break;
         case DIRECTOR_EV_MESSAGE: ldirectord_log("%s", text); break;
-        case DIRECTOR_EV_PRESENT:
-        case DIRECTOR_EV_ABSENT: break;
+        case DIRECTOR_EV_TABLE_PRESENT:
+        case DIRECTOR_EV_TABLE_ABSENT: break;
         }
 }
 
@@ -122,12 +122,12 @@ static void on_director_event(void *user, enum director_event event, const char 
 static const struct ldirectord_service *find_parsed_service(const struct daemon_context *r,
                                                             const struct plan_service *planned)
 {
-        return planned && planned->index_in_file < r->s->file.service_count
-                       ? &r->s->file.service[planned->index_in_file]
+        return planned && planned->index_in_file < r->instance->file.service_count
+                       ? &r->instance->file.service[planned->index_in_file]
                        : NULL;
 }
 
-static void on_table_change(void *user, const struct lb_change *c)
+static void on_ipvs_table_change(void *user, const struct lb_change *c)
 {
         static const char *const tags[] = {[LDIRECTORD_STARTING] = "start",
                                            [LDIRECTORD_RUNNING] = "start",
@@ -138,9 +138,9 @@ static void on_table_change(void *user, const struct lb_change *c)
         const struct director_plan *p = director_get_plan(r->director);
         const struct ldirectord_service *v = find_parsed_service(r, plan_find_service(p, &c->service->key));
 
-        ldirectord_log("%s", ldirectord_format_change(c, p, tags[r->state], text));
+        ldirectord_log("%s", ldirectord_format_table_change(c, p, tags[r->state], text));
         if (c->server && v)
-                ldirectord_mail_server_change(&r->loop, &r->s->file, v, r->state, c,
+                ldirectord_mail_server_change(&r->loop, &r->instance->file, v, r->state, c,
                                               ldirectord_is_fallback_change(c, p), text);
 }
 
@@ -189,7 +189,7 @@ static void reload_config(struct daemon_context *r)
 {
         struct director_plan plan;
         enum ldirectord_state before = r->state;
-        struct ldirectord_file *f = &r->s->file;
+        struct ldirectord_file *f = &r->instance->file;
         char **old = f->execute;
         size_t old_count = f->execute_count;
 
@@ -197,15 +197,15 @@ static void reload_config(struct daemon_context *r)
          * compares it with the new list. */
         f->execute = NULL;
         f->execute_count = 0;
-        if (ldirectord_load_config(r->s, false) < 0) {
+        if (ldirectord_load_config(r->instance, false) < 0) {
                 f->execute = old;
                 f->execute_count = old_count;
                 return;
         }
         r->state = before == LDIRECTORD_RUNNING ? LDIRECTORD_RELOADING : before;
-        ldirectord_log_open(r->s);
-        plan = r->s->plan;
-        r->s->plan = (struct director_plan){0};
+        ldirectord_log_open(r->instance);
+        plan = r->instance->plan;
+        r->instance->plan = (struct director_plan){0};
         if (director_set_plan(r->director, &plan) < 0)
                 ldirectord_log(
                         "out of memory while applying the new configuration; the previous configuration stays in effect");
@@ -222,18 +222,18 @@ static void on_callback_exit(void *user, int status)
 {
         char text[CHILD_STATUS_TEXT_SIZE];
 
-        if (child_status_error(status))
+        if (child_status_exec_errno(status))
                 ldirectord_log("cannot run the program named by the 'callback' directive: %s",
-                               strerror(child_status_error(status)));
+                               strerror(child_status_exec_errno(status)));
         else if (status != 0)
                 ldirectord_log("the program named by the 'callback' directive failed (%s)",
                                child_status_format(status, text));
 }
 
-static void run_callback(struct daemon_context *r)
+static void run_config_change_callback(struct daemon_context *r)
 {
         static char *environment[] = {CHILD_PATH_VARIABLE, NULL};
-        char *argv[] = {r->s->file.callback, r->s->config, NULL};
+        char *argv[] = {r->instance->file.callback, r->instance->config, NULL};
         struct child *child;
         const struct child_setup setup = {.loop = &r->loop,
                                           .argv = argv,
@@ -243,17 +243,17 @@ static void run_callback(struct daemon_context *r)
                                           .on_exit = on_callback_exit};
         int error;
 
-        if (!r->s->file.callback || access(r->s->file.callback, X_OK) == -1)
+        if (!r->instance->file.callback || access(r->instance->file.callback, X_OK) == -1)
                 return;
         error = child_start(&setup, &child);
         if (error)
                 ldirectord_log("cannot run the program %s, named by the 'callback' directive: %s",
-                               r->s->file.callback, strerror(-error));
+                               r->instance->file.callback, strerror(-error));
 }
 
 /* Returns whether the server is down and all of its checks have produced a result. */
-static bool is_confirmed_down(const struct daemon_context *r, const struct plan_service *p, size_t service,
-                              size_t server)
+static bool is_server_confirmed_down(const struct daemon_context *r, const struct plan_service *p,
+                                     size_t service, size_t server)
 {
         struct check_result result;
         char text[REASON_TEXT_SIZE];
@@ -280,9 +280,9 @@ static void mail_initially_down_servers(const struct daemon_context *r)
         for (size_t i = 0; i < p->service_count; i++) {
                 const struct ldirectord_service *v = find_parsed_service(r, &p->service[i]);
                 for (size_t j = 0; v && v->common.emailalert && j < p->service[i].server_count; j++)
-                        if (is_confirmed_down(r, &p->service[i], i, j))
-                                ldirectord_mail_initially_down(r->poll_timer.loop, &r->s->file, v, r->state,
-                                                               &p->service[i].server[j].real);
+                        if (is_server_confirmed_down(r, &p->service[i], i, j))
+                                ldirectord_mail_initially_down(r->poll_timer.loop, &r->instance->file, v,
+                                                               r->state, &p->service[i].server[j].real);
         }
 }
 
@@ -293,7 +293,7 @@ static void query_havend_in_worker(uv_work_t *question)
 {
         struct daemon_context *r = question->data;
 
-        r->havend_usage = ldirectord_query_havend_usage(r->s->config, r->cluster_director);
+        r->havend_usage = ldirectord_query_havend_config_use(r->instance->config, r->cluster_director);
 }
 
 static void on_havend_reply(uv_work_t *question, int status)
@@ -304,7 +304,7 @@ static void on_havend_reply(uv_work_t *question, int status)
         if (status < 0 || r->state == LDIRECTORD_STOPPING ||
             (r->havend_usage != HAVEND_USAGE_ACTIVE && r->havend_usage != HAVEND_USAGE_STANDBY))
                 return;
-        ldirectord_log("%s is now used by haven's %s; this daemon is exiting", r->s->config,
+        ldirectord_log("%s is now used by haven's %s; this daemon is exiting", r->instance->config,
                        r->cluster_director);
         if (r->havend_usage == HAVEND_USAGE_STANDBY) {
                 begin_shutdown(r);
@@ -315,7 +315,7 @@ static void on_havend_reply(uv_work_t *question, int status)
         finish_shutdown(r);
 }
 
-static void start_handover_check(struct daemon_context *r)
+static void ask_if_havend_uses_config(struct daemon_context *r)
 {
         if (r->query_pending || !ldirectord_is_havend_running())
                 return;
@@ -327,11 +327,11 @@ static void start_handover_check(struct daemon_context *r)
 static void on_poll_timer(uv_timer_t *timer)
 {
         struct daemon_context *r = timer->data;
-        uint32_t digest = ldirectord_config_digest(r->s);
+        uint32_t digest = ldirectord_config_digest(r->instance);
 
-        start_handover_check(r);
+        ask_if_havend_uses_config(r);
         mail_initially_down_servers(r);
-        ldirectord_mail_reminders(&r->loop, &r->s->file, r->state);
+        ldirectord_mail_reminders(&r->loop, &r->instance->file, r->state);
         if (digest == 0 || digest == r->handled_digest)
                 return;
         if (digest != r->pending_digest) {
@@ -340,11 +340,12 @@ static void on_poll_timer(uv_timer_t *timer)
                 return;
         }
         r->handled_digest = digest;
-        ldirectord_log("Configuration file '%s' has changed on disk", r->s->config);
-        ldirectord_log(r->s->file.autoreload ? " - reread new configuration" : " - ignore new configuration");
-        if (r->s->file.autoreload)
+        ldirectord_log("Configuration file '%s' has changed on disk", r->instance->config);
+        ldirectord_log(r->instance->file.autoreload ? " - reread new configuration"
+                                                    : " - ignore new configuration");
+        if (r->instance->file.autoreload)
                 reload_config(r);
-        run_callback(r);
+        run_config_change_callback(r);
 }
 
 static void on_loop_prepare(uv_prepare_t *handle)
@@ -364,7 +365,7 @@ static void on_signal(uv_signal_t *handle, int number)
         }
         if (r->state == LDIRECTORD_STOPPING)
                 return;
-        ldirectord_run_child_instances(&r->s->file, "stop");
+        ldirectord_run_child_instances(&r->instance->file, "stop");
         begin_shutdown(r);
 }
 
@@ -372,15 +373,15 @@ static int init_daemon(struct daemon_context *r)
 {
         char checker[PATH_SIZE], keep[LDIRECTORD_PATH_SIZE];
         struct director_setup setup = {.loop = &r->loop,
-                                       .name = r->s->name,
+                                       .name = r->instance->name,
                                        .checker_path = checker,
                                        .state_prefix = keep,
                                        .allow_keep_on_stop = true,
                                        .on_event = on_director_event,
-                                       .on_change = on_table_change,
+                                       .on_change = on_ipvs_table_change,
                                        .on_check_result = on_check_result,
                                        .user = r};
-        struct director_plan plan = r->s->plan;
+        struct director_plan plan = r->instance->plan;
         int error = path_find_program("haven-checker", checker);
 
         if (error)
@@ -388,14 +389,14 @@ static int init_daemon(struct daemon_context *r)
         if (mkdir(RUN_DIRECTORY, 0755) == -1 && errno != EEXIST)
                 log_warning("haven-ldirectord: cannot create directory %s: %s", RUN_DIRECTORY,
                             strerror(errno));
-        snprintf(keep, sizeof(keep), "%s/%s", RUN_DIRECTORY, r->s->name);
-        r->s->plan = (struct director_plan){0};
+        snprintf(keep, sizeof(keep), "%s/%s", RUN_DIRECTORY, r->instance->name);
+        r->instance->plan = (struct director_plan){0};
         return director_new(&setup, &plan, &r->director);
 }
 
 int ldirectord_run_daemon(struct ldirectord_instance *s, int ready)
 {
-        struct daemon_context r = {.s = s, .state = LDIRECTORD_STARTING, .ready_fd = ready};
+        struct daemon_context r = {.instance = s, .state = LDIRECTORD_STARTING, .ready_fd = ready};
         int error = uv_loop_init(&r.loop);
 
         signal(SIGPIPE, SIG_IGN);

@@ -75,7 +75,7 @@ bool ldirectord_is_havend_running(void)
         return havend_is_running(get_socket_path());
 }
 
-enum havend_config_usage ldirectord_query_havend_usage(const char *config, char who[static 128])
+enum havend_config_usage ldirectord_query_havend_config_use(const char *config, char who[static 128])
 {
         bool runs;
         json_t *answer = query_havend("lvs", &runs), *director;

@@ -59,8 +59,8 @@ void ldirectord_log_flush(void);
 /* Buffer size for a log message about a change to the IPVS table, such as "Added real server: 192.0.2.11:80
  * (192.0.2.240:80) (Weight set to 1)". */
 #define LDIRECTORD_CHANGE_TEXT_SIZE 256
-const char *ldirectord_format_change(const struct lb_change *c, const struct director_plan *p,
-                                     const char *tag, char text[static LDIRECTORD_CHANGE_TEXT_SIZE]);
+const char *ldirectord_format_table_change(const struct lb_change *c, const struct director_plan *p,
+                                           const char *tag, char text[static LDIRECTORD_CHANGE_TEXT_SIZE]);
 /* Returns true if the IPVS table change `c` concerns the virtual service's fallback server, which is used
  * when no real server is up. */
 bool ldirectord_is_fallback_change(const struct lb_change *c, const struct director_plan *p);
@@ -123,6 +123,6 @@ enum havend_config_usage {
 /* Asks the local havend whether one of its directors (load balancers) uses the ldirectord file `config`.
  * `who` receives the director's description, such as "director web of group shop", or havend's error message
  * if there is one. */
-enum havend_config_usage ldirectord_query_havend_usage(const char *config, char who[static 128]);
+enum havend_config_usage ldirectord_query_havend_config_use(const char *config, char who[static 128]);
 /* Returns whether havend is running on this machine. This test is cheap. */
 bool ldirectord_is_havend_running(void);

@@ -149,8 +149,8 @@ bool ldirectord_is_fallback_change(const struct lb_change *c, const struct direc
         return s && s->has_fallback && ip_equal(&s->fallback.ip, &c->server->ip);
 }
 
-const char *ldirectord_format_change(const struct lb_change *c, const struct director_plan *p,
-                                     const char *tag, char text[static LDIRECTORD_CHANGE_TEXT_SIZE])
+const char *ldirectord_format_table_change(const struct lb_change *c, const struct director_plan *p,
+                                           const char *tag, char text[static LDIRECTORD_CHANGE_TEXT_SIZE])
 {
         char virtual[SERVICE_KEY_TEXT_SIZE], server[SERVER_TEXT_SIZE] = "";
         const char *what = "";

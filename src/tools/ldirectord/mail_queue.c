@@ -53,8 +53,8 @@ static void on_mailer_exit(void *user, int status)
 {
         mail_queue.child = NULL;
         uv_timer_stop(&mail_queue.limit);
-        if (child_status_error(status))
-                ldirectord_log("cannot send mail: %s", strerror(child_status_error(status)));
+        if (child_status_exec_errno(status))
+                ldirectord_log("cannot send mail: %s", strerror(child_status_exec_errno(status)));
         else if (status != 0)
                 ldirectord_log(
                         "cannot send mail: the mail program failed or timed out; check the log of the mail server");

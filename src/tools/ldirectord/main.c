@@ -26,7 +26,7 @@
 #define EXIT_CONFIG_ERROR 2
 #define EXIT_STOPPED      3
 
-enum init_command {
+enum init_script_command {
         INIT_COMMAND_START,
         INIT_COMMAND_STOP,
         INIT_COMMAND_RESTART,
@@ -49,11 +49,11 @@ static int usage(void)
         return EXIT_ERROR;
 }
 
-static bool parse_command(const char *word, enum init_command *ret_order)
+static bool parse_command(const char *word, enum init_script_command *ret_order)
 {
         for (size_t i = 0; i < ARRAY_SIZE(command_names); i++)
                 if (strcmp(command_names[i], word) == 0) {
-                        *ret_order = (enum init_command)i;
+                        *ret_order = (enum init_script_command)i;
                         return true;
                 }
         return false;
@@ -98,7 +98,7 @@ static int resolve_host(void *user, const char *name, sa_family_t family, struct
 }
 
 struct diagnostic_context {
-        const struct ldirectord_instance *s;
+        const struct ldirectord_instance *instance;
         bool to_stderr;
 };
 
@@ -107,7 +107,7 @@ static void print_diagnostic(const struct diagnostic_context *r, const char *wha
         char where[LDIRECTORD_PATH_SIZE + 64] = "";
 
         if (line > 0)
-                snprintf(where, sizeof(where), " reading file %s at line %d", r->s->config, line);
+                snprintf(where, sizeof(where), " reading file %s at line %d", r->instance->config, line);
         if (r->to_stderr)
                 fprintf(stderr, "%s [%d]%s: %s\n", what, (int)getpid(), where, text);
         else
@@ -143,7 +143,7 @@ uint32_t ldirectord_config_digest(const struct ldirectord_instance *s)
 
 int ldirectord_load_config(struct ldirectord_instance *s, bool loud)
 {
-        struct diagnostic_context reader = {.s = s, .to_stderr = loud};
+        struct diagnostic_context reader = {.instance = s, .to_stderr = loud};
         const struct ldirectord_callbacks lookup = {.resolve_host = resolve_host,
                                                     .resolve_port = plan_parser_callbacks("").resolve_port,
                                                     .check_writable = check_appendable,
@@ -341,7 +341,7 @@ static void wait_for_daemon_exit(const struct ldirectord_instance *s, pid_t pid)
                 usleep(50000);
 }
 
-static int execute_command(struct ldirectord_instance *s, enum init_command order)
+static int execute_command(struct ldirectord_instance *s, enum init_script_command order)
 {
         pid_t pid = find_daemon_pid(s);
         bool runs = pid > 0;
@@ -364,7 +364,7 @@ static int execute_command(struct ldirectord_instance *s, enum init_command orde
 /* Handles a command such as "start" for an ldirectord.cf that a load balancer in havend already uses. Never
  * starts, stops or reloads anything. Prints the status, or tells the operator which haven command to use
  * instead. Returns the exit status. */
-static int handle_cluster_managed_config(const struct ldirectord_instance *s, enum init_command order,
+static int handle_cluster_managed_config(const struct ldirectord_instance *s, enum init_script_command order,
                                          enum havend_config_usage answer, const char *who)
 {
         bool active = answer == HAVEND_USAGE_ACTIVE;
@@ -408,7 +408,7 @@ int main(int argc, char **argv)
                                               {0}};
         static struct ldirectord_instance s;
         char who[128] = "";
-        enum init_command order;
+        enum init_script_command order;
         int option;
 
         while ((option = getopt_long(argc, argv, "+dhv", longs, NULL)) != -1) {
@@ -442,7 +442,7 @@ int main(int argc, char **argv)
                 return EXIT_CONFIG_ERROR;
         bool runs = find_daemon_pid(&s) > 0;
         enum havend_config_usage answer =
-                runs ? HAVEND_USAGE_NONE : ldirectord_query_havend_usage(s.config, who);
+                runs ? HAVEND_USAGE_NONE : ldirectord_query_havend_config_use(s.config, who);
         int status = answer == HAVEND_USAGE_NONE ? execute_command(&s, order)
                                                  : handle_cluster_managed_config(&s, order, answer, who);
         ldirectord_free(&s.file);

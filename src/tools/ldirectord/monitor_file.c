@@ -18,7 +18,8 @@ static const char *empty_if_null(const char *text)
 /* Writes the part of a `monitorfile` line that identifies the real server and its health check. To match
  * ldirectord's format, the fields are first joined with colons. Each run of colons then becomes a space, and
  * backslashes are removed. */
-static void write_server_name(const struct ldirectord_service *v, const struct ldirectord_server *s, FILE *to)
+static void write_server_and_check_fields(const struct ldirectord_service *v,
+                                          const struct ldirectord_server *s, FILE *to)
 {
         static const char *const types[] = {[LD_CHECK_NEGOTIATE] = "negotiate",
                                             [LD_CHECK_CONNECT] = "connect",
@@ -27,10 +28,10 @@ static void write_server_name(const struct ldirectord_service *v, const struct l
                                             [LD_CHECK_EXTERNAL_PERL] = "external-perl",
                                             [LD_CHECK_ON] = "on",
                                             [LD_CHECK_OFF] = "off",
-                                            [LD_CHECK_COMBINED] = "combined"};
+                                            [LD_CHECK_CONNECT_AND_NEGOTIATE] = "combined"};
         static const char *const forwards[] = {
                 [FORWARD_MASQ] = "masq", [FORWARD_DIRECT] = "gate", [FORWARD_TUNNEL] = "ipip"};
-        bool asks = v->checktype == LD_CHECK_NEGOTIATE || v->checktype == LD_CHECK_COMBINED;
+        bool asks = v->checktype == LD_CHECK_NEGOTIATE || v->checktype == LD_CHECK_CONNECT_AND_NEGOTIATE;
         bool runs = v->checktype == LD_CHECK_EXTERNAL || v->checktype == LD_CHECK_EXTERNAL_PERL;
         char ip[IP_TEXT_SIZE], checkport[8] = "", name[SERVER_NAME_SIZE];
         bool blank = false;
@@ -91,7 +92,7 @@ void ldirectord_write_monitor_file(const struct ldirectord_service *v, const str
         if (localtime_r(&now, &local))
                 strftime(when, sizeof(when), "%a %b %e %H:%M:%S %Y", &local);
         fprintf(to, "[%s] [%d] ", when, (int)getpid());
-        write_server_name(v, s, to);
+        write_server_and_check_fields(v, s, to);
         fprintf(to, " [%s] ", result->state == CHECK_STATE_UP ? "up" : "down");
         write_result_text(result->text, to);
         fclose(to);

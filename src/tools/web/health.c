@@ -106,7 +106,7 @@ static struct health_response check_lag_limit(const json_t *copy, const struct l
  * client allows that by giving a limit for the lag. If the replica applies changes with a configured delay,
  * the limit must be a duration. A limit in bytes or transactions would not detect the delay, because such a
  * replica receives changes on time and only applies them late. */
-static bool accepts_asynchronous(const json_t *copy, const char *lag, const struct lag_limit *limit)
+static bool is_acceptable_async_replica(const json_t *copy, const char *lag, const struct lag_limit *limit)
 {
         return json_is_true(json_object_get(copy, "asynchronous")) && lag &&
                (limit->amount < 0 || get_integer_field(copy, "delay_us") <= 0);
@@ -131,8 +131,8 @@ struct health_response web_replica_health(const json_t *view, const char *group,
                         "not in bytes; use a number without a unit, or a duration"};
         if (!has_quorum(view))
                 return unavailable_response("this node has no quorum");
-        if (!json_has_string(copy, "role", "follows") ||
-            !(json_is_true(json_object_get(copy, "counts")) || accepts_asynchronous(copy, lag, &limit)))
+        if (!json_has_string(copy, "role", "follows") || !(json_is_true(json_object_get(copy, "counts")) ||
+                                                           is_acceptable_async_replica(copy, lag, &limit)))
                 return unavailable_response("not a synchronous replica");
         /* Earlier releases of havend do not report the replication lag. Their status also lacks the member
          * "health", which identifies them here. Report their synchronous replica as usable, unless the client

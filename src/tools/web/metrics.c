@@ -54,7 +54,7 @@ static void print_gauge(FILE *to, const char *name, const char *help, double val
         print_sample(to, name, NULL, NULL, NULL, NULL, value);
 }
 
-static void print_cluster(const json_t *view, FILE *to)
+static void print_cluster_metrics(const json_t *view, FILE *to)
 {
         const json_t *quorum = json_object_get(view, "quorum");
 
@@ -100,7 +100,7 @@ static int count_problems(const json_t *problems, const char *severity)
         return count;
 }
 
-static void print_health(const json_t *view, FILE *to)
+static void print_health_metrics(const json_t *view, FILE *to)
 {
         const json_t *problems = json_object_get(view, "problems");
         const char *health = problems ? json_get_string(view, "health") : "unknown";
@@ -168,7 +168,7 @@ static void print_heartbeat_age(const json_t *node, const json_t *link, FILE *to
                              (double)json_get_integer(link, "silent_us") / 1e6);
 }
 
-static void print_links(const json_t *view, FILE *to)
+static void print_link_metrics(const json_t *view, FILE *to)
 {
         print_metric_header(to, "link_up", "gauge",
                             "Whether heartbeats pass in both directions on the link.");
@@ -203,7 +203,7 @@ static void print_check_up(const json_t *group, const json_t *check, FILE *to)
                              strcmp(json_get_string(check, "state"), "up") == 0);
 }
 
-static void print_groups(const json_t *view, FILE *to)
+static void print_group_metrics(const json_t *view, FILE *to)
 {
         const json_t *groups = json_object_get(view, "groups"), *group;
         size_t i;
@@ -247,7 +247,7 @@ static void print_failover_sample(const json_t *group, const char *reason, const
                 count ? (double)json_get_integer(t, "count") : (double)json_get_integer(t, "total_us") / 1e6);
 }
 
-static void print_failovers(const json_t *view, FILE *to)
+static void print_failover_metrics(const json_t *view, FILE *to)
 {
         const json_t *group;
         size_t i;
@@ -312,7 +312,7 @@ static void print_replica_delay(const json_t *group, const json_t *copy, FILE *t
                                                             : 0);
 }
 
-static void print_replicas(const json_t *view, FILE *to)
+static void print_replica_metrics(const json_t *view, FILE *to)
 {
         print_metric_header(to, "copy_counts", "gauge",
                             "Whether the node's copy of the data has all acknowledged writes.");
@@ -375,7 +375,7 @@ static double service_total_connections(const json_t *service)
         return (double)json_get_integer(json_object_get(service, "traffic"), "connections");
 }
 
-static void print_directors(const json_t *directors, FILE *to)
+static void print_virtual_service_metrics(const json_t *directors, FILE *to)
 {
         static const struct {
                 const char *name, *type, *help;
@@ -440,24 +440,24 @@ static double server_drained_value(const json_t *server)
         return has_state(server, "drained");
 }
 
-static double optional_number(const json_t *object, const char *key)
+static double json_number_or_minus_one(const json_t *object, const char *key)
 {
         return json_object_get(object, key) ? (double)json_get_integer(object, key) : -1;
 }
 
 static double server_weight(const json_t *server)
 {
-        return optional_number(server, "weight");
+        return json_number_or_minus_one(server, "weight");
 }
 
 static double server_active_connections(const json_t *server)
 {
-        return optional_number(server, "active");
+        return json_number_or_minus_one(server, "active");
 }
 
 static double server_total_connections(const json_t *server)
 {
-        return optional_number(json_object_get(server, "traffic"), "connections");
+        return json_number_or_minus_one(json_object_get(server, "traffic"), "connections");
 }
 
 struct server_metric {
@@ -486,7 +486,7 @@ static void print_server_metric(const struct server_metric *m, const json_t *dir
         }
 }
 
-static void print_servers(const json_t *directors, FILE *to)
+static void print_real_server_metrics(const json_t *directors, FILE *to)
 {
         static const struct server_metric metrics[] = {
                 {"real_server_up", "gauge",
@@ -511,7 +511,7 @@ static void print_servers(const json_t *directors, FILE *to)
 
 /* Prints the metrics of the arbiter (quorum tiebreaker). They exist only for the types witness, disk and
  * etcd, because only those are contacted continuously. */
-static void print_arbiter(const json_t *view, FILE *to)
+static void print_arbiter_metrics(const json_t *view, FILE *to)
 {
         const json_t *quorum = json_object_get(view, "quorum");
         const char *type = json_get_string(quorum, "arbiter");
@@ -540,7 +540,7 @@ static int count_words(const char *words)
         return count;
 }
 
-static void print_locks(const json_t *view, FILE *to)
+static void print_lock_metrics(const json_t *view, FILE *to)
 {
         /* Export the cluster-wide locks only with a quorum, because this node's list of locks may otherwise
          * be outdated. */
@@ -565,7 +565,7 @@ static void print_locks(const json_t *view, FILE *to)
         }
 }
 
-static void print_watch_sample(const char *name, const json_t *watched, bool value, FILE *to)
+static void print_monitored_service_sample(const char *name, const json_t *watched, bool value, FILE *to)
 {
         fprintf(to, "haven_%s", name);
         print_label(to, "{", "watch", json_get_string(watched, "watch"));
@@ -574,7 +574,7 @@ static void print_watch_sample(const char *name, const json_t *watched, bool val
         fprintf(to, "} %d\n", value);
 }
 
-static void print_checks(const json_t *checks, FILE *to)
+static void print_health_check_metrics(const json_t *checks, FILE *to)
 {
         const json_t *one;
         size_t i;
@@ -593,33 +593,34 @@ static void print_checks(const json_t *checks, FILE *to)
         json_array_foreach(json_object_get(checks, "watched"), i, one)
         {
                 if (!has_state(one, "unknown"))
-                        print_watch_sample("watched_up", one, has_state(one, "up"), to);
+                        print_monitored_service_sample("watched_up", one, has_state(one, "up"), to);
         }
         print_metric_header(to, "watched_suppressed", "gauge",
                             "Whether alerts about the monitored service are suppressed.");
         json_array_foreach(json_object_get(checks, "watched"), i, one)
         {
-                print_watch_sample("watched_suppressed", one, json_get_string(one, "quiet")[0], to);
+                print_monitored_service_sample("watched_suppressed", one, json_get_string(one, "quiet")[0],
+                                               to);
         }
 }
 
 void web_metrics_print(const json_t *view, const json_t *checks, const json_t *directors, FILE *to)
 {
-        print_cluster(view, to);
-        print_health(view, to);
+        print_cluster_metrics(view, to);
+        print_health_metrics(view, to);
         print_states(json_object_get(view, "nodes"), "node_state", "peer", node_states,
                      "State of each node, as seen by this node.", to);
-        print_links(view, to);
+        print_link_metrics(view, to);
         print_states(json_object_get(view, "groups"), "group_state", "group", group_states,
                      "The state of each group in the cluster.", to);
-        print_groups(view, to);
-        print_failovers(view, to);
+        print_group_metrics(view, to);
+        print_failover_metrics(view, to);
         print_group_failures(view, to);
-        print_replicas(view, to);
+        print_replica_metrics(view, to);
         print_watch_and_packet_counts(view, to);
-        print_arbiter(view, to);
-        print_locks(view, to);
-        print_checks(checks, to);
-        print_directors(directors, to);
-        print_servers(directors, to);
+        print_arbiter_metrics(view, to);
+        print_lock_metrics(view, to);
+        print_health_check_metrics(checks, to);
+        print_virtual_service_metrics(directors, to);
+        print_real_server_metrics(directors, to);
 }

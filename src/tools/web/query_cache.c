@@ -31,7 +31,7 @@ struct query_cache {
         int epoll_fd;
         /* counter that gives each query of query_cache_fetch_from_fd() a unique cache key, so that its answer
          * is never shared */
-        unsigned long long worker_serial;
+        unsigned long long fd_query_serial;
         struct web_request *waiting;
         struct cached_query query[QUERIES_MAX];
 };
@@ -176,7 +176,7 @@ bool query_cache_fetch_from_fd(struct query_cache *a, struct web_request *v, int
 
         *ret_answer = NULL;
         if (!q) {
-                snprintf(name, sizeof(name), "beside %llu", ++a->worker_serial);
+                snprintf(name, sizeof(name), "beside %llu", ++a->fd_query_serial);
                 q = find_query_slot(a, name);
                 if (!q) {
                         close(fd);

@@ -239,7 +239,7 @@ static enum MHD_Result handle_explain(struct web_context *w, struct web_request 
 /* Answers /foresee, which simulates where the groups would run after a change. Without query parameters, it
  * simulates for each node that the node fails, and that it is put in standby. The parameter "node" restricts
  * that to one node. With "group" as well, it simulates moving the group to that node. */
-static enum MHD_Result handle_simulation(struct web_context *w, struct web_request *v)
+static enum MHD_Result handle_placement_simulation(struct web_context *w, struct web_request *v)
 {
         static const char *const names[] = {"group", "node"};
         json_t *request = json_pack("{s:s}", "command", "foresee");
@@ -284,7 +284,7 @@ static route_handler_fn *find_route_handler(const char *url)
                 const char *path;
                 route_handler_fn *answer;
         } answers[] = {{"/explain", handle_explain},
-                       {"/foresee", handle_simulation},
+                       {"/foresee", handle_placement_simulation},
                        {"/live", handle_event_stream},
                        {"/metrics", handle_metrics}};
 

@@ -239,7 +239,7 @@ static bool wait_for_users_file(struct web_server *s)
 
 /* Runs one iteration of the event loop, waiting at most `limit_ms` for input. Returns false if the server
  * cannot continue. */
-static bool run_iteration(struct web_server *s, struct pollfd *fds, int limit_ms)
+static bool run_event_loop_iteration(struct web_server *s, struct pollfd *fds, int limit_ms)
 {
         if (poll(fds, s->count + 3, min_timeout(limit_ms, next_timeout(s))) == -1)
                 return errno == EINTR;
@@ -276,7 +276,7 @@ static void drain_connections(struct web_server *s, struct pollfd *fds)
         }
         web_stream_close_all(s->web.streams);
         while (has_connections(s) && !instant_reached(instant_now(), end))
-                if (!run_iteration(s, fds, 10))
+                if (!run_event_loop_iteration(s, fds, 10))
                         return;
 }
 
@@ -294,7 +294,7 @@ void web_server_run(struct web_server *s)
                 return;
         web_lifecycle_announce_ready();
         for (int limit_ms; (limit_ms = web_lifecycle_poll()) >= 0;)
-                if (!run_iteration(s, fds, limit_ms))
+                if (!run_event_loop_iteration(s, fds, limit_ms))
                         return;
         if (web_lifecycle_is_handing_over())
                 drain_connections(s, fds);

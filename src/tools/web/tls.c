@@ -9,7 +9,7 @@
 #define CERT_CHAIN_MAX 10
 /* Number of TLS certificates kept in memory, including the current one. A replaced certificate cannot be
  * freed at once, because a handshake in progress may still use it. */
-#define RETAINED_CREDENTIALS 4
+#define RETAINED_CERTIFICATE_COUNT 4
 
 struct tls_credentials {
         unsigned count;
@@ -17,7 +17,7 @@ struct tls_credentials {
         gnutls_privkey_t key;
 };
 
-static struct tls_credentials credentials[RETAINED_CREDENTIALS];
+static struct tls_credentials credentials[RETAINED_CERTIFICATE_COUNT];
 static unsigned current_index; /* index of the current certificate; initially that of an empty entry */
 
 static gnutls_datum_t string_to_datum(const char *text)
@@ -64,7 +64,7 @@ static int load_credentials(struct tls_credentials *i, const gnutls_datum_t *cer
 bool web_tls_install_certificate(const char *certificate, const char *key, char *why, size_t size)
 {
         const gnutls_datum_t c = string_to_datum(certificate), k = string_to_datum(key);
-        unsigned place = (current_index + 1) % RETAINED_CREDENTIALS;
+        unsigned place = (current_index + 1) % RETAINED_CERTIFICATE_COUNT;
         int error = validate_key_pair(&c, &k);
 
         if (!error) {

@@ -34,7 +34,7 @@ static void a_request_is_read(void **state)
 
         line = "{\"command\":\"events\",\"all\":true}";
         assert_int_equal(request_parse(line, strlen(line), &r, error), 0);
-        assert_true(r.all && r.count == REQUEST_EVENTS_DEFAULT);
+        assert_true(r.all && r.count == REQUEST_EVENT_COUNT_DEFAULT);
         line = "{\"command\":\"maintenance\",\"on\":true,\"text\":\"new kernel\"}";
         assert_int_equal(request_parse(line, strlen(line), &r, error), 0);
         assert_true(r.on);

@@ -341,7 +341,7 @@ static void be_silent(struct bench *b, span length, span asks_after)
                         say(b, BETA);
                 if (b->todo.save)
                         saved(b);
-                b->now = cluster_deadline(b->c);
+                b->now = cluster_next_step_deadline(b->c);
                 step(b, (struct cluster_event){.type = CLUSTER_EV_TIME});
         }
         assert_int_equal(asked, 1);
@@ -439,7 +439,7 @@ static void a_node_alone_leads_and_runs_everything(void **state)
         assert_int_equal(b->todo.action[0].type, ACTION_STOP);
         step(b, (struct cluster_event){.type = CLUSTER_EV_STOPPED});
         for (int i = 0; i < 10 && !cluster_holds_group(b->c, text_hash("web")); i++) {
-                b->now = cluster_deadline(b->c);
+                b->now = cluster_next_step_deadline(b->c);
                 step(b, (struct cluster_event){.type = CLUSTER_EV_TIME});
                 while (b->todo.save && b->todo.action_count == 0)
                         saved(b);
@@ -451,7 +451,7 @@ static void a_node_alone_leads_and_runs_everything(void **state)
         assert_true(b->todo.action[0].probe);
         step(b, (struct cluster_event){.type = CLUSTER_EV_STARTED, .epoch = b->todo.action[0].epoch});
         for (int i = 0; i < 100; i++) { /* and goes on doing so */
-                b->now = cluster_deadline(b->c);
+                b->now = cluster_next_step_deadline(b->c);
                 step(b, (struct cluster_event){.type = CLUSTER_EV_TIME});
                 assert_int_equal(b->todo.action_count, 0);
         }
@@ -479,7 +479,7 @@ static void serve(struct bench *b, int turns, unsigned starts[static 2], struct 
                                                     .group = a.group,
                                                     .epoch = a.epoch});
                 }
-                b->now = cluster_deadline(b->c);
+                b->now = cluster_next_step_deadline(b->c);
                 step(b, (struct cluster_event){.type = CLUSTER_EV_TIME});
         }
 }
@@ -519,7 +519,7 @@ static void a_new_group_is_never_taken_for_a_lock(void **state)
         struct bench *b = bench_new(3);
         struct cluster_settings settings = b->settings;
 
-        step(b, (struct cluster_event){.type = CLUSTER_EV_LOCK, .text = "@nightly", .yes = true});
+        step(b, (struct cluster_event){.type = CLUSTER_EV_LOCK_REQUEST, .text = "@nightly", .yes = true});
         settings.group[1] = (struct cluster_group){.name = "app", .id = text_hash("@nightly")};
         settings.group_count = 2;
         assert_int_equal(cluster_reconfigure(b->c, &settings), -EBUSY);
@@ -552,7 +552,7 @@ static void what_a_node_waits_for_is_told(void **state)
                                                .text = "it is not there"});
                 for (int i = 0; i < 10 || !cluster_has_lease(b->c, b->now); i++) {
                         assert_true(i < 100);
-                        b->now = cluster_deadline(b->c);
+                        b->now = cluster_next_step_deadline(b->c);
                         step(b, (struct cluster_event){.type = CLUSTER_EV_TIME});
                         while (b->todo.save)
                                 saved(b);

@@ -17,8 +17,8 @@ static void rounds(struct delay_stats *p, instant *now, unsigned count, span usu
 {
         for (unsigned i = 0; i < count; i++) {
                 delay_stats_record(p, 0, 1, span_us(usual.us * (8 + i % 5) / 10), *now);
-                *now = instant_add(*now, TUNING_ROUND_LENGTH);
-                assert_true(delay_stats_advance_round(p, *now, TUNING_ROUND_LENGTH));
+                *now = instant_add(*now, TUNING_SAMPLE_INTERVAL);
+                assert_true(delay_stats_end_sample_if_due(p, *now, TUNING_SAMPLE_INTERVAL));
         }
 }
 
@@ -28,7 +28,7 @@ static struct delay_stats *begin(instant *now)
 
         assert_non_null(p);
         *now = (instant){1000000};
-        assert_false(delay_stats_advance_round(p, *now, TUNING_ROUND_LENGTH));
+        assert_false(delay_stats_end_sample_if_due(p, *now, TUNING_SAMPLE_INTERVAL));
         return p;
 }
 
@@ -58,7 +58,7 @@ static void too_little_calm_says_nothing(void **state)
         instant now;
         struct delay_stats *p = begin(&now);
 
-        rounds(p, &now, TUNING_ROUNDS_MIN - 1, span_ms(1));
+        rounds(p, &now, TUNING_SAMPLES_MIN - 1, span_ms(1));
         assert_true(delay_stats_summarize(p).too_few_rounds);
         rounds(p, &now, 1, span_ms(1));
         assert_false(delay_stats_summarize(p).too_few_rounds);
@@ -97,9 +97,9 @@ static void what_came_late_once_counts_at_once_and_for_a_week(void **state)
         assert_int_equal(v.when.us, now.us);
         assert_true(v.expected_max.us >= 2 * v.worst_delay.us);
         assert_true(v.without_worst.us < v.worst_delay.us);
-        rounds(p, &now, 7 * 4 * DELAY_ROUNDS_PER_PERIOD, span_ms(1)); /* a week */
+        rounds(p, &now, 7 * 4 * DELAY_SAMPLES_PER_PERIOD, span_ms(1)); /* a week */
         assert_true(dead_ms(p) > 61 && delay_stats_summarize(p).worst_delay.us == 61000);
-        rounds(p, &now, 2 * 4 * DELAY_ROUNDS_PER_PERIOD, span_ms(1));
+        rounds(p, &now, 2 * 4 * DELAY_SAMPLES_PER_PERIOD, span_ms(1));
         assert_int_equal(dead_ms(p), calm);
         free(p);
 }

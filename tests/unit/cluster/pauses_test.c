@@ -28,20 +28,20 @@ static void each_timeout_is_valid_and_tolerates_its_gaps(void **state)
                 struct timing t = timing_derive(heartbeat, dead);
                 assert_true(timing_is_feasible(heartbeat, dead, dead) && tuning_tolerates_delay(&t, gap));
         }
-        assert_int_equal(pauses_timeout_at_most(span_ms(999)).us, 0);
-        assert_int_equal(pauses_timeout_at_most(span_us(RESTART_SLOW_THRESHOLD.us / 2)).us, span_s(1).us);
-        assert_int_equal(pauses_timeout_at_most(span_s(3600)).us, RESTART_FAILURE_TIMEOUT_MAX.us);
+        assert_int_equal(pauses_round_down_timeout(span_ms(999)).us, 0);
+        assert_int_equal(pauses_round_down_timeout(span_us(RESTART_SLOW_THRESHOLD.us / 2)).us, span_s(1).us);
+        assert_int_equal(pauses_round_down_timeout(span_s(3600)).us, RESTART_FAILURE_TIMEOUT_MAX.us);
 }
 
 static void a_gap_counts_from_its_second_occurrence_for_eight_days(void **state)
 {
         struct pause_history p = {0};
 
-        pauses_record_gap(&p, span_ms(3000), hour(1));
+        pauses_record_heartbeat_gap(&p, span_ms(3000), hour(1));
         /* Another peer's view of the same disturbance. */
-        pauses_record_gap(&p, span_ms(3050), instant_add(hour(1), span_ms(50)));
+        pauses_record_heartbeat_gap(&p, span_ms(3050), instant_add(hour(1), span_ms(50)));
         assert_int_equal(repeated_ms(&p, 10, 2), 0);
-        pauses_record_gap(&p, span_ms(2000), hour(25));
+        pauses_record_heartbeat_gap(&p, span_ms(2000), hour(25));
         assert_int_equal(repeated_ms(&p, 10, 26), 2000);
         assert_int_equal(repeated_ms(&p, 10, 8 * 24), 2000);
         assert_int_equal(repeated_ms(&p, 10, 8 * 24 + 2), 0);
@@ -52,12 +52,12 @@ static void other_gaps_do_not_hide_the_repeated_one(void **state)
         struct pause_history p = {0};
 
         for (int i = 1; i < 100; i++)
-                pauses_record_gap(&p,
-                                  span_ms(i <= 2       ? 3000
-                                          : i % 3 == 0 ? 600
-                                          : i % 3 == 1 ? 6000
-                                                       : 30000),
-                                  hour(i));
+                pauses_record_heartbeat_gap(&p,
+                                            span_ms(i <= 2       ? 3000
+                                                    : i % 3 == 0 ? 600
+                                                    : i % 3 == 1 ? 6000
+                                                                 : 30000),
+                                            hour(i));
         assert_int_equal(repeated_ms(&p, 5, 100), 3000);
         assert_int_equal(repeated_ms(&p, 60, 100), 6000);
 }
@@ -67,15 +67,15 @@ static void the_pause_warning_decays(void **state)
         struct cluster *c = calloc(1, sizeof(*c));
 
         assert_non_null(c);
-        pauses_record_own(&c->restarts.pauses, span_s(4), hour(1));
-        pauses_record_own(&c->restarts.pauses, span_s(4),
-                          hour(1)); /* the same pause, seen in the next step */
-        pauses_record_own(&c->restarts.pauses, span_s(2), hour(5));
+        pauses_record_local_pause(&c->restarts.pauses, span_s(4), hour(1));
+        pauses_record_local_pause(&c->restarts.pauses, span_s(4),
+                                  hour(1)); /* the same pause, seen in the next step */
+        pauses_record_local_pause(&c->restarts.pauses, span_s(2), hour(5));
         assert_int_equal(cluster_repeated_pause(c, hour(6)).us, 0);
-        pauses_record_own(&c->restarts.pauses, span_s(1), hour(9));
+        pauses_record_local_pause(&c->restarts.pauses, span_s(1), hour(9));
         assert_int_equal(cluster_repeated_pause(c, hour(24)).us, span_s(4).us);
         assert_int_equal(cluster_repeated_pause(c, hour(25)).us, 0);
-        pauses_record_own(&c->restarts.pauses, span_s(1), hour(26));
+        pauses_record_local_pause(&c->restarts.pauses, span_s(1), hour(26));
         assert_int_equal(cluster_repeated_pause(c, hour(27)).us, span_s(2).us);
         free(c);
 }

@@ -134,14 +134,24 @@ static const struct row rows[] = {
          NOBODY,
          B,
          PLACEMENT_DEGRADED_NODE},
-        {"nobody has carrier: stays where it is", {UNABLE, UNABLE, UNABLE}, B, NOBODY, B, PLACEMENT_WAITS},
-        {"nobody has carrier, owner off: waits", {OFF, UNABLE, UNABLE}, A, NOBODY, NOBODY, PLACEMENT_WAITS},
+        {"nobody has carrier: stays where it is",
+         {UNABLE, UNABLE, UNABLE},
+         B,
+         NOBODY,
+         B,
+         PLACEMENT_NO_NODE_READY},
+        {"nobody has carrier, owner off: waits",
+         {OFF, UNABLE, UNABLE},
+         A,
+         NOBODY,
+         NOBODY,
+         PLACEMENT_NO_NODE_READY},
         {"one without carrier, one failed: waits",
          {ELIGIBILITY_FAILED, UNABLE, OFF},
          NOBODY,
          NOBODY,
          NOBODY,
-         PLACEMENT_WAITS},
+         PLACEMENT_NO_NODE_READY},
         {"not well is better than without carrier",
          {UNABLE, UNFIT, OFF},
          A,
@@ -371,7 +381,7 @@ static void who_matters_less_gives_way_only_when_it_must(void **state)
         expect_places(&s, "A-B");
         set_node(&s, B, ELIGIBILITY_OFFLINE);
         placement_compute(&s.q, s.p);
-        assert_int_equal(s.p[2].reason, PLACEMENT_DISPLACES);
+        assert_int_equal(s.p[2].reason, PLACEMENT_DISPLACES_OTHERS);
         expect_places(&s, "--A");
 }
 

@@ -50,7 +50,7 @@ static bool exchange(struct node *node, struct key *key, instant now, const stru
         size_t n = 0;
 
         assert_true(cas_arbiter_on_read(&node->r, now, key->revision, key->quiet, key->bytes, key->n));
-        enum cas_action verdict = cas_arbiter_evaluate_request(&node->r, now, now, q, &node->a, bytes, &n);
+        enum cas_action verdict = cas_arbiter_grant_or_deny(&node->r, now, now, q, &node->a, bytes, &n);
         if (verdict == CAS_ACTION_REPLY)
                 return false;
         if (key->full) {

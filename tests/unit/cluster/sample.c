@@ -129,7 +129,7 @@ void sample_largest_document(struct document *ret_document)
                 a->admin = GROUP_DISABLED;
                 a->maintenance.on = true;
                 a->migration.epoch.n = 1;
-                a->run_mode = GROUP_LEAVING_EVERYWHERE;
+                a->run_mode = GROUP_CHANGING_TO_SINGLE_OWNER;
                 a->failed = a->sync_set = 1;
                 a->unconfirmed_count = UNCONFIRMED_STOPS_MAX;
                 text_copy(a->lock, sizeof(a->lock), "@a-lock.with_the-longest.name-x");

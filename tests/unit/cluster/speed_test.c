@@ -146,7 +146,7 @@ static void turn(struct net *n)
                         step(n, i, (struct cluster_event){.type = CLUSTER_EV_SAVED, .serial = serial});
                 }
                 report_results(n, i);
-                if (instant_reached(n->now, cluster_deadline(n->brain[i])))
+                if (instant_reached(n->now, cluster_next_step_deadline(n->brain[i])))
                         step(n, i, (struct cluster_event){.type = CLUSTER_EV_TIME});
         }
 }

@@ -67,7 +67,7 @@ static void rules_in_the_order_of_a_life(void **state)
                 struct witness_request q = question(r->ask, r->from, r->term);
                 struct witness_reply a;
                 w.dirty = false;
-                assert_int_equal(witness_evaluate_request(&w, (instant){1000000 + r->at_ms * 1000}, &q, &a),
+                assert_int_equal(witness_grant_or_deny(&w, (instant){1000000 + r->at_ms * 1000}, &q, &a),
                                  WITNESS_SEND_REPLY);
                 if (a.granted != r->yes || w.dirty != r->written || a.highest_term != r->known ||
                     (r->age_ms && a.age.us != r->age_ms * 1000))
@@ -87,17 +87,17 @@ static void a_document_is_kept_handed_over_and_never_replaced_by_an_older_one(vo
         q.version = (struct version){.term = 4, .n = 7};
         q.document = document;
         q.document_size = sizeof(document);
-        witness_evaluate_request(&w, (instant){1000000}, &q, &a);
+        witness_grant_or_deny(&w, (instant){1000000}, &q, &a);
         assert_true(a.granted && w.dirty && a.stored.n == 7 && a.document == NULL);
         q = question(ARBITER_RENEW, ALPHA, 4);
         q.version = (struct version){.term = 4, .n = 6};
         q.document = (const uint8_t *)"old";
         q.document_size = 3;
-        witness_evaluate_request(&w, (instant){1000000}, &q, &a);
+        witness_grant_or_deny(&w, (instant){1000000}, &q, &a);
         assert_int_equal(a.stored.n, 7);
         q = question(ARBITER_VOTE, BETA, 9);
         q.newest = (struct version){.term = 4, .n = 6};
-        witness_evaluate_request(&w, (instant){9000000}, &q, &a);
+        witness_grant_or_deny(&w, (instant){9000000}, &q, &a);
         assert_false(a.granted);
         assert_int_equal(a.document_size, sizeof(document));
         assert_memory_equal(a.document, document, sizeof(document));
@@ -111,17 +111,17 @@ static void copies_replays_and_questions_of_an_earlier_life_are_not_judged(void 
         struct witness_reply a;
 
         witness_init(&w, &kept, LIFE + 1, (instant){0});
-        assert_int_equal(witness_evaluate_request(&w, (instant){9000000}, &q, &a), WITNESS_SEND_REPLY);
+        assert_int_equal(witness_grant_or_deny(&w, (instant){9000000}, &q, &a), WITNESS_SEND_REPLY);
         assert_true(a.retry && !a.granted && !w.dirty && a.run_id == LIFE + 1);
-        assert_int_equal(witness_evaluate_request(&w, (instant){9000000}, &q, &a), WITNESS_IGNORE_STALE);
+        assert_int_equal(witness_grant_or_deny(&w, (instant){9000000}, &q, &a), WITNESS_IGNORE_STALE);
         q = question(ARBITER_VOTE, ALPHA, 4);
         q.run_id = LIFE + 1;
         q.incarnation.core = 2;
-        assert_int_equal(witness_evaluate_request(&w, (instant){9000000}, &q, &a), WITNESS_SEND_REPLY);
+        assert_int_equal(witness_grant_or_deny(&w, (instant){9000000}, &q, &a), WITNESS_SEND_REPLY);
         assert_true(a.granted);
         q.incarnation.core = 1;
         q.seq += 100;
-        assert_int_equal(witness_evaluate_request(&w, (instant){9000000}, &q, &a), WITNESS_IGNORE_STALE);
+        assert_int_equal(witness_grant_or_deny(&w, (instant){9000000}, &q, &a), WITNESS_IGNORE_STALE);
 }
 
 /* Rule 6. */
@@ -142,7 +142,7 @@ static void without_its_state_it_is_silent_for_dead_and_then_readmitted(void **s
         struct witness_reply a;
 
         witness_init(&w, &nothing, LIFE, (instant){1000000});
-        witness_evaluate_request(&w, (instant){1100000}, &q, &a);
+        witness_grant_or_deny(&w, (instant){1100000}, &q, &a);
         assert_true(a.state_lost && !a.granted);
         for (size_t i = 0; i < sizeof(asked) / sizeof(asked[0]); i++) {
                 q = question(ARBITER_PROBE, ALPHA, 4);
@@ -151,14 +151,14 @@ static void without_its_state_it_is_silent_for_dead_and_then_readmitted(void **s
                 q.version = (struct version){.term = 4, .n = 7};
                 q.document = document;
                 q.document_size = sizeof(document);
-                witness_evaluate_request(&w, (instant){asked[i].at_us}, &q, &a);
+                witness_grant_or_deny(&w, (instant){asked[i].at_us}, &q, &a);
                 assert_int_equal(a.state_lost, asked[i].lost);
                 assert_int_equal(a.retry, asked[i].again);
         }
         assert_true(w.dirty && w.state.term == 4 && w.state.vote == ALPHA && a.stored.n == 7);
         q = question(ARBITER_VOTE, BETA, 4);
         q.run_id = LIFE + 1;
-        witness_evaluate_request(&w, (instant){9000000}, &q, &a);
+        witness_grant_or_deny(&w, (instant){9000000}, &q, &a);
         assert_false(a.granted || a.retry);
 }
 
@@ -187,7 +187,7 @@ static void a_copy_of_an_older_day_is_no_state(void **state)
                 q.version = (struct version){.term = 6, .n = 1};
                 q.document = document;
                 q.document_size = sizeof(document);
-                witness_evaluate_request(&w, (instant){9000000}, &q, &a);
+                witness_grant_or_deny(&w, (instant){9000000}, &q, &a);
                 if (a.state_lost != cases[i].older || a.state_outdated != cases[i].older ||
                     a.granted == cases[i].older)
                         fail_msg("%s: lost %d, older %d, yes %d", cases[i].what, a.state_lost,
@@ -208,7 +208,7 @@ static void a_copy_of_an_older_day_is_no_state(void **state)
                 q.version = (struct version){.term = 6, .n = 1};
                 q.document = document;
                 q.document_size = sizeof(document);
-                witness_evaluate_request(&w, (instant){9000000 + later[i].at_ms * 1000}, &q, &a);
+                witness_grant_or_deny(&w, (instant){9000000 + later[i].at_ms * 1000}, &q, &a);
                 assert_true(a.retry == later[i].again && a.state_lost == later[i].lost &&
                             a.state_outdated == later[i].lost);
         }

@@ -257,7 +257,7 @@ static void what_is_kept_for_the_next_core_differs_in_nothing(void **state)
 
         for (size_t i = 0; i < ARRAY_SIZE(files); i++) {
                 struct config *c = parsed(files[i]);
-                char *text = config_round_trip_text(c);
+                char *text = config_reparsable_text(c);
                 struct config *back = parsed(text);
                 assert_int_equal(config_diff(c, back, stderr), 0);
                 assert_true(back->digest == c->digest);

@@ -314,9 +314,9 @@ static char *many_addresses(size_t groups, int capacity)
 
 static void a_node_gets_no_more_addresses_than_the_ledger_holds(void **state)
 {
-        static_assert(FLOATING_MAX == SHARED_ADDRESSES_MAX + SHARED_EXTRA_ADDRESSES_MAX,
+        static_assert(VIRTUAL_IPS_MAX == SHARED_ADDRESSES_MAX + SHARED_EXTRA_ADDRESSES_MAX,
                       "what config.h says of the ledger");
-        const size_t fit = FLOATING_MAX / RESOURCES_MAX;
+        const size_t fit = VIRTUAL_IPS_MAX / RESOURCES_MAX;
         char *good = many_addresses(fit, 0), *bad = many_addresses(fit + 1, 0),
              *bounded = many_addresses(fit + 1, (int)fit), *unbounded = many_addresses(fit + 1, (int)fit + 1);
         char *said = NULL;

@@ -69,7 +69,7 @@ static void who_lives_on_is_told_by_its_cgroup(void **state)
         snprintf(run_dir, sizeof(run_dir), "/test/%d", (int)getpid());
         if (cgroup_create_root(run_dir, path, sizeof(path), &leftovers) != 0)
                 skip(); /* no cgroup2 that we may write to */
-        snprintf(data, sizeof(data), "%s" CGROUP_DATA_SUFFIX, path);
+        snprintf(data, sizeof(data), "%s" CGROUP_DATABASE_SUFFIX, path);
         snprintf(group, sizeof(group), "%s/shop", data);
         snprintf(procs, sizeof(procs), "%s/cgroup.procs", group);
         assert_int_equal(mkdir(data, 0755), 0);

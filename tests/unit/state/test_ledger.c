@@ -95,7 +95,7 @@ static void a_released_epoch_is_never_held_again(void **state)
         assert_false(
                 shared_group_mark_held(l, g, (struct epoch){2, 10})); /* another epoch, and not released */
         assert_true(shared_group_begin_release(g));
-        assert_int_equal(shared_group_sealed_epoch(g).n, 9);
+        assert_int_equal(shared_group_last_ended_epoch(g).n, 9);
         assert_true(shared_group_mark_free(g));
         assert_false(shared_group_mark_held(l, g, (struct epoch){2, 9}));
         assert_false(shared_group_mark_held(l, g, (struct epoch){1, 100}));
@@ -114,7 +114,7 @@ static void a_release_counts_as_sealed_before_the_seal_is_written(void **state)
         assert_true(shared_group_mark_held(l, g, (struct epoch){2, 9}));
         atomic_store(&g->state, SHARED_ENTRY_RELEASING);
         assert_int_equal(g->sealed_n, 0);
-        assert_int_equal(shared_group_sealed_epoch(g).n, 9);
+        assert_int_equal(shared_group_last_ended_epoch(g).n, 9);
         assert_true(shared_group_mark_free(g));
         assert_int_equal(g->sealed_n, 9);
         shared_state_unmap(l);
@@ -158,7 +158,7 @@ static void a_full_ledger_refuses(void **state)
         assert_true(shared_group_begin_release(&l->group[6]));
         assert_true(shared_group_mark_free(&l->group[6]));
         assert_ptr_equal(shared_group_find_or_add(l, 1000), &l->group[6]);
-        assert_true(epoch_is_none(shared_group_sealed_epoch(&l->group[6])));
+        assert_true(epoch_is_none(shared_group_last_ended_epoch(&l->group[6])));
         for (size_t i = 0; i < shared_address_capacity(l); i++) {
                 ip.bytes[2] = (uint8_t)(i >> 8);
                 ip.bytes[3] = (uint8_t)i;
@@ -177,8 +177,8 @@ static void locks_make_room_before_groups_do(void **state)
         struct shared_state *l = fresh(&fd);
 
         for (uint32_t i = 1; i <= GROUPS_MAX; i++) {
-                shared_group_seal_epoch(shared_group_find_or_add(l, i),
-                                        (struct epoch){i == 1 ? 1 : 2, GROUPS_MAX - i});
+                shared_group_mark_epoch_ended(shared_group_find_or_add(l, i),
+                                              (struct epoch){i == 1 ? 1 : 2, GROUPS_MAX - i});
                 l->lock[i - 1][0] = i > 3 ? '@' : '\0';
         }
         assert_ptr_equal(shared_group_find_or_add(l, 1000), &l->group[GROUPS_MAX - 1]);
@@ -187,7 +187,8 @@ static void locks_make_room_before_groups_do(void **state)
         assert_true(shared_group_mark_held(l, shared_group_find_or_add(l, 1000), (struct epoch){3, 1}));
         assert_ptr_equal(shared_group_find_or_add(l, 1001), &l->group[GROUPS_MAX - 2]);
         for (uint32_t i = 1; i <= 3; i++)
-                assert_int_equal(shared_group_sealed_epoch(shared_group_find_or_add(l, i)).n, GROUPS_MAX - i);
+                assert_int_equal(shared_group_last_ended_epoch(shared_group_find_or_add(l, i)).n,
+                                 GROUPS_MAX - i);
         shared_state_unmap(l);
         close(fd);
 }
@@ -249,7 +250,7 @@ static void only_a_frozen_group_is_reassigned(void **state)
         shared_group_set_epoch(g, later);
         assert_false(shared_group_mark_held(l, g, later));
         shared_group_mark_frozen(g);
-        shared_group_seal_epoch(g, epoch);
+        shared_group_mark_epoch_ended(g, epoch);
         assert_false(shared_group_mark_held(l, g, epoch));
         shared_group_set_epoch(g, later);
         assert_true(shared_group_mark_held(l, g, later));

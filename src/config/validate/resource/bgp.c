@@ -12,7 +12,7 @@ static const char *find_lan_only_setting(const struct config_resource *r)
 {
         return r->address.verify_count               ? "verify"
                : r->address.route_count              ? "route"
-               : config_has_mac(r)                   ? "mac"
+               : config_has_virtual_mac(r)           ? "mac"
                : r->address.table                    ? "table"
                : r->address.broadcast.family         ? "broadcast"
                : r->address.announce_interval.us > 0 ? "announce-interval"

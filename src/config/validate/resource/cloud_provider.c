@@ -23,7 +23,7 @@ static bool has_provider_in(const struct config_resource *r, unsigned kinds)
         return kinds & 1U << r->address.provider.type;
 }
 
-static void validate_setting_presence(struct config_tree *t, const struct config_resource *r)
+static void validate_settings_for_provider(struct config_tree *t, const struct config_resource *r)
 {
         const struct config_provider *p = &r->address.provider;
         const struct {
@@ -47,7 +47,7 @@ static void validate_setting_presence(struct config_tree *t, const struct config
                 /* These settings concern ARP and neighbor discovery, which are not used with a provider. */
                 {"verify", r->address.verify_count > 0, PROVIDER_BIT(NONE), 0},
                 {"announce-interval", r->address.announce_interval.us > 0, PROVIDER_BIT(NONE), 0},
-                {"mac", config_has_mac(r), PROVIDER_BIT(NONE), 0},
+                {"mac", config_has_virtual_mac(r), PROVIDER_BIT(NONE), 0},
         };
 
         for (size_t i = 0; i < ARRAY_SIZE(settings); i++)
@@ -72,7 +72,7 @@ static void validate_url(struct config_tree *t, const struct config_resource *r,
                              r->name, name);
 }
 
-static void validate_values(struct config_tree *t, const struct config_resource *r)
+static void validate_provider_values(struct config_tree *t, const struct config_resource *r)
 {
         const struct config_provider *p = &r->address.provider;
         size_t size = 0;
@@ -151,10 +151,10 @@ void config_validate_providers(struct config_tree *t, const struct config *c)
                      r++) {
                         if (r->kind != RESOURCE_ADDRESS)
                                 continue;
-                        validate_setting_presence(t, r);
+                        validate_settings_for_provider(t, r);
                         if (r->address.provider.type == PROVIDER_NONE)
                                 continue;
-                        validate_values(t, r);
+                        validate_provider_values(t, r);
                         validate_address_conflicts(t, c, g, r);
                 }
 }

@@ -16,7 +16,7 @@ static const struct config_resource *find_drbd_resource(const struct config_grou
         return copy && copy->kind == RESOURCE_DRBD ? copy : NULL;
 }
 
-static void validate_settings(struct config_tree *t, const struct config_resource *r)
+static void validate_drbd_settings(struct config_tree *t, const struct config_resource *r)
 {
         unsigned minor;
         char end;
@@ -125,7 +125,7 @@ static void validate_drbd_resource(struct config_tree *t, const struct config *c
 {
         const struct config_group *g = &c->group[group];
 
-        validate_settings(t, r);
+        validate_drbd_settings(t, r);
         validate_nodes(t, c, g, r);
         for (size_t i = 0; i < c->group_count; i++) {
                 const struct config_group *og = &c->group[i];

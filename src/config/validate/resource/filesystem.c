@@ -50,8 +50,8 @@ static void validate_split_brain_safety(struct config_tree *t, const struct conf
                         r->name, g->name);
 }
 
-static void validate_group(struct config_tree *t, const struct config *c, const struct config_group *g,
-                           const struct config_resource *r)
+static void validate_filesystem_group(struct config_tree *t, const struct config *c,
+                                      const struct config_group *g, const struct config_resource *r)
 {
         const struct config_resource *copy = config_replicated_resource(g);
 
@@ -79,7 +79,7 @@ static void validate_group(struct config_tree *t, const struct config *c, const 
 
 /* Validation of one file system. */
 
-static void validate_settings(struct config_tree *t, const struct config_resource *r)
+static void validate_filesystem_settings(struct config_tree *t, const struct config_resource *r)
 {
         static const char *const shared[] = {"nfs",       "nfs4", "cifs",  "smb3",   "ceph",
                                              "glusterfs", "gfs2", "ocfs2", "lustre", "tmpfs"};
@@ -187,10 +187,10 @@ void config_validate_filesystems(struct config_tree *t, const struct config *c)
         for (size_t g = 0; g < c->group_count; g++) {
                 const struct config_resource *first = config_first_filesystem(&c->group[g]);
                 if (first)
-                        validate_group(t, c, &c->group[g], first);
+                        validate_filesystem_group(t, c, &c->group[g], first);
                 for (size_t i = 0; first && i < c->group[g].resource_count; i++)
                         if (c->group[g].resource[i].kind == RESOURCE_FILESYSTEM) {
-                                validate_settings(t, &c->group[g].resource[i]);
+                                validate_filesystem_settings(t, &c->group[g].resource[i]);
                                 validate_device_conflicts(t, c, g, i);
                         }
         }

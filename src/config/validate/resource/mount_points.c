@@ -189,7 +189,7 @@ static void validate_paths_across_groups(struct config_tree *t, const struct con
 /* Returns true if all earlier releases also rejected this conflict. Only such a conflict prevents havend from
  * starting. Other conflicts are tolerated at startup, so that an upgrade does not fail on a file that was
  * valid before (strict.h). */
-static bool is_rejected_by_all_releases(const struct resource_path *outer, const struct resource_path *inner)
+static bool old_releases_reject_conflict(const struct resource_path *outer, const struct resource_path *inner)
 {
         const char *o = outer->resource->name, *i = inner->resource->name;
 
@@ -210,7 +210,7 @@ void config_validate_mount_points(struct config_tree *t, const struct config *c)
                 for (size_t i = 0; all.path[o].is_mount_point && i < all.count; i++) {
                         const struct resource_path *outer = &all.path[o], *inner = &all.path[i];
                         if (outer == inner || !is_path_within(inner->text, outer->text) ||
-                            (!config_is_strict() && !is_rejected_by_all_releases(outer, inner)))
+                            (!config_is_strict() && !old_releases_reject_conflict(outer, inner)))
                                 continue;
                         if (outer->group == inner->group)
                                 validate_paths_in_group(t, outer, inner);

@@ -103,8 +103,8 @@ static void validate_tls(struct config_tree *t, const struct config_resource *co
                         kind, copy->name);
 }
 
-static void validate_group(struct config_tree *t, const struct config *c, const struct config_group *g,
-                           const struct config_resource *copy)
+static void validate_replicated_group(struct config_tree *t, const struct config *c,
+                                      const struct config_group *g, const struct config_resource *copy)
 {
         const char *kind = config_resource_type_name(copy->kind);
 
@@ -183,7 +183,7 @@ static void report_resource_conflict(struct config_tree *t, const struct config_
 
 /* Returns true if the systemd unit would also start the database server. The test is based on the unit names
  * that distributions use. */
-static bool unit_starts_database(const char *unit, const struct config_resource *copy)
+static bool systemd_unit_starts_database(const char *unit, const struct config_resource *copy)
 {
         static const char *const mariadb[] = {"mariadb.service", "mysql.service", "mysqld.service"};
         char version[16], name[64], own[128];
@@ -209,14 +209,15 @@ static const struct config_resource *find_database_started_by(const struct confi
 {
         for (size_t i = 0; i < c->group_count; i++) {
                 const struct config_resource *copy = config_replicated_resource(&c->group[i]);
-                if (copy && unit_starts_database(service->service.unit, copy) &&
+                if (copy && systemd_unit_starts_database(service->service.unit, copy) &&
                     config_groups_share_node(g, &c->group[i]))
                         return copy;
         }
         return NULL;
 }
 
-static void validate_services(struct config_tree *t, const struct config *c, const struct config_group *g)
+static void reject_services_starting_database(struct config_tree *t, const struct config *c,
+                                              const struct config_group *g)
 {
         for (size_t i = 0; i < g->resource_count; i++) {
                 const struct config_resource *r = &g->resource[i];
@@ -234,10 +235,10 @@ void config_validate_replication(struct config_tree *t, const struct config *c)
 {
         for (size_t g = 0; g < c->group_count; g++) {
                 const struct config_resource *copy = config_replicated_resource(&c->group[g]);
-                validate_services(t, c, &c->group[g]);
+                reject_services_starting_database(t, c, &c->group[g]);
                 if (!copy)
                         continue;
-                validate_group(t, c, &c->group[g], copy);
+                validate_replicated_group(t, c, &c->group[g], copy);
                 for (size_t o = 0; o < g; o++)
                         if (config_replicated_resource(&c->group[o]))
                                 report_resource_conflict(t, &c->group[g], copy, &c->group[o],

@@ -18,8 +18,8 @@ static bool is_docker_daemon(const struct config_resource *r)
         return r->kind == RESOURCE_SERVICE && strcmp(r->service.unit, "docker.service") == 0;
 }
 
-static void validate_host_resource(struct config_tree *t, const struct config_group *g,
-                                   const struct config_resource *r)
+static void validate_runs_in_target(struct config_tree *t, const struct config_group *g,
+                                    const struct config_resource *r)
 {
         const struct config_resource *docker = NULL;
         size_t hosts = 0;
@@ -55,5 +55,5 @@ void config_validate_runs_in(struct config_tree *t, const struct config *c)
         for (size_t g = 0; g < c->group_count; g++)
                 for (size_t i = 0; i < c->group[g].resource_count; i++)
                         if (c->group[g].resource[i].kind == RESOURCE_OCF)
-                                validate_host_resource(t, &c->group[g], &c->group[g].resource[i]);
+                                validate_runs_in_target(t, &c->group[g], &c->group[g].resource[i]);
 }

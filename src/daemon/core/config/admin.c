@@ -16,10 +16,10 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#define PORT_OPEN_DURATION span_s(30)
-#define SYNC_RETRY_MIN     span_s(2)
-#define SYNC_RETRY_MAX     span_s(60)
-#define SESSIONS_MAX       (NODES_MAX + 8)
+#define PORT_OPEN_DURATION          span_s(30)
+#define CONFIG_SYNC_RETRY_DELAY_MIN span_s(2)
+#define CONFIG_SYNC_RETRY_DELAY_MAX span_s(60)
+#define ADMIN_CONNECTIONS_MAX       (NODES_MAX + 8)
 /* Number of heartbeats that carry a request to open the TCP port for `haven apply`. It is more than one
  * because a heartbeat can be lost. */
 #define LISTEN_REQUEST_REPEATS 3
@@ -36,7 +36,7 @@ static struct {
         instant open_until;
         int listen_error; /* last errno that was logged */
         uint8_t asks[NODES_MAX];
-        struct child *session[SESSIONS_MAX];
+        struct child *session[ADMIN_CONNECTIONS_MAX];
 
         bool has_version;
         bool sync_wanted;
@@ -108,9 +108,10 @@ static void on_connection(uv_poll_t *poll, int status, int events)
                 return;
         }
         ip_from_sockaddr((struct sockaddr *)&from, &ip);
-        while (slot < SESSIONS_MAX && admin.session[slot])
+        while (slot < ADMIN_CONNECTIONS_MAX && admin.session[slot])
                 slot++;
-        int error = slot < SESSIONS_MAX && c->apply != APPLY_NO && is_node_address(c, admin.core->self, &ip)
+        int error = slot < ADMIN_CONNECTIONS_MAX && c->apply != APPLY_NO &&
+                                    is_node_address(c, admin.core->self, &ip)
                             ? spawn_admin_helper("serve", fd, on_session_exit, &admin.session[slot],
                                                  &admin.session[slot])
                             : 0;
@@ -130,7 +131,7 @@ static int listen_on(struct listener *l, const struct ip *ip, uint16_t port)
         setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one));
         int error = vrf_bind(fd, vrf_for_local_address(ip)) == -1 ||
                                     bind(fd, (struct sockaddr *)&address, size) == -1 ||
-                                    listen(fd, SESSIONS_MAX) == -1
+                                    listen(fd, ADMIN_CONNECTIONS_MAX) == -1
                             ? errno
                             : -uv_poll_init(admin.core->loop, &l->poll, fd);
         if (error) {
@@ -199,36 +200,36 @@ static void close_port(void)
 
 /* --- Running haven-admin sync --- */
 
-static void schedule_sync_retry(void)
+static void schedule_config_sync_retry(void)
 {
         if (admin.sync_wanted)
                 return;
         admin.sync_wanted = true;
         admin.sync_at = instant_add(instant_now(), admin.retry);
-        admin.retry = span_min(span_multiply(admin.retry, 2), SYNC_RETRY_MAX);
+        admin.retry = span_min(span_multiply(admin.retry, 2), CONFIG_SYNC_RETRY_DELAY_MAX);
 }
 
-static void on_sync_exit(void *user, int status)
+static void on_config_sync_exit(void *user, int status)
 {
         admin.sync = NULL;
         if (status != 0)
-                schedule_sync_retry();
+                schedule_config_sync_retry();
 }
 
-static void request_sync(void)
+static void request_config_sync(void)
 {
         admin.sync_wanted = true;
         admin.sync_at = instant_now();
-        admin.retry = SYNC_RETRY_MIN;
+        admin.retry = CONFIG_SYNC_RETRY_DELAY_MIN;
 }
 
-static void start_sync_if_due(void)
+static void start_config_sync_if_due(void)
 {
         if (!admin.sync_wanted || admin.sync || instant_before(instant_now(), admin.sync_at))
                 return;
         admin.sync_wanted = false;
-        if (spawn_admin_helper("sync", -1, on_sync_exit, NULL, &admin.sync) != 0)
-                schedule_sync_retry();
+        if (spawn_admin_helper("sync", -1, on_config_sync_exit, NULL, &admin.sync) != 0)
+                schedule_config_sync_retry();
 }
 
 void core_admin_tick(struct core *core)
@@ -246,9 +247,9 @@ void core_admin_tick(struct core *core)
                                      NODE_OFFLINE)
                           << i;
         if (online & ~admin.online)
-                request_sync();
+                request_config_sync();
         admin.online = online;
-        start_sync_if_due();
+        start_config_sync_if_due();
 }
 
 /* --- Control socket requests --- */
@@ -288,18 +289,18 @@ json_t *core_admin_changed_resources(const struct config *old, const struct conf
         return changed;
 }
 
-void core_admin_command(struct core *core, const struct request *r, struct api_reply *reply)
+void core_admin_handle_request(struct core *core, const struct request *r, struct api_reply *reply)
 {
         if (strcmp(r->operation, "check") == 0) {
-                core_reload_check(core, r->duration, reply);
+                core_reload_dry_run(core, r->duration, reply);
         } else if (strcmp(r->operation, "listen") == 0) {
                 memset(admin.asks, LISTEN_REQUEST_REPEATS, sizeof(admin.asks));
                 core_admin_open_port(core);
                 api_reply_send(reply, 0, "done");
         } else if (strcmp(r->operation, "sync") == 0) {
                 admin.has_version = true;
-                request_sync();
-                start_sync_if_due();
+                request_config_sync();
+                start_config_sync_if_due();
                 api_reply_send(reply, 0, "done");
         } else {
                 api_reply_send(reply, -EINVAL, "the operation of admin must be check, listen or sync");
@@ -319,7 +320,7 @@ static bool read_confirm_deadline(const struct core *core, instant *ret_deadline
         return true;
 }
 
-void core_admin_view_self(const struct core *core, instant now, struct view_node *v)
+void core_admin_show_confirm_deadline(const struct core *core, instant now, struct view_node *v)
 {
         const char *separator = v->text[0] ? "; " : "";
         instant deadline = core->confirm_deadline;
@@ -346,7 +347,7 @@ void core_admin_open(struct core *core)
                     PATH_VERSION_CURRENT);
         admin.has_version = access(path, F_OK) == 0;
         if (admin.has_version)
-                request_sync();
+                request_config_sync();
 }
 
 /* The haven-admin processes that serve connections are left running. One of them may have requested the
@@ -354,7 +355,7 @@ void core_admin_open(struct core *core)
 void core_admin_close(void)
 {
         close_port();
-        for (size_t i = 0; i < SESSIONS_MAX; i++)
+        for (size_t i = 0; i < ADMIN_CONNECTIONS_MAX; i++)
                 if (admin.session[i])
                         child_detach(admin.session[i]);
         if (admin.sync)

@@ -20,13 +20,13 @@ void core_admin_tick(struct core *core);
 /* Handles the control socket request "admin", which supports `haven apply`, and answers `reply`. The
  * operations are "check" (test a proposed configuration), "listen" (open the TCP port on all nodes) and
  * "sync" (distribute the configuration). */
-void core_admin_command(struct core *core, const struct request *r, struct api_reply *reply);
+void core_admin_handle_request(struct core *core, const struct request *r, struct api_reply *reply);
 
 /* If a new configuration is waiting for `haven confirm`, appends the remaining time to this node's status
  * text in `v`. The wait is deliberately not listed as a problem (problems/problems.h). That would make the
  * cluster count as unhealthy, so a script that waits for a healthy cluster before it confirms would never
  * confirm. */
-void core_admin_view_self(const struct core *core, instant now, struct view_node *v);
+void core_admin_show_confirm_deadline(const struct core *core, instant now, struct view_node *v);
 
 /* Returns whether the next heartbeat to `node` must ask that node to open its TCP port for `haven apply`. The
  * request is sent a fixed number of times, and each result of true uses up one of them. Called by
@@ -42,4 +42,4 @@ json_t *core_admin_changed_resources(const struct config *old, const struct conf
 
 /* Tests whether a reload would accept the proposed configuration in the file PATH_CANDIDATE_CONFIG, and sends
  * the result to `reply`. Changes nothing. Defined in reload.c. */
-void core_reload_check(struct core *core, span confirm, struct api_reply *reply);
+void core_reload_dry_run(struct core *core, span confirm, struct api_reply *reply);

@@ -2,7 +2,7 @@
  * operator confirms the new one in time.
  *
  * The previous configuration is saved in a file in the run directory. The first line of that file (format
- * HEADER_FORMAT) holds the deadline for the confirmation, and a digest of the new, unconfirmed configuration.
+ * ROLLBACK_HEADER_FORMAT) holds the deadline for the confirmation, and a digest of the new, unconfirmed configuration.
  * With this file, a restarted haven-core keeps waiting for the same deadline, and does not load the new
  * configuration again if it has already been reverted. The saved file is ignored as soon as the configuration
  * file has a different digest, which means that it was edited again. */
@@ -23,16 +23,16 @@
 
 /* Minimum time that a restarted haven-core waits before it reverts a reload, so that it can first adopt the
  * running resources. */
-#define REVERT_DELAY_MIN span_s(1)
-#define HEADER_FORMAT    "# until %" PRId64 " instead of %" PRIx64 "\n"
+#define REVERT_DELAY_MIN       span_s(1)
+#define ROLLBACK_HEADER_FORMAT "# until %" PRId64 " instead of %" PRIx64 "\n"
 
 static void save_rollback_file(const struct core *core)
 {
-        char path[PATH_SIZE], *text = NULL, *before = config_round_trip_text(core->rollback_config);
+        char path[PATH_SIZE], *text = NULL, *before = config_reparsable_text(core->rollback_config);
         int error = path_join(core->options.run_dir, PATH_ROLLBACK_CONFIG, path);
         int n = error ? -1
-                      : asprintf(&text, HEADER_FORMAT "%s", core->confirm_deadline.us, core->config->digest,
-                                 before);
+                      : asprintf(&text, ROLLBACK_HEADER_FORMAT "%s", core->confirm_deadline.us,
+                                 core->config->digest, before);
 
         free(before);
         if (!error)
@@ -186,7 +186,7 @@ static struct config *load_rollback_config(const struct core *core, instant *ret
         return NULL;
 }
 
-void core_confirm_resume(struct core *core)
+void core_confirm_resume_waiting(struct core *core)
 {
         struct config *before = NULL;
         instant at = INSTANT_NEVER;

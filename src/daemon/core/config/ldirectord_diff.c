@@ -88,7 +88,7 @@ bool core_diff_ldirectord_files(const struct core *core, const struct loaded_con
                 const struct loaded_director_plan *f = &fresh->plan[i];
                 const struct config_group *g = &fresh->config->group[f->group];
                 const char *name = g->resource[f->resource].name;
-                const struct prebuilt_plan *made = f->made;
+                const struct prebuilt_plan *made = f->prebuilt;
                 int group = config_find_group(core->config, g->name);
                 struct director *d = group < 0 ? NULL : find_director(core, group, name);
                 char who[256];

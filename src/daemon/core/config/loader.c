@@ -35,8 +35,8 @@ static void build_director_plan(struct loaded_config *f, size_t group, size_t re
         f->plan = reallocarray(f->plan, f->plan_count + 1, sizeof(*f->plan));
         if (!f->plan || !made)
                 abort();
-        f->plan[f->plan_count++] =
-                (struct loaded_director_plan){.group = (int)group, .resource = (int)resource, .made = made};
+        f->plan[f->plan_count++] = (struct loaded_director_plan){
+                .group = (int)group, .resource = (int)resource, .prebuilt = made};
         made->error = plan_from_config(d, &made->plan, made->error_text);
         d->prepared_plan = made;
 }
@@ -93,7 +93,7 @@ static void load_in_worker(void *user)
                 abort();
         f->config = config_load(r->path, on_config_error, to);
         if (f->config)
-                secret_register_all(f->config);
+                secret_register_for_redaction(f->config);
         if (f->config && key_load(f->config->key_path, &f->keys, reason) < 0) {
                 fprintf(to, "%s\n", reason);
                 config_free(f->config);
@@ -117,8 +117,8 @@ static void on_load_done(void *user)
                 r->on_read(r->user, &f);
         for (size_t i = 0; i < f.plan_count; i++) {
                 c->group[f.plan[i].group].resource[f.plan[i].resource].director->prepared_plan = NULL;
-                plan_free(&f.plan[i].made->plan);
-                free(f.plan[i].made);
+                plan_free(&f.plan[i].prebuilt->plan);
+                free(f.plan[i].prebuilt);
         }
         free(f.plan);
         free(f.missing_dir);

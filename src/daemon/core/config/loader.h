@@ -15,7 +15,7 @@
 struct loaded_director_plan {
         int group;    /* index into config->group */
         int resource; /* index into the group's resources */
-        struct prebuilt_plan *made;
+        struct prebuilt_plan *prebuilt;
 };
 
 /* A `mirror` resource (a replicated directory) whose directory does not exist on this machine. */

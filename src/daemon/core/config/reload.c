@@ -53,7 +53,7 @@ static void on_config_error(void *user, const char *file, int line, const char *
         r->errors++;
 }
 
-static bool keeps_running_groups(struct core *core, const struct config *fresh, FILE *to)
+static bool new_config_keeps_running_groups(struct core *core, const struct config *fresh, FILE *to)
 {
         bool keeps = true;
 
@@ -102,7 +102,7 @@ static bool has_mirror_directories(const struct core *core, const struct loaded_
         return has;
 }
 
-static bool keeps_database_names(const struct core *core, const struct config *fresh, FILE *to)
+static bool new_config_keeps_database_names(const struct core *core, const struct config *fresh, FILE *to)
 {
         char *names = core_list_database_names(core);
         bool keeps = core_validate_database_names(names, fresh, to);
@@ -111,7 +111,7 @@ static bool keeps_database_names(const struct core *core, const struct config *f
         return keeps;
 }
 
-static bool resources_may_change(const struct core *core, const struct config *fresh, FILE *to)
+static bool are_resource_changes_allowed(const struct core *core, const struct config *fresh, FILE *to)
 {
         char why[512];
 
@@ -230,7 +230,7 @@ static bool arbiter_allows_node_change(struct core *core, const struct config *f
 
 /* Returns whether the reload may add or remove these nodes, and prints the reasons if not. Such a change
  * restarts haven-core, which then renumbers the nodes and reopens the links. */
-static bool nodes_may_change(struct core *core, const struct config *fresh, span confirm, FILE *to)
+static bool are_node_changes_allowed(struct core *core, const struct config *fresh, span confirm, FILE *to)
 {
         bool may = true;
 
@@ -263,7 +263,7 @@ static bool nodes_may_change(struct core *core, const struct config *fresh, span
 static const char *apply_node_changes(struct core *core, const struct config *fresh, span confirm,
                                       const struct reload_report *r)
 {
-        if (!nodes_may_change(core, fresh, confirm, r->to))
+        if (!are_node_changes_allowed(core, fresh, confirm, r->to))
                 return NULL;
         if (r->dry_run) {
                 fputs("(changes to other settings are not listed together with a change of nodes)\n", r->to);
@@ -277,7 +277,7 @@ static const char *apply_node_changes(struct core *core, const struct config *fr
 /* Returns whether at least one working heartbeat link to `node` is unchanged in the new configuration
  * `fresh`. The nodes reload one after the other, and need such a link to stay connected in between. Also
  * returns true if `node` is offline, because there is then no connection to lose. */
-static bool keeps_working_link(const struct core *core, const struct config *fresh, int node)
+static bool new_config_keeps_working_link(const struct core *core, const struct config *fresh, int node)
 {
         instant now = instant_now();
         char text[CLUSTER_TEXT_SIZE];
@@ -308,7 +308,7 @@ static const char *apply_link_changes(struct core *core, const struct config *fr
                 may = false;
         }
         for (int i = 0; i < (int)core->config->node_count; i++) {
-                if (keeps_working_link(core, fresh, i))
+                if (new_config_keeps_working_link(core, fresh, i))
                         continue;
                 fprintf(to,
                         "node %s: this change affects every working link to the node and would disconnect it. Change one address at a time. If the node has only one address, first append a second address on all nodes (see 'reload' in haven(8))\n",
@@ -372,7 +372,7 @@ static bool would_keys_exclude_node(const struct core *core, int node, const str
                        NODE_OFFLINE;
 }
 
-static bool keys_cover_online_nodes(const struct core *core, const struct keyring *keys, FILE *to)
+static bool has_keys_of_all_online_nodes(const struct core *core, const struct keyring *keys, FILE *to)
 {
         bool all = true;
 
@@ -390,23 +390,23 @@ static bool keys_cover_online_nodes(const struct core *core, const struct keyrin
         return all;
 }
 
-/* The result of validate_and_apply() if nothing differs. It is compared by address. */
+/* The result of validate_and_apply_config() if nothing differs. It is compared by address. */
 static const char no_difference[] = "no difference";
 
 /* Validates the new configuration against the running cluster, and applies it unless r->dry_run is set.
  * Returns a short summary for the response, or NULL if the reload is rejected. Takes ownership of
  * fresh->config if that configuration is put into effect. */
-static const char *validate_and_apply(struct core *core, struct loaded_config *fresh, span confirm,
-                                      struct reload_report *r)
+static const char *validate_and_apply_config(struct core *core, struct loaded_config *fresh, span confirm,
+                                             struct reload_report *r)
 {
         config_apply_interface_names(fresh->config, core->options.node);
         if (!config_can_reload(core->config, fresh->config, on_config_error, r) ||
-            !keeps_running_groups(core, fresh->config, r->to) ||
+            !new_config_keeps_running_groups(core, fresh->config, r->to) ||
             !has_mirror_directories(core, fresh, r->to) ||
-            !keeps_database_names(core, fresh->config, r->to) ||
+            !new_config_keeps_database_names(core, fresh->config, r->to) ||
             !core_locks_allow_reload(core, fresh->config, r->to) ||
-            !resources_may_change(core, fresh->config, r->to) ||
-            !keys_cover_online_nodes(core, &fresh->keys, r->to))
+            !are_resource_changes_allowed(core, fresh->config, r->to) ||
+            !has_keys_of_all_online_nodes(core, &fresh->keys, r->to))
                 return NULL;
         bool same_links = config_links_equal(core->config, fresh->config);
         if (config_diff_membership(core->config, fresh->config, r->to)) {
@@ -494,7 +494,8 @@ static bool postpone_if_key_mismatch(struct reload_queue *reload, const struct l
 {
         const struct core *core = reload->core;
 
-        if (!fresh->config || reload->first->is_retry || keys_cover_online_nodes(core, &fresh->keys, NULL))
+        if (!fresh->config || reload->first->is_retry ||
+            has_keys_of_all_online_nodes(core, &fresh->keys, NULL))
                 return false;
         reload->first->is_retry = true;
         uv_timer_start(&reload->retry_timer, on_retry_timer,
@@ -514,8 +515,8 @@ static void complete_dry_run(struct core *core, struct reload_request *w, struct
         if (core->rollback_config)
                 fputs("'haven reload --confirm' is waiting for confirmation; run 'haven confirm' on this node first\n",
                       r.to);
-        bool possible =
-                fresh->config && !core->rollback_config && validate_and_apply(core, fresh, w->confirm, &r);
+        bool possible = fresh->config && !core->rollback_config &&
+                        validate_and_apply_config(core, fresh, w->confirm, &r);
         fclose(r.to);
         truncate_response(text);
         if (possible)
@@ -540,7 +541,7 @@ static void complete_reload(struct reload_queue *reload, struct reload_request *
                 abort();
         fputs(fresh->messages, r.to);
         if (fresh->config)
-                end = validate_and_apply(reload->core, fresh, w->confirm, &r);
+                end = validate_and_apply_config(reload->core, fresh, w->confirm, &r);
         else
                 fputs("until the configuration errors above are fixed, havend might fail to start when this machine boots\n",
                       r.to);
@@ -618,7 +619,7 @@ void core_reload(struct core *core, span confirm, struct api_reply *reply)
         enqueue_reload(core, confirm, false, reply);
 }
 
-void core_reload_check(struct core *core, span confirm, struct api_reply *reply)
+void core_reload_dry_run(struct core *core, span confirm, struct api_reply *reply)
 {
         enqueue_reload(core, confirm, true, reply);
 }

@@ -79,7 +79,7 @@ static bool switch_to_saved_config(struct core *core, const char *path)
         text_copy(before->path, sizeof(before->path), core->config->path);
         config_free(core->config);
         core->config = before;
-        secret_register_all(before);
+        secret_register_for_redaction(before);
         core->self = self;
         return true;
 }
@@ -88,7 +88,7 @@ static void ignore_config_error(void *user, const char *file, int line, const ch
 {
 }
 
-static bool is_changed_in_maintenance(const struct core *core, const char *path)
+static bool resources_changed_in_maintenance(const struct core *core, const char *path)
 {
         char text[STATE_ERROR_SIZE];
         struct persistent_state s;
@@ -126,7 +126,7 @@ static bool has_resource(const struct config_group *g, const struct config_resou
 /* Returns whether `config` still defines the group `old` and all its resources. haven-core needs these
  * definitions to stop the resources. Virtual IPs may be missing from `config`, because they expire with the
  * lease. */
-static bool can_stop_group(const struct config *config, const struct config_group *old)
+static bool config_defines_group_resources(const struct config *config, const struct config_group *old)
 {
         int g = config_find_group(config, old->name);
 
@@ -151,7 +151,7 @@ static bool is_running_locally(const struct shared_state *l, uint32_t group_id)
  * would violate safety rule 15. After a crash of havend the shared memory is new, so only the state file
  * shows what may be running. `path` is the configuration that the previous haven-core saved; it does not
  * exist after a reboot or a clean shutdown. */
-static bool omits_leftover_data_group(const struct core *core, const char *path)
+static bool config_lacks_running_data_group(const struct core *core, const char *path)
 {
         char text[STATE_ERROR_SIZE];
         struct persistent_state s;
@@ -163,7 +163,7 @@ static bool omits_leftover_data_group(const struct core *core, const char *path)
         struct config *before = load_saved_config(core, path, ignore_config_error);
         for (size_t i = 0; before && i < before->group_count; i++) {
                 const struct config_group *g = &before->group[i];
-                if (g->exclusive != EXCLUSIVE_DATA || can_stop_group(core->config, g))
+                if (g->exclusive != EXCLUSIVE_DATA || config_defines_group_resources(core->config, g))
                         continue;
                 const struct assignment *a = first ? document_find_group_const(&s.document, g->id) : NULL;
                 lacks |= a ? may_still_run_on_node(&s.document, a, core->config->node[core->self].id)
@@ -180,8 +180,8 @@ void core_select_startup_config(struct core *core)
 
         if (l->core <= 1) {
                 if (path_join(core->options.run_dir, PATH_RUNNING_CONFIG, path) == 0 &&
-                    omits_leftover_data_group(core, path))
-                        core->file_refused = switch_to_saved_config(core, path);
+                    config_lacks_running_data_group(core, path))
+                        core->config_file_rejected = switch_to_saved_config(core, path);
                 return;
         }
         if (core_confirm_has_expired(core, path) && switch_to_saved_config(core, path)) {
@@ -191,14 +191,14 @@ void core_select_startup_config(struct core *core)
         /* If the saved configuration does not match the running groups either, the configuration file stays
          * in effect. The supervisor then stops the unknown groups when the lease expires. */
         if (path_join(core->options.run_dir, PATH_RUNNING_CONFIG, path) == 0 &&
-            (!defines_running_groups(core->config, l) || is_changed_in_maintenance(core, path) ||
-             omits_leftover_data_group(core, path)))
-                core->file_refused = switch_to_saved_config(core, path);
+            (!defines_running_groups(core->config, l) || resources_changed_in_maintenance(core, path) ||
+             config_lacks_running_data_group(core, path)))
+                core->config_file_rejected = switch_to_saved_config(core, path);
 }
 
 void core_saved_config_write(struct core *core)
 {
-        char path[PATH_SIZE], *text = config_round_trip_text(core->config);
+        char path[PATH_SIZE], *text = config_reparsable_text(core->config);
         int error = path_join(core->options.run_dir, PATH_RUNNING_CONFIG, path);
 
         if (!error)
@@ -225,9 +225,9 @@ void core_log_config_fallback(struct core *core)
 {
         char text[2 * PATH_SIZE];
 
-        if (!core->file_refused)
+        if (!core->config_file_rejected)
                 return;
-        core->file_refused = false;
+        core->config_file_rejected = false;
         snprintf(
                 text, sizeof(text),
                 "the previous configuration stays in effect, because %s removes a running group or makes another change that cannot be applied now; run 'haven reload' to see which group is affected and what to do",

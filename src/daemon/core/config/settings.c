@@ -23,7 +23,7 @@ void core_build_cluster_settings(const struct config *config, int self, struct c
         config_to_cluster_settings(config, s);
         s->link_count = (uint8_t)config->link_count;
         s->timing = timing_derive(config->heartbeat, config->dead);
-        s->tuning_round = config->auto_tuning || config->timing_unset ? TUNING_ROUND_LENGTH : SPAN_ZERO;
+        s->tuning_round = config->auto_tuning || config->timing_unset ? TUNING_SAMPLE_INTERVAL : SPAN_ZERO;
         s->tuning_by_default = config->timing_unset;
         s->tuning_min_dead = config_min_failure_timeout(config);
         s->tuning_min_is_set = config->dead_least.us > 0;

@@ -63,7 +63,7 @@ enum api_access core_access_get_rights(void *user, const struct peer_credentials
         return is_in_access_list(c->viewers, c->viewer_count, p) ? API_ACCESS_READ : API_ACCESS_NONE;
 }
 
-bool core_may_lock(const struct core *core, const struct peer_credentials *p)
+bool core_client_may_use_locks(const struct core *core, const struct peer_credentials *p)
 {
         const struct config *c = core->config;
 

@@ -103,14 +103,14 @@ int core_find_resource(const struct core *core, int group, const char *name, cha
 /* Only some resources can be restarted or put into maintenance individually. A replicated resource cannot,
  * because it runs on several nodes. Virtual IPs, load balancers and mirrored directories cannot, because
  * haven itself keeps them working. */
-bool core_resource_is_separable(const struct config_resource *r)
+bool core_resource_can_restart_alone(const struct config_resource *r)
 {
         return resource_type_of(r)->is_separable && !config_as_ocf(r)->promotable;
 }
 
 /* Like core_find_node(), but for `haven confirm-off` also finds a node that has been removed from the
  * configuration. The cluster may still be waiting for the confirmation that such a node is off. */
-static int find_node(const struct core *core, const struct request *c, char *text, size_t size)
+static int find_command_target_node(const struct core *core, const struct request *c, char *text, size_t size)
 {
         const struct config *config = core->config;
         int node = core_find_node(core, c->node, text, size);
@@ -135,7 +135,7 @@ static bool build_command(struct core *core, const struct request *c, struct clu
         int group = c->group[0] ? core_find_group(core, c->group, text, size) : -1;
         if (c->group[0] && group < 0)
                 return false;
-        int node = c->node[0] ? find_node(core, c, text, size) : -1;
+        int node = c->node[0] ? find_command_target_node(core, c, text, size) : -1;
         if (c->node[0] && node < 0)
                 return false;
         o->type = command_type_for_request(c);
@@ -152,7 +152,7 @@ static bool build_command(struct core *core, const struct request *c, struct clu
         text_format(text, size,
                     "%s %s cannot be in maintenance by itself; use 'haven maintenance group %s on'",
                     config_resource_type_name(r->kind), r->name, c->group);
-        return core_resource_is_separable(r);
+        return core_resource_can_restart_alone(r);
 }
 
 /* Returns true, with a message in `text`, for `haven start` on a failed group. That command only cancels
@@ -190,7 +190,7 @@ static void submit_command(struct core *core, const struct request *c, struct ap
                 }
                 api_reply_mark_unchanged(reply);
         }
-        for (size_t i = 0; i < CORE_COMMANDS_MAX; i++) {
+        for (size_t i = 0; i < CORE_PENDING_COMMANDS_MAX; i++) {
                 if (core->pending[i].id)
                         continue;
                 o.id = ++core->next_command_id;
@@ -204,7 +204,7 @@ static void submit_command(struct core *core, const struct request *c, struct ap
 /* Records in the event log which user gave an irreversible command, such as `haven fence`. `action` is the
  * text that follows the user's name. Each such command is recorded before it is carried out, and thus whether
  * or not it succeeds. `haven confirm-off` gets a second entry when it has succeeded. */
-static void log_command_user(struct core *core, const struct request *c, const char *action)
+static void log_irreversible_command(struct core *core, const struct request *c, const char *action)
 {
         char text[160];
 
@@ -235,10 +235,11 @@ void core_handle_command(void *user, const struct request *c, struct api_reply *
                 break;
         case REQUEST_FENCE:
         case REQUEST_CONFIRM_OFF:
-                log_command_user(core, c,
-                                 c->type == REQUEST_FENCE
-                                         ? "requested that the node be fenced"
-                                         : "ran 'haven confirm-off' to declare that the node is powered off");
+                log_irreversible_command(
+                        core, c,
+                        c->type == REQUEST_FENCE
+                                ? "requested that the node be fenced"
+                                : "ran 'haven confirm-off' to declare that the node is powered off");
                 if (c->type == REQUEST_CONFIRM_OFF && config_find_node(core->config, c->node) >= 0)
                         core_arbiter_on_confirm_off(core, config_find_node(core->config, c->node));
                 submit_command(core, c, reply);
@@ -257,12 +258,12 @@ void core_handle_command(void *user, const struct request *c, struct api_reply *
         case REQUEST_ACK:
         case REQUEST_SILENCE:
         case REQUEST_DISABLE:
-        case REQUEST_ENABLE: core_watch_command(core, c, reply); break;
+        case REQUEST_ENABLE: core_handle_monitoring_command(core, c, reply); break;
         case REQUEST_DATABASE: core_database_command(core, c, reply); break;
-        case REQUEST_ADMIN: core_admin_command(core, c, reply); break;
-        case REQUEST_DRILL: core_drill_command(core, c, reply); break;
+        case REQUEST_ADMIN: core_admin_handle_request(core, c, reply); break;
+        case REQUEST_DRILL: core_handle_drill_command(core, c, reply); break;
         case REQUEST_DRAIN:
-        case REQUEST_UNDRAIN: core_drain_command(core, c, reply); break;
+        case REQUEST_UNDRAIN: core_handle_drain_command(core, c, reply); break;
         /* Read-only requests never get here, because api/api.c answers them. */
         default: assert(!"a question is not an order");
         }
@@ -281,7 +282,7 @@ static bool has_online_node(const struct core *core, const struct config_group *
 
 /* Returns the first group that is not stopped on the node and that haven is not managing because of
  * maintenance mode. Returns -1 if there is none. */
-static int find_suspended_on_node(const struct core *core, int node)
+static int find_maintenance_group_on_node(const struct core *core, int node)
 {
         const struct document *d = cluster_document(core->cluster);
 
@@ -297,7 +298,7 @@ static int find_suspended_on_node(const struct core *core, int node)
 
 /* Returns the first group that `haven stop` would have to stop, but cannot stop because of maintenance mode.
  * The result is `group` itself, a group that depends on it, or -1 if there is none. */
-static int find_suspended_dependent(const struct core *core, int group)
+static int find_dependent_in_maintenance(const struct core *core, int group)
 {
         const struct cluster_settings *s = core->settings;
         const struct document *d = cluster_document(core->cluster);
@@ -323,9 +324,9 @@ static const char *format_deferred_response(const struct core *core, const struc
         char why[CLUSTER_TEXT_SIZE];
 
         if (c->type == REQUEST_STANDBY)
-                group = find_suspended_on_node(core, config_find_node(core->config, c->node));
+                group = find_maintenance_group_on_node(core, config_find_node(core->config, c->node));
         else if (c->type == REQUEST_STOP && group >= 0)
-                group = find_suspended_dependent(core, group);
+                group = find_dependent_in_maintenance(core, group);
         else if (c->type != REQUEST_START && c->type != REQUEST_CLEAR &&
                  (c->type != REQUEST_MAINTENANCE || c->on))
                 return NULL;
@@ -433,7 +434,7 @@ static enum api_error to_api_error(const struct request *c, enum command_error e
         case COMMAND_ERR_NODE_ALIVE: return API_ERROR_NODE_ALIVE;
         case COMMAND_ERR_NO_FENCE_DEVICE: return API_ERROR_NO_FENCE_DEVICE;
         case COMMAND_ERR_SELF_FENCE: return API_ERROR_NODE_IS_LEADER;
-        case COMMAND_ERR_NO_DATA_LOSS: return API_ERROR_NO_LOSS_TO_ACCEPT;
+        case COMMAND_ERR_NO_LOSS_TO_ACCEPT: return API_ERROR_NO_LOSS_TO_ACCEPT;
         case COMMAND_ERR_OLD_RELEASE: return API_ERROR_UPGRADE_REQUIRED;
         case COMMAND_ERR_NO_DATA: return API_ERROR_NO_DATA;
         case COMMAND_ERR_LOCK_NOT_HELD: return API_ERROR_LOCK_NOT_HELD;
@@ -444,7 +445,7 @@ static enum api_error to_api_error(const struct request *c, enum command_error e
 
 void core_on_command_done(struct core *core, const struct completed_command *done)
 {
-        for (size_t i = 0; i < CORE_COMMANDS_MAX; i++) {
+        for (size_t i = 0; i < CORE_PENDING_COMMANDS_MAX; i++) {
                 if (core->pending[i].id != done->id)
                         continue;
                 struct api_reply *reply = core->pending[i].reply;
@@ -453,7 +454,7 @@ void core_on_command_done(struct core *core, const struct completed_command *don
                         core_maintenance_record_reason(core, &core->pending[i].command);
                 const struct request *c = &core->pending[i].command;
                 if (done->error == COMMAND_OK && c->type == REQUEST_CONFIRM_OFF)
-                        log_command_user(core, c, "declared that the node is off");
+                        log_irreversible_command(core, c, "declared that the node is off");
                 char buffer[CLUSTER_TEXT_SIZE];
                 const char *text = format_command_response(core, c, done->error, buffer, sizeof(buffer));
                 if (done->error == COMMAND_OK)

@@ -33,14 +33,14 @@ static int open_api_socket(struct core *core, const char *path, bool looks)
 {
         const struct api_hooks hooks = {.get_access = looks ? core_access_get_rights : get_control_rights,
                                         .read_only = looks,
-                                        .view = core_build_view,
+                                        .view = core_build_status_view,
                                         .explain = core_explain_group,
                                         .command = core_handle_command,
                                         .on_command = on_command_received,
                                         .checks = core_watch_to_json,
                                         .lvs = core_lvs_to_json,
                                         .simulate = core_simulate,
-                                        .gather_events = core_gather_events};
+                                        .gather_events = core_collect_cluster_events};
         struct api **api = looks ? &core->readonly_api : &core->api;
         int error = api_new(core->loop, path, &hooks, core, core->journal, api);
 
@@ -81,7 +81,7 @@ static void on_run_dir_timer(uv_timer_t *timer)
                 return;
         recreate_socket_if_missing(core, PATH_SOCKET, &core->api, &core->api_error);
         recreate_socket_if_missing(core, PATH_VIEW_SOCKET, &core->readonly_api, &core->readonly_api_error);
-        core_status_file_ensure(core);
+        core_status_file_ensure_exists(core);
         core_run_commands_ensure_file(core);
         core_locks_ensure_socket(core);
         core_admin_tick(core);

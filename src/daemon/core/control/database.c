@@ -16,17 +16,17 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define CALLS_MAX 8
-#define POLL_MS   20
+#define PENDING_DATABASE_CALLS_MAX 8
+#define POLL_MS                    20
 /* haven-data must begin a `haven database` request within this time. Otherwise the operation could start
  * after the client has already been told that it timed out. */
 #define CALL_START_TIMEOUT span_s(12)
 #define CALL_TIMEOUT       span_s(25) /* The client is told after this time that the call has failed. */
 /* Age at which the last report from haven-data is too old, so that haven-data counts as not responding. The
  * limit is long because haven-data can spend a minute waiting for the size of the primary's data. */
-#define REPORT_MAX_AGE span_s(90)
-#define REPLY_SIZE_MAX 1100
-#define TEXT_MAX       400
+#define REPORT_MAX_AGE        span_s(90)
+#define REPLY_SIZE_MAX        1100
+#define REPLY_STRING_SIZE_MAX 400
 
 struct database_call {
         char group[NAME_SIZE];
@@ -47,13 +47,13 @@ struct database_command {
         struct database_call call;
 };
 
-static struct database_command *commands[CALLS_MAX];
+static struct database_command *commands[PENDING_DATABASE_CALLS_MAX];
 /* For each other node, its latest `haven database` request that this node has not answered yet. The ID is 0
  * if there is none. */
 static struct database_call unanswered_calls[NODES_MAX];
 /* IDs of the latest `haven database` requests that were passed to haven-data. A request is retransmitted
  * until it is answered, and must not be run twice. */
-static uint32_t forwarded_call_ids[4 * CALLS_MAX];
+static uint32_t forwarded_call_ids[4 * PENDING_DATABASE_CALLS_MAX];
 
 /* Returns the deadline by which haven-data must begin a request that arrives now, in milliseconds on the
  * clock of instant_now(). The deadline is computed here because a busy haven-data might not read the request
@@ -78,7 +78,7 @@ static json_t *report_to_json(const struct replica_view *view, const struct data
         json_t *answer =
                 json_pack("{s:s, s:s, s:b, s:b}", "role", roles[view->status.role], "text", view->status.text,
                           "paused", view->status.warning[DATA_WARN_PAUSED][0] != '\0', "restart_pending",
-                          view->status.warning[DATA_WARN_RESTART][0] != '\0');
+                          view->status.warning[DATA_WARN_RESTART_NEEDED][0] != '\0');
 
         if (r->id)
                 json_object_update_new(answer, json_pack("{s:I, s:s, s:s, s:s, s:b, s:b, s:I}", "id",
@@ -90,8 +90,8 @@ static json_t *report_to_json(const struct replica_view *view, const struct data
         return answer;
 }
 
-static void forward_call(const struct core *core, int group, struct data_helper *process,
-                         struct data_operation_request call)
+static void forward_call_to_data_helper(const struct core *core, int group, struct data_helper *process,
+                                        struct data_operation_request call)
 {
         struct config_replica replica = config_replica_for_node(
                 config_replicated_resource(&core->config->group[group]), core->config->node[core->self].name);
@@ -128,7 +128,7 @@ static json_t *execute_local_call(const struct core *core, const struct database
         const struct data_operation_report *report = data_helper_last_report(view->helper);
         if (call->data.operation == DATA_OP_STATUS)
                 return report_to_json(view, report);
-        forward_call(core, group, view->helper, call->data);
+        forward_call_to_data_helper(core, group, view->helper, call->data);
         if (report->call != call->data.id)
                 return NULL;
         return report->refusal[0] ? refusal_to_json(report->refusal) : report_to_json(view, report);
@@ -142,7 +142,7 @@ static void finish_command(struct database_command *c, json_t *answer)
         char text[DATA_TEXT_SIZE];
 
         commands[c->slot] = NULL;
-        uv_close((uv_handle_t *)&c->timer, loop_free_data);
+        uv_close((uv_handle_t *)&c->timer, loop_free_handle_data);
         if (!answer) {
                 api_reply_error(
                         c->reply, API_ERROR_TIMEOUT,
@@ -202,9 +202,9 @@ void core_database_command(struct core *core, const struct request *r, struct ap
                 api_reply_send(reply, node, text);
                 return;
         }
-        while (slot < CALLS_MAX && commands[slot])
+        while (slot < PENDING_DATABASE_CALLS_MAX && commands[slot])
                 slot++;
-        struct database_command *c = slot < CALLS_MAX ? calloc(1, sizeof(*c)) : NULL;
+        struct database_command *c = slot < PENDING_DATABASE_CALLS_MAX ? calloc(1, sizeof(*c)) : NULL;
         if (!c) {
                 api_reply_send(reply, -EBUSY,
                                "too many database commands are running; try again in a moment");
@@ -231,7 +231,7 @@ void core_database_command(struct core *core, const struct request *r, struct ap
 
 void core_database_close(void)
 {
-        for (size_t i = 0; i < CALLS_MAX; i++)
+        for (size_t i = 0; i < PENDING_DATABASE_CALLS_MAX; i++)
                 if (commands[i])
                         finish_command(commands[i], refusal_to_json("havend is stopping"));
 }
@@ -240,8 +240,8 @@ bool core_database_write_request(int node, struct writer *w)
 {
         static size_t next[NODES_MAX];
 
-        for (size_t i = 0; i < CALLS_MAX; i++) {
-                const struct database_command *c = commands[next[node]++ % CALLS_MAX];
+        for (size_t i = 0; i < PENDING_DATABASE_CALLS_MAX; i++) {
+                const struct database_command *c = commands[next[node]++ % PENDING_DATABASE_CALLS_MAX];
 
                 /* Stop retransmitting a request when less than CALL_START_TIMEOUT remains until the client's
                  * deadline. The other node may take that long to start the operation, and could then run it
@@ -278,7 +278,7 @@ void core_database_read_request(int node, struct reader *r)
 
 static void truncate_json_strings(json_t *answer, size_t length)
 {
-        char text[TEXT_MAX];
+        char text[REPLY_STRING_SIZE_MAX];
         const char *key;
         json_t *value;
 
@@ -298,7 +298,7 @@ bool core_database_write_reply(struct core *core, int node, struct writer *w)
         if (!answer)
                 return false;
         size_t n = json_dumpb(answer, text, sizeof(text), JSON_COMPACT);
-        for (size_t length = TEXT_MAX; n > sizeof(text); length /= 2) {
+        for (size_t length = REPLY_STRING_SIZE_MAX; n > sizeof(text); length /= 2) {
                 truncate_json_strings(answer, length);
                 n = json_dumpb(answer, text, sizeof(text), JSON_COMPACT);
         }
@@ -314,7 +314,7 @@ void core_database_read_reply(int node, struct reader *r)
         uint32_t id = reader_get_u32(r);
         size_t n = reader_remaining(r);
 
-        for (size_t i = 0; i < CALLS_MAX && !r->failed; i++) {
+        for (size_t i = 0; i < PENDING_DATABASE_CALLS_MAX && !r->failed; i++) {
                 if (!commands[i] || commands[i]->node != node || commands[i]->call.data.id != id)
                         continue;
                 json_t *answer = json_loadb((const char *)reader_get_bytes(r, n), n, 0, NULL);

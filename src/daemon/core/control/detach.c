@@ -15,9 +15,9 @@
 
 /* Returns why the resource cannot keep working without havend, or NULL if it can. The reason applies to every
  * node of the group, not only to the active node. */
-static const char *reason_to_need_havend(const struct config_resource *r)
+static const char *why_resource_needs_havend(const struct config_resource *r)
 {
-        if (r->kind == RESOURCE_ADDRESS || core_resource_is_separable(r))
+        if (r->kind == RESOURCE_ADDRESS || core_resource_can_restart_alone(r))
                 return NULL;
         if (r->kind == RESOURCE_DIRECTOR)
                 return "to check its real servers";
@@ -32,12 +32,12 @@ static bool group_prevents_detach(const struct core *core, int group, char *text
 
         for (size_t i = 0; memchr(g->node, core->self, g->node_count) && i < g->resource_count; i++) {
                 const struct config_resource *r = &g->resource[i];
-                if (!reason_to_need_havend(r))
+                if (!why_resource_needs_havend(r))
                         continue;
                 text_format(
                         text, size,
                         "%s %s of group %s needs havend %s; to upgrade or restart havend, use 'haven restart'",
-                        config_resource_type_name(r->kind), r->name, g->name, reason_to_need_havend(r));
+                        config_resource_type_name(r->kind), r->name, g->name, why_resource_needs_havend(r));
                 return true;
         }
         if (core_has_run_commands(core, group))

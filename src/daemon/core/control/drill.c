@@ -17,8 +17,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define RECORD_VERSION 1
-#define RECORD_MAX     (1 + 3 * (1 + NAME_SIZE) + 8 + 8)
+#define DRILL_RECORD_VERSION  1
+#define DRILL_RECORD_SIZE_MAX (1 + 3 * (1 + NAME_SIZE) + 8 + 8)
 /* Minimum time in microseconds for which the group must have run on this node before a failover test
  * (`haven drill`). */
 #define GROUP_UPTIME_MIN_US 10000000
@@ -46,13 +46,13 @@ struct drill_result {
 static void write_drill_result(struct core *core, const struct drill_result *p)
 {
         struct monitoring *w = core->monitoring;
-        uint8_t bytes[RECORD_MAX];
+        uint8_t bytes[DRILL_RECORD_SIZE_MAX];
         struct writer out;
 
         if (!w)
                 return;
         writer_init(&out, bytes, sizeof(bytes));
-        writer_put_u8(&out, RECORD_VERSION);
+        writer_put_u8(&out, DRILL_RECORD_VERSION);
         writer_put_text(&out, p->group);
         writer_put_text(&out, p->from);
         writer_put_text(&out, p->to);
@@ -82,7 +82,7 @@ void core_drill_view(const struct core *core, const char *group, struct view_dri
         reader_get_text(&in, v->to, sizeof(v->to));
         p.wall_us = (int64_t)reader_get_u64(&in);
         p.outage_us = (int64_t)reader_get_u64(&in);
-        if (in.failed || version != RECORD_VERSION)
+        if (in.failed || version != DRILL_RECORD_VERSION)
                 return;
         int64_t age = monitoring_now().wall_us - p.wall_us;
         v->since_us = p.wall_us;
@@ -213,7 +213,7 @@ static void begin_drill(struct core *core, const struct request *c, int group, s
         core_report_eligibility(core, group, "failover drill");
 }
 
-static void handle_end_request(struct core *core, const struct request *c, struct api_reply *reply)
+static void handle_drill_end_request(struct core *core, const struct request *c, struct api_reply *reply)
 {
         struct failover_drill *d = core->drill;
         char text[160], outage[SPAN_TEXT_SIZE];
@@ -237,13 +237,13 @@ static void handle_end_request(struct core *core, const struct request *c, struc
         api_reply_send(reply, 0, "the failover test (drill) has finished");
 }
 
-void core_drill_command(struct core *core, const struct request *c, struct api_reply *reply)
+void core_handle_drill_command(struct core *core, const struct request *c, struct api_reply *reply)
 {
         char text[320];
         int group = core_find_group(core, c->group, text, sizeof(text));
 
         if (group >= 0 && strcmp(c->text, "end") == 0) {
-                handle_end_request(core, c, reply);
+                handle_drill_end_request(core, c, reply);
                 return;
         }
         if (group < 0 || find_drill_obstacle(core, group, text, sizeof(text))) {

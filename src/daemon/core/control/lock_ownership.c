@@ -12,11 +12,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define POLL_INTERVAL_MS 10
-#define RECLAIM_TIMEOUT  span_s(5)  /* time for a holder to reconnect after a restart of haven-core */
-#define LOG_INTERVAL_MIN span_s(60) /* minimum interval between journal entries for one lock */
+#define POLL_INTERVAL_MS         10
+#define HOLDER_RECONNECT_TIMEOUT span_s(5)  /* time for a holder to reconnect after a restart of haven-core */
+#define LOG_INTERVAL_MIN         span_s(60) /* minimum interval between journal entries for one lock */
 
-static struct shared_group *get_shared_lock(struct lock_server *l, uint32_t id)
+static struct shared_group *get_lock_shared_memory_entry(struct lock_server *l, uint32_t id)
 {
         return shared_group_find_or_add(l->core->inherited.shared, id);
 }
@@ -111,7 +111,7 @@ static bool try_release_lock(struct lock_server *l, struct local_lock *h)
         instant now = instant_now();
         char path[CGROUP_PATH_SIZE];
 
-        if (!h->revoked && (h->client || h->unclaimed) &&
+        if (!h->revoked && (h->client || h->awaiting_reconnect) &&
             (instant_reached(now, h->deadline) ||
              instant_reached(now, shared_state_lease_end(l->core->inherited.shared))))
                 revoke_lock(l, h);
@@ -137,16 +137,16 @@ static void on_poll_timer(uv_timer_t *timer)
                         struct local_lock over = *h;
                         log_lock_released(l, h);
                         *h = (struct local_lock){0};
-                        shared_group_mark_free(get_shared_lock(l, over.id));
+                        shared_group_mark_free(get_lock_shared_memory_entry(l, over.id));
                         core_locks_post_event(l, &over, CLUSTER_EV_STOPPED);
-                } else if (h->id && h->unclaimed && !h->stopping &&
+                } else if (h->id && h->awaiting_reconnect && !h->stopping &&
                            instant_reached(instant_now(), h->deadline)) {
                         h->deadline = INSTANT_NEVER;
                         core_locks_post_event(l, h, CLUSTER_EV_EPOCH_ENDED);
                 }
         }
         for (size_t i = 0; i < ARRAY_SIZE(l->held); i++)
-                more |= l->held[i].id && (l->held[i].stopping || l->held[i].unclaimed);
+                more |= l->held[i].id && (l->held[i].stopping || l->held[i].awaiting_reconnect);
         if (!more)
                 uv_timer_stop(timer);
 }
@@ -182,7 +182,7 @@ static struct local_lock *init_lock_entry(struct lock_server *l, const struct cl
 static void grant_lock(struct lock_server *l, const struct cluster_action *a)
 {
         struct shared_state *shared = l->core->inherited.shared;
-        struct shared_group *g = get_shared_lock(l, a->lock);
+        struct shared_group *g = get_lock_shared_memory_entry(l, a->lock);
         struct local_lock *h = init_lock_entry(l, a);
 
         if (!h)
@@ -206,8 +206,8 @@ static void adopt_lock(struct lock_server *l, const struct cluster_action *a)
 
         if (!h)
                 abort();
-        h->unclaimed = true;
-        h->deadline = instant_add(instant_now(), RECLAIM_TIMEOUT);
+        h->awaiting_reconnect = true;
+        h->deadline = instant_add(instant_now(), HOLDER_RECONNECT_TIMEOUT);
         core_locks_post_event(l, h, CLUSTER_EV_STARTED);
         start_poll_timer(l);
 }
@@ -222,7 +222,7 @@ static void begin_lock_release(struct lock_server *l, const struct cluster_actio
                 h = init_lock_entry(l, a);
                 if (!h)
                         abort();
-                h->unclaimed = true;
+                h->awaiting_reconnect = true;
         }
         if (h->stopping)
                 return;
@@ -246,7 +246,7 @@ void core_locks_execute_action(struct core *core, const struct cluster_action *a
         case ACTION_START: grant_lock(core->locks, a); break;
         case ACTION_ADOPT: adopt_lock(core->locks, a); break;
         case ACTION_STOP: begin_lock_release(core->locks, a); break;
-        case ACTION_ANNOUNCE:
+        case ACTION_ANNOUNCE_ADDRESSES:
         case ACTION_PROBE_ADDRESSES:
         case ACTION_CANCEL_PROBE:
         case ACTION_MIGRATE_PREPARE:
@@ -254,7 +254,7 @@ void core_locks_execute_action(struct core *core, const struct cluster_action *a
         case ACTION_MIGRATE_ABORT:
         case ACTION_MIGRATE_FROM:
         case ACTION_FREEZE:
-        case ACTION_STOP_LATER:
+        case ACTION_MARK_STOP_PENDING:
         case ACTION_FENCE: break;
         }
 }

@@ -66,14 +66,14 @@ void core_locks_send_granted(struct lock_client *c, struct epoch e)
         core_locks_send_state(c, "held", "token", token);
 }
 
-static void update_lock_demand(struct lock_server *l, const char *name)
+static void report_whether_lock_is_wanted(struct lock_server *l, const char *name)
 {
         bool wanted = false;
 
         for (const struct lock_client *c = l->first; c; c = c->next)
                 wanted |= strcmp(c->name, name) == 0;
-        core_dispatch_event(l->core,
-                            &(struct cluster_event){.type = CLUSTER_EV_LOCK, .text = name, .yes = wanted});
+        core_dispatch_event(l->core, &(struct cluster_event){
+                                             .type = CLUSTER_EV_LOCK_REQUEST, .text = name, .yes = wanted});
 }
 
 /* --- Client connections --- */
@@ -91,16 +91,16 @@ static void close_client(struct lock_client *c)
                 }
         l->client_count--;
         if (c->move)
-                run_cgroup_cancel(c->move);
+                run_cgroup_cancel_move(c->move);
         text_copy(name, sizeof(name), c->name);
-        uv_close((uv_handle_t *)&c->pipe, loop_free_data);
+        uv_close((uv_handle_t *)&c->pipe, loop_free_handle_data);
         if (!name[0] || l->closing)
                 return;
         if (h && h->client == c)
                 h->client = NULL;
         else
                 h = NULL;
-        update_lock_demand(l, name);
+        report_whether_lock_is_wanted(l, name);
         if (h && !h->stopping)
                 core_locks_post_event(l, h, CLUSTER_EV_EPOCH_ENDED);
 }
@@ -151,10 +151,11 @@ static bool try_reclaim_lock(struct lock_client *c, const char *token)
         struct local_lock *h = core_locks_find_held(c->locks, text_hash(c->name));
         unsigned long long n = strtoull(token, NULL, 10);
 
-        if (!h || !h->unclaimed || h->revoked || n != ((unsigned long long)h->epoch.term << 32 | h->epoch.n))
+        if (!h || !h->awaiting_reconnect || h->revoked ||
+            n != ((unsigned long long)h->epoch.term << 32 | h->epoch.n))
                 return false;
         h->client = c;
-        h->unclaimed = false;
+        h->awaiting_reconnect = false;
         h->deadline = h->stopping ? instant_add(instant_now(), c->grace) : INSTANT_NEVER;
         core_locks_send_granted(c, h->epoch);
         if (h->stopping)
@@ -244,7 +245,7 @@ static void handle_request(struct lock_client *c, const char *line, size_t n)
                          cluster_is_lock_refused(c->locks->core->cluster, c->name, why, sizeof(why)))
                         core_locks_reject_client(c, API_ERROR_LOCK_REFUSED, why);
                 else
-                        update_lock_demand(c->locks, c->name);
+                        report_whether_lock_is_wanted(c->locks, c->name);
         }
         json_decref(json);
 }
@@ -295,7 +296,7 @@ static void on_connection(uv_stream_t *server, int status)
         uv_pipe_init(l->core->loop, &c->pipe, 0);
         c->pipe.data = c;
         if (uv_accept(server, (uv_stream_t *)&c->pipe) != 0) {
-                uv_close((uv_handle_t *)&c->pipe, loop_free_data);
+                uv_close((uv_handle_t *)&c->pipe, loop_free_handle_data);
                 return;
         }
         struct lock_client **last = &l->first;
@@ -304,7 +305,7 @@ static void on_connection(uv_stream_t *server, int status)
         *last = c;
         l->client_count++;
         if (uv_fileno((uv_handle_t *)&c->pipe, &fd) != 0 || peer_get_credentials(fd, &who) != 0 ||
-            !core_may_lock(l->core, &who)) {
+            !core_client_may_use_locks(l->core, &who)) {
                 core_locks_reject_client(
                         c, API_ERROR_PERMISSION_DENIED,
                         "permission denied: only root and the users listed under 'operators' or 'lockers' in haven.conf may take locks");
@@ -413,6 +414,6 @@ void core_locks_close(struct core *core)
         if (!l->error && path_join(core->options.run_dir, PATH_LOCKS_SOCKET, path) == 0)
                 unlink(path);
         uv_close((uv_handle_t *)l->server, loop_free_handle);
-        uv_close((uv_handle_t *)&l->timer, loop_free_data);
+        uv_close((uv_handle_t *)&l->timer, loop_free_handle_data);
         core->locks = NULL;
 }

@@ -26,10 +26,10 @@ struct local_lock {
         char name[DOCUMENT_NAME_SIZE];
         struct epoch epoch;
         struct lock_client *client; /* the holder; NULL if it has gone or has not reconnected */
-        bool unclaimed;             /* a holder from the previous haven-core may still be running */
+        bool awaiting_reconnect;    /* a holder from the previous haven-core may still be running */
         bool stopping;
         bool revoked; /* taken from its holder, and removed from the status file */
-        /* deadline for the holder to release (if `stopping`) or reconnect (if `unclaimed`) */
+        /* deadline for the holder to release (if `stopping`) or reconnect (if `awaiting_reconnect`) */
         instant deadline;
         instant free_at; /* if `revoked`: when the former holder can no longer be using the lock */
         instant acquired_at;

@@ -94,7 +94,7 @@ static void on_stderr_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buffe
         finish_dry_run(r);
 }
 
-static void fail_to_start(struct restart_dry_run *r, int error)
+static void record_dry_run_spawn_error(struct restart_dry_run *r, int error)
 {
         r->ended = true;
         r->status = 1;
@@ -108,8 +108,8 @@ static void on_process_exit(void *user, int status)
 
         r->ended = true;
         r->status = status;
-        if (child_status_error(status))
-                fail_to_start(r, child_status_error(status));
+        if (child_status_exec_errno(status))
+                record_dry_run_spawn_error(r, child_status_exec_errno(status));
         uv_timer_stop(&r->timeout);
         finish_dry_run(r);
 }
@@ -152,7 +152,7 @@ static void export_database_names(const struct core *core)
  * a quorum. The trial then tests whether the arbiter can vote. The current lease does not prove that: an
  * arbiter may be able to renew a lease, and yet be unable to vote in the election that follows the
  * restart. */
-static void export_needs_arbiter(const struct core *core)
+static void setenv_if_arbiter_vote_needed(const struct core *core)
 {
         instant now = instant_now();
         struct quorum_status s = cluster_quorum_status(core->cluster, now);
@@ -162,7 +162,7 @@ static void export_needs_arbiter(const struct core *core)
                 setenv(ENV_NEEDS_ARBITER, "1", 1);
 }
 
-static int spawn_trial(struct restart_dry_run *r, int error_fd)
+static int spawn_dry_run_process(struct restart_dry_run *r, int error_fd)
 {
         struct core *core = r->core;
         char *argv[OPTIONS_ARGV_SIZE];
@@ -172,7 +172,7 @@ static int spawn_trial(struct restart_dry_run *r, int error_fd)
         options_to_argv(&options, core->inherited.program, argv);
         export_running_groups(core);
         export_database_names(core);
-        export_needs_arbiter(core);
+        setenv_if_arbiter_vote_needed(core);
         const struct child_setup setup = {.loop = core->loop,
                                           .argv = argv,
                                           .environment = environ,
@@ -192,7 +192,7 @@ static int spawn_trial(struct restart_dry_run *r, int error_fd)
 
 /* Starts the trial run of the installed havend, with its standard error connected to `r->stderr_pipe`.
  * Returns 0 or a negative errno. */
-static int start_trial(struct restart_dry_run *r)
+static int start_dry_run(struct restart_dry_run *r)
 {
         int ends[2];
 
@@ -202,7 +202,7 @@ static int start_trial(struct restart_dry_run *r)
         if (error)
                 close(ends[0]);
         else
-                error = spawn_trial(r, ends[1]);
+                error = spawn_dry_run_process(r, ends[1]);
         close(ends[1]);
         return error;
 }
@@ -221,9 +221,9 @@ void core_restart_daemon(struct core *core, struct api_reply *reply)
         uv_pipe_init(core->loop, &r->stderr_pipe, 0);
         uv_timer_init(core->loop, &r->timeout);
         r->stderr_pipe.data = r->timeout.data = r;
-        int error = start_trial(r);
+        int error = start_dry_run(r);
         if (error) {
-                fail_to_start(r, -error);
+                record_dry_run_spawn_error(r, -error);
                 finish_dry_run(r);
                 return;
         }
@@ -244,7 +244,7 @@ static bool has_valid_director_files(const struct config_group *g)
                 const struct config_resource *r = &g->resource[i];
                 if (r->kind != RESOURCE_DIRECTOR || !r->director->ldirectord)
                         continue;
-                int error = plan_take_or_build(r->director, &plan, why);
+                int error = plan_use_prebuilt_or_build(r->director, &plan, why);
                 plan_free(&plan);
                 if (!error)
                         continue;
@@ -348,7 +348,7 @@ int core_restart_dry_run(struct core *core)
                 fprintf(stderr, "%s\n", text);
                 return HAVEND_EXIT_FAILURE;
         }
-        if ((!error && !core_is_state_supported(&s)) || !can_write_state(core->options.state_dir) ||
+        if ((!error && !core_is_saved_state_supported(&s)) || !can_write_state(core->options.state_dir) ||
             !can_get_arbiter_vote(core))
                 return HAVEND_EXIT_FAILURE;
         return HAVEND_EXIT_OK;

@@ -30,7 +30,7 @@ static int begin_resource_restart(struct core *core, const struct request *c, ch
                 return resource;
         const struct config_resource *r = &core->config->group[group].resource[resource];
         const char *kind = config_resource_type_name(r->kind);
-        if (!core_resource_is_separable(r)) {
+        if (!core_resource_can_restart_alone(r)) {
                 text_format(text, size, "%s %s cannot be restarted by itself; use %s", kind, r->name,
                             resource_kind_is_database(r->kind)
                                     ? "'haven database restart'"

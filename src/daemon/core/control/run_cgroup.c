@@ -33,7 +33,7 @@ static void build_cgroup_path(const char *root, const char *name, char path[stat
         snprintf(path + used, CGROUP_PATH_SIZE - used, "%s", used ? "/shared" : "");
 }
 
-static int add_process(const char *path, pid_t pid)
+static int add_process_to_cgroup(const char *path, pid_t pid)
 {
         char file[CGROUP_PATH_SIZE + 16];
         int error = resource_cgroup_create(path);
@@ -66,7 +66,7 @@ static void move_process(void *user)
 
         for (int i = 0; i < MOVE_ATTEMPTS_MAX; i++) {
                 m->error = is_process_owned_by(m->request.pid, m->request.uid)
-                                   ? add_process(m->path, m->request.pid)
+                                   ? add_process_to_cgroup(m->path, m->request.pid)
                                    : -ESRCH;
                 if (m->error != -ENOENT && m->error != -ENODEV)
                         return;
@@ -109,7 +109,7 @@ int run_cgroup_move(const struct run_cgroup_request *request, struct run_cgroup_
         return 0;
 }
 
-void run_cgroup_cancel(struct run_cgroup_move *move)
+void run_cgroup_cancel_move(struct run_cgroup_move *move)
 {
         worker_abandon(move->thread, free);
 }

@@ -28,7 +28,7 @@ static const struct problem_type node_paused_repeatedly = {
 };
 
 /* Returns whether a resource keeps this node from freezing the group, and describes the cause in `text`. */
-static bool find_local_obstacle(const struct core *core, int group, char *text, size_t size)
+static bool find_local_freeze_obstacle(const struct core *core, int group, char *text, size_t size)
 {
         if (core->settings->group[group].freeze_timeout.us == 0)
                 return false;
@@ -48,12 +48,12 @@ void core_freezing_update(struct core *core)
         char text[PROBLEM_TEXT_SIZE];
         instant now = instant_now();
 
-        if (instant_before(now, core->freezing_due))
+        if (instant_before(now, core->next_freeze_check))
                 return;
-        core->freezing_due = instant_add(now, CHECK_INTERVAL);
+        core->next_freeze_check = instant_add(now, CHECK_INTERVAL);
         for (int g = 0; g < (int)core->config->group_count; g++)
                 cluster_set_unfreezable(core->cluster, (uint8_t)g,
-                                        find_local_obstacle(core, g, text, sizeof(text)));
+                                        find_local_freeze_obstacle(core, g, text, sizeof(text)));
 }
 
 static void describe_freeze_obstacle(const struct core *core, int group, uint8_t node,
@@ -67,7 +67,7 @@ static void describe_freeze_obstacle(const struct core *core, int group, uint8_t
                 break;
         case FREEZE_OBSTACLE_ARBITER: text_copy(text, size, FREEZE_WEAK_ARBITER_TEXT); break;
         case FREEZE_OBSTACLE_NODE:
-                if (node != core->self || !find_local_obstacle(core, group, text, size))
+                if (node != core->self || !find_local_freeze_obstacle(core, group, text, size))
                         text_format(
                                 text, size,
                                 "%s cannot freeze one of its resources ('haven status' on that node shows why)",
@@ -77,7 +77,7 @@ static void describe_freeze_obstacle(const struct core *core, int group, uint8_t
                 text_format(text, size, "it depends on group %s, which cannot be frozen",
                             core->config->group[outlook.other].name);
                 break;
-        case FREEZE_OBSTACLE_RELEASE:
+        case FREEZE_OBSTACLE_OLD_VERSION:
                 text_format(text, size,
                             "%s runs an earlier release of haven, or its release is not known yet",
                             core->config->node[outlook.other].name);
@@ -87,7 +87,7 @@ static void describe_freeze_obstacle(const struct core *core, int group, uint8_t
 
 /* Returns the node whose ability to freeze the group is shown in the status. That is the group's owner. If
  * there is no owner, it is this node if this node may run the group, and otherwise the group's first node. */
-static uint8_t node_to_report_on(const struct core *core, int group)
+static uint8_t choose_node_for_freeze_status(const struct core *core, int group)
 {
         const struct config_group *g = &core->config->group[group];
         const struct assignment *a = document_find_group_const(cluster_document(core->cluster), g->id);
@@ -98,9 +98,9 @@ static uint8_t node_to_report_on(const struct core *core, int group)
                                                                                 : g->node[0];
 }
 
-void core_freezing_view(const struct core *core, int group, struct view_freezing *ret_view)
+void core_freezing_view(const struct core *core, int group, struct view_freeze_forecast *ret_view)
 {
-        uint8_t node = node_to_report_on(core, group);
+        uint8_t node = choose_node_for_freeze_status(core, group);
         struct freeze_prediction outlook = cluster_predict_freeze(core->cluster, (uint8_t)group, node);
 
         ret_view->configured = outlook.obstacle != FREEZE_OBSTACLE_CONFIG;
@@ -109,7 +109,7 @@ void core_freezing_view(const struct core *core, int group, struct view_freezing
 }
 
 /* Appends a line for each other node of the group that has found it cannot freeze the group. */
-static void explain_other_nodes(const struct core *core, int group, char *text, size_t size)
+static void explain_freezing_on_other_nodes(const struct core *core, int group, char *text, size_t size)
 {
         const struct config_group *g = &core->config->group[group];
         char why[PROBLEM_TEXT_SIZE];
@@ -117,7 +117,8 @@ static void explain_other_nodes(const struct core *core, int group, char *text, 
         for (size_t i = 0; i < g->node_count; i++) {
                 struct freeze_prediction outlook =
                         cluster_predict_freeze(core->cluster, (uint8_t)group, g->node[i]);
-                if (outlook.obstacle != FREEZE_OBSTACLE_NODE || g->node[i] == node_to_report_on(core, group))
+                if (outlook.obstacle != FREEZE_OBSTACLE_NODE ||
+                    g->node[i] == choose_node_for_freeze_status(core, group))
                         continue;
                 describe_freeze_obstacle(core, group, g->node[i], outlook, why, sizeof(why));
                 append_formatted(text, size, "freezing after a move to %s: not possible: %s\n",
@@ -128,7 +129,7 @@ static void explain_other_nodes(const struct core *core, int group, char *text, 
 void core_freezing_explain(const struct core *core, int group, char *text, size_t size)
 {
         const struct config_group *g = &core->config->group[group];
-        struct view_freezing view;
+        struct view_freeze_forecast view;
         char timeout[SPAN_TEXT_SIZE];
 
         if (g->everywhere)
@@ -142,19 +143,19 @@ void core_freezing_explain(const struct core *core, int group, char *text, size_
                 append_formatted(text, size,
                                  "freezing: not possible, so a short disturbance restarts the group: %s\n",
                                  view.text);
-        explain_other_nodes(core, group, text, size);
+        explain_freezing_on_other_nodes(core, group, text, size);
 }
 
 /* Raises a warning if the group cannot be frozen on this node. Many hosts have no cgroup freezer, so the
  * warning is raised only if the group's settings rely on freezing. */
-static void check_group_freezable(const struct core *core, int group, const struct problem_sink *to)
+static void warn_if_group_unfreezable(const struct core *core, int group, const struct problem_sink *to)
 {
         const struct config_group *g = &core->config->group[group];
         char object[PROBLEM_OBJECT_SIZE], why[PROBLEM_TEXT_SIZE];
         struct problem_sink about = *to;
 
         if (!config_relies_on_freezing(g) || !memchr(g->node, core->self, g->node_count) ||
-            !find_local_obstacle(core, group, why, sizeof(why)))
+            !find_local_freeze_obstacle(core, group, why, sizeof(why)))
                 return;
         text_format(object, sizeof(object), "group %s", g->name);
         about.group = g->name;
@@ -162,13 +163,13 @@ static void check_group_freezable(const struct core *core, int group, const stru
         problem_raise(&about, &freeze_unavailable, "%s cannot be frozen: %s", g->name, why);
 }
 
-void core_freezing_problems(const struct core *core, const struct problem_sink *to)
+void core_freezing_raise_problems(const struct core *core, const struct problem_sink *to)
 {
         span longest = cluster_repeated_pause(core->cluster, to->now);
         char text[SPAN_TEXT_SIZE];
 
         for (int g = 0; g < (int)core->config->group_count; g++)
-                check_group_freezable(core, g, to);
+                warn_if_group_unfreezable(core, g, to);
         if (longest.us)
                 problem_raise(
                         to, &node_paused_repeatedly,

@@ -16,7 +16,7 @@
 #include <stdio.h>
 #include <string.h>
 
-static struct shared_group *get_shared_group(struct core *core, int group)
+static struct shared_group *get_group_shared_memory_entry(struct core *core, int group)
 {
         return shared_group_find_or_add(core->inherited.shared, core->config->group[group].id);
 }
@@ -78,7 +78,8 @@ void core_addresses_reload(struct core *core)
                         shared_address_mark_free(a);
         }
         for (size_t g = 0; g < core->config->group_count; g++)
-                if (shared_entry_get_state(&get_shared_group(core, (int)g)->state) == SHARED_ENTRY_HELD &&
+                if (shared_entry_get_state(&get_group_shared_memory_entry(core, (int)g)->state) ==
+                            SHARED_ENTRY_HELD &&
                     !mark_addresses_held(core, (int)g))
                         log_error(
                                 "group %s: cannot record a virtual IP for cleanup after a crash; if the haven-core process crashes, havend will not remove that address from this node, and you might have to remove it with 'ip address del'",
@@ -102,8 +103,8 @@ static void mark_group_free(struct core *core, int group)
 {
         for_each_address(core, group, shared_address_begin_release);
         for_each_address(core, group, shared_address_mark_free);
-        shared_group_begin_release(get_shared_group(core, group));
-        shared_group_mark_free(get_shared_group(core, group));
+        shared_group_begin_release(get_group_shared_memory_entry(core, group));
+        shared_group_mark_free(get_group_shared_memory_entry(core, group));
 }
 
 /* Starts a group that runs on all its nodes. Such a group needs no lease. It is therefore not marked as held
@@ -111,7 +112,7 @@ static void mark_group_free(struct core *core, int group)
  * there, so that a restarted haven-core can adopt the group. */
 static void start_everywhere_group(struct core *core, const struct cluster_action *a)
 {
-        struct shared_group *g = get_shared_group(core, a->group);
+        struct shared_group *g = get_group_shared_memory_entry(core, a->group);
 
         g->epoch_term = a->epoch.term;
         g->epoch_n = a->epoch.n;
@@ -126,7 +127,8 @@ static void record_exclusive_data_flag(struct core *core, int group)
         const struct config_group *g = &core->config->group[group];
         struct shared_state *l = core->inherited.shared;
 
-        l->exclusive_data[get_shared_group(core, group) - l->group] = g->exclusive == EXCLUSIVE_DATA;
+        l->exclusive_data[get_group_shared_memory_entry(core, group) - l->group] =
+                g->exclusive == EXCLUSIVE_DATA;
 }
 
 static void start_group(struct core *core, const struct cluster_action *a)
@@ -137,9 +139,9 @@ static void start_group(struct core *core, const struct cluster_action *a)
         }
         record_exclusive_data_flag(core, a->group);
         if (a->parked)
-                shared_group_set_epoch(get_shared_group(core, a->group), a->epoch);
-        bool held =
-                shared_group_mark_held(core->inherited.shared, get_shared_group(core, a->group), a->epoch);
+                shared_group_set_epoch(get_group_shared_memory_entry(core, a->group), a->epoch);
+        bool held = shared_group_mark_held(core->inherited.shared,
+                                           get_group_shared_memory_entry(core, a->group), a->epoch);
 
         if (!held || !mark_addresses_held(core, a->group)) {
                 if (held)
@@ -169,7 +171,8 @@ static void run_migration_step(struct core *core, const struct cluster_action *a
 static void prepare_migration(struct core *core, const struct cluster_action *a)
 {
         record_exclusive_data_flag(core, a->group);
-        if (shared_group_mark_held(core->inherited.shared, get_shared_group(core, a->group), a->epoch))
+        if (shared_group_mark_held(core->inherited.shared, get_group_shared_memory_entry(core, a->group),
+                                   a->epoch))
                 run_migration_step(core, a, ENGINE_MIGRATE_PREPARE);
         else
                 core_dispatch_event(
@@ -181,15 +184,15 @@ static void prepare_migration(struct core *core, const struct cluster_action *a)
                                 .text = "havend is still cleaning up after the group's previous run on this node"});
 }
 
-void core_prepare_action(struct core *core, const struct cluster_action *a)
+void core_mark_releasing_before_stop(struct core *core, const struct cluster_action *a)
 {
         struct shared_state *l = core->inherited.shared;
 
         if (a->type == ACTION_FREEZE) {
-                shared_group_mark_frozen(get_shared_group(core, a->group));
+                shared_group_mark_frozen(get_group_shared_memory_entry(core, a->group));
                 for_each_address(core, a->group, shared_address_begin_release);
         }
-        if (a->type != ACTION_STOP && a->type != ACTION_STOP_LATER)
+        if (a->type != ACTION_STOP && a->type != ACTION_MARK_STOP_PENDING)
                 return;
         shared_group_begin_release(
                 shared_group_find_or_add(l, a->lock ? a->lock : core->config->group[a->group].id));
@@ -205,7 +208,7 @@ void core_execute_action(struct core *core, const struct cluster_action *a)
         }
         switch (a->type) {
         case ACTION_WARM:
-                core_unfence_verify(core, a->group);
+                core_unfence_recheck_access(core, a->group);
                 engine_start_group(core->engine, a->group, to_engine_epoch(a->epoch), ENGINE_START_WARM,
                                    false);
                 break;
@@ -215,18 +218,18 @@ void core_execute_action(struct core *core, const struct cluster_action *a)
                 break;
         case ACTION_ADOPT:
                 core->started[a->group].adopted = true;
-                if (shared_entry_get_state(&get_shared_group(core, a->group)->state) !=
+                if (shared_entry_get_state(&get_group_shared_memory_entry(core, a->group)->state) !=
                     SHARED_ENTRY_RELEASING)
                         mark_addresses_held(core, a->group);
                 engine_adopt_group(core->engine, a->group, to_engine_epoch(a->epoch));
                 break;
         case ACTION_STOP:
                 if (a->release_early)
-                        engine_release_early(core->engine, a->group);
+                        engine_enable_early_release(core->engine, a->group);
                 core_stop_group_after_commands(core, a->group);
                 break;
         case ACTION_FREEZE: core_try_freeze_group(core, a->group, a->epoch); break;
-        case ACTION_ANNOUNCE:
+        case ACTION_ANNOUNCE_ADDRESSES:
                 engine_announce_addresses(core->engine, a->group);
                 core_notify_repeat_master(core, a->group);
                 break;
@@ -236,7 +239,7 @@ void core_execute_action(struct core *core, const struct cluster_action *a)
         case ACTION_MIGRATE_TO: run_migration_step(core, a, ENGINE_MIGRATE_TO); break;
         case ACTION_MIGRATE_ABORT: run_migration_step(core, a, ENGINE_MIGRATE_ABORT); break;
         case ACTION_MIGRATE_FROM: run_migration_step(core, a, ENGINE_MIGRATE_FROM); break;
-        case ACTION_STOP_LATER: break;
+        case ACTION_MARK_STOP_PENDING: break;
         case ACTION_FENCE: core_fence_node(core, a->node); break;
         }
 }
@@ -278,7 +281,7 @@ static void log_check_change(struct core *core, int group, int check, bool up, c
                        core->config->group[group].name, alert, text);
 }
 
-enum engine_check_result core_checks_result(void *user, const char *group)
+enum engine_check_result core_get_group_check_result(void *user, const char *group)
 {
         struct core *core = user;
         int g = config_find_group(core->config, group);
@@ -339,7 +342,7 @@ static void on_check_result(void *user, uint32_t id, const struct check_result *
         }
 }
 
-static const char *checks_path(const struct core *core, char path[static PATH_SIZE])
+static const char *check_results_file_path(const struct core *core, char path[static PATH_SIZE])
 {
         path_join(core->options.run_dir, "checks", path);
         return path;
@@ -364,13 +367,13 @@ int core_checks_open(struct core *core)
                         core->checker,
                         /* Load the results that the previous haven-core saved. Without that file, all
                               * checks start as unknown. */
-                        checks_path(core, path));
+                        check_results_file_path(core, path));
         if (!error)
-                checker_enable_autosave(core->checker, checks_path(core, path));
+                checker_enable_autosave(core->checker, check_results_file_path(core, path));
         return error;
 }
 
-static void checks_start(struct core *core, int group)
+static void start_group_checks(struct core *core, int group)
 {
         const struct config_group *g = &core->config->group[group];
         struct check_result result;
@@ -390,7 +393,7 @@ static void checks_start(struct core *core, int group)
         }
 }
 
-static void checks_stop(struct core *core, int group)
+static void stop_group_checks(struct core *core, int group)
 {
         const struct config_group *g = &core->config->group[group];
 
@@ -413,7 +416,7 @@ void core_checks_restart_failed(struct core *core, int group)
 /* Discards the saved health check results that show the group as healthy, if the group was adopted from the
  * previous haven-core and has now failed. Those results describe the old resources, and must not be applied
  * to the ones that are started in their place. */
-static void discard_adopted_results(struct core *core, int group)
+static void discard_inherited_check_results(struct core *core, int group)
 {
         const struct config_group *g = &core->config->group[group];
 
@@ -434,10 +437,11 @@ void core_checks_reload(struct core *core, const struct config *old)
                                 checker_stop_check(core->checker, id);
                 }
         for (size_t g = 0; g < core->config->group_count; g++)
-                if (shared_entry_get_state(&get_shared_group(core, (int)g)->state) == SHARED_ENTRY_HELD ||
+                if (shared_entry_get_state(&get_group_shared_memory_entry(core, (int)g)->state) ==
+                            SHARED_ENTRY_HELD ||
                     (core->config->group[g].everywhere &&
                      cluster_holds_group(core->cluster, core->config->group[g].id)))
-                        checks_start(core, (int)g);
+                        start_group_checks(core, (int)g);
 }
 
 /* --- Reports from the engine --- */
@@ -517,7 +521,7 @@ void core_on_engine_report(void *user, const struct engine_report *r)
         case ENGINE_STARTED:
                 if (!core->started[r->group].adopted)
                         core_record_group_start(core, r->group);
-                checks_start(core, r->group);
+                start_group_checks(core, r->group);
                 core->started[r->group].down_alerted = false;
                 core->started[r->group].down_checks = 0;
                 post_group_event(core, r, CLUSTER_EV_STARTED, false);
@@ -531,12 +535,12 @@ void core_on_engine_report(void *user, const struct engine_report *r)
                                  false);
                 break;
         case ENGINE_RELEASED:
-                checks_stop(core, r->group);
+                stop_group_checks(core, r->group);
                 for_each_address(core, r->group, shared_address_mark_free);
                 post_group_event(core, r, CLUSTER_EV_RELEASED, false);
                 break;
         case ENGINE_STOPPED:
-                checks_stop(core, r->group);
+                stop_group_checks(core, r->group);
                 mark_group_free(core, r->group);
                 post_group_event(core, r, CLUSTER_EV_STOPPED, false);
                 break;
@@ -545,7 +549,7 @@ void core_on_engine_report(void *user, const struct engine_report *r)
                 core_handle_stop_failure(core, r->group);
                 break;
         case ENGINE_FROZEN:
-                checks_stop(core, r->group);
+                stop_group_checks(core, r->group);
                 for_each_address(core, r->group, shared_address_mark_free);
                 post_group_event(core, r, CLUSTER_EV_FROZEN, true);
                 break;
@@ -559,10 +563,10 @@ void core_on_engine_report(void *user, const struct engine_report *r)
                 core_checks_restart_failed(core, r->group);
                 post_group_event(core, r, CLUSTER_EV_MIGRATED, false);
                 break;
-        case ENGINE_MIGRATION_LOST: post_group_event(core, r, CLUSTER_EV_MIGRATION_LOST, false); break;
+        case ENGINE_LOST_IN_MIGRATION: post_group_event(core, r, CLUSTER_EV_MIGRATION_LOST, false); break;
         case ENGINE_REPLICA_STATUS: core_replication_on_report(core, r->group); break;
         case ENGINE_RESOURCE_FAILED:
-                discard_adopted_results(core, r->group);
+                discard_inherited_check_results(core, r->group);
                 log_resource_failure(core, r);
                 report_restart_state(core, r->group);
                 break;
@@ -570,15 +574,15 @@ void core_on_engine_report(void *user, const struct engine_report *r)
                 /* Restart the health checks, because their results describe the resource before its
                  * restart. */
                 core_record_group_start(core, r->group);
-                checks_stop(core, r->group);
-                checks_start(core, r->group);
+                stop_group_checks(core, r->group);
+                start_group_checks(core, r->group);
                 log_group_restarted(core, r);
                 report_restart_state(core, r->group);
                 break;
         case ENGINE_INELIGIBLE: core_health_set_runnable(core, r->group, false, r->text); break;
         case ENGINE_ELIGIBLE: core_health_set_runnable(core, r->group, true, r->text); break;
-        case ENGINE_PREFERENCE_LOWERED: core_health_set_outdated(core, r->group, true, r->text); break;
-        case ENGINE_PREFERENCE_RESTORED: core_health_set_outdated(core, r->group, false, r->text); break;
+        case ENGINE_PREFERENCE_LOWERED: core_health_set_data_outdated(core, r->group, true, r->text); break;
+        case ENGINE_PREFERENCE_RESTORED: core_health_set_data_outdated(core, r->group, false, r->text); break;
         case ENGINE_INFO:
                 core_log_event(core, event_kind_of_resource(r->resource), CODE_RESOURCE_NOTICE, name, 0,
                                r->text);
@@ -609,7 +613,7 @@ void core_remove_leftover_vips(struct core *core)
         uint64_t kept = never_managed_groups(core);
         struct vip_remover removal = {0};
 
-        vip_gate_remove_leftovers(core->vip_manager, core_lease_gate_id(core));
+        vip_gate_remove_leftover_addresses(core->vip_manager, core_lease_gate_id(core));
         for (size_t g = config->group_count; g > 0; g--)
                 for (size_t i = config->group[g - 1].resource_count; i > 0; i--) {
                         const struct config_resource *r = &config->group[g - 1].resource[i - 1];

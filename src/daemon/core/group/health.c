@@ -79,7 +79,7 @@ void core_health_set_runnable(struct core *core, int group, bool fit, const char
         core_report_eligibility(core, group, text);
 }
 
-void core_health_set_outdated(struct core *core, int group, bool lesser, const char *text)
+void core_health_set_data_outdated(struct core *core, int group, bool lesser, const char *text)
 {
         group_set_update(&core->outdated, core->config->group[group].id, lesser);
         core_report_eligibility(core, group, text);

@@ -65,7 +65,8 @@ static const char *suspension_source_name(const struct core *core, struct suspen
                                           : core->config->group[s.index].name;
 }
 
-static void append_cause(const struct core *core, int group, struct suspension s, char *text, size_t size)
+static void append_maintenance_cause(const struct core *core, int group, struct suspension s, char *text,
+                                     size_t size)
 {
         append_formatted(text, size, "in maintenance");
         if (s.cause == SUSPENSION_NODE || s.index != group)
@@ -73,7 +74,7 @@ static void append_cause(const struct core *core, int group, struct suspension s
                                  suspension_source_name(core, s));
 }
 
-static void append_remedy(const char *type, const char *name, char *text, size_t size)
+static void append_maintenance_off_hint(const char *type, const char *name, char *text, size_t size)
 {
         append_formatted(text, size, "; 'haven maintenance %s %s off' ends the maintenance", type, name);
 }
@@ -90,8 +91,8 @@ bool core_maintenance_explain(const struct core *core, int group, char *text, si
                 return true;
         }
         text_format(text, size, "%s is ", core->config->group[group].name);
-        append_cause(core, group, s, text, size);
-        append_remedy(suspension_source_type(s), suspension_source_name(core, s), text, size);
+        append_maintenance_cause(core, group, s, text, size);
+        append_maintenance_off_hint(suspension_source_type(s), suspension_source_name(core, s), text, size);
         return true;
 }
 
@@ -114,11 +115,12 @@ void core_maintenance_view_group(const struct core *core, int group, struct view
                                  resource_name(&core->config->group[group], own.resource));
                 s = (struct suspension){SUSPENSION_GROUP, (uint8_t)group};
         }
-        append_cause(core, group, s, v->text, sizeof(v->text));
+        append_maintenance_cause(core, group, s, v->text, sizeof(v->text));
         if (s.cause == SUSPENSION_GROUP && s.index == group)
                 core_maintenance_append_reason(core, "group", v->name, own.remaining, v->text,
                                                sizeof(v->text));
-        append_remedy(suspension_source_type(s), suspension_source_name(core, s), v->text, sizeof(v->text));
+        append_maintenance_off_hint(suspension_source_type(s), suspension_source_name(core, s), v->text,
+                                    sizeof(v->text));
 }
 
 void core_maintenance_view_node(const struct core *core, int node, struct view_node *v)
@@ -130,15 +132,15 @@ void core_maintenance_view_node(const struct core *core, int node, struct view_n
                 return;
         append_formatted(v->text, sizeof(v->text), "%sin maintenance", v->text[0] ? "; " : "");
         core_maintenance_append_reason(core, "node", v->name, own.remaining, v->text, sizeof(v->text));
-        append_remedy("node", v->name, v->text, sizeof(v->text));
+        append_maintenance_off_hint("node", v->name, v->text, sizeof(v->text));
 }
 
-static void set_remedy(struct problem *p, const char *type, const char *name)
+static void set_maintenance_off_remedy(struct problem *p, const char *type, const char *name)
 {
         problem_set_remedy(p, "run 'haven maintenance %s %s off' when the work is finished", type, name);
 }
 
-static void raise_group_maintenance(const struct core *core, int group, const struct problem_sink *to)
+static void raise_group_maintenance_warning(const struct core *core, int group, const struct problem_sink *to)
 {
         const struct config_group *g = &core->config->group[group];
         struct suspension s = get_group_suspension(core, group);
@@ -153,20 +155,21 @@ static void raise_group_maintenance(const struct core *core, int group, const st
         about.object = object;
         text_format(object, sizeof(object), "group %s", g->name);
         if (own.resource)
-                set_remedy(
+                set_maintenance_off_remedy(
                         problem_raise(&about, &core_maintenance_problem,
                                       "resource %s of group %s is in maintenance: haven does not recover it",
                                       resource_name(g, own.resource), g->name),
                         "group", g->name);
         else
-                set_remedy(problem_raise(&about, &core_maintenance_problem,
-                                         "group %s is in maintenance: haven does not start, stop, move or "
-                                         "recover it",
-                                         g->name),
-                           "group", g->name);
+                set_maintenance_off_remedy(
+                        problem_raise(&about, &core_maintenance_problem,
+                                      "group %s is in maintenance: haven does not start, stop, move or "
+                                      "recover it",
+                                      g->name),
+                        "group", g->name);
 }
 
-static void raise_node_maintenance(const struct core *core, int node, const struct problem_sink *to)
+static void raise_node_maintenance_warning(const struct core *core, int node, const struct problem_sink *to)
 {
         char object[PROBLEM_OBJECT_SIZE];
         struct problem_sink about = *to;
@@ -176,17 +179,18 @@ static void raise_node_maintenance(const struct core *core, int node, const stru
         if (!about.node[0] || !cluster_document(core->cluster)->member[node].maintenance.on)
                 return;
         text_format(object, sizeof(object), "node %s", about.node);
-        set_remedy(problem_raise(&about, &core_maintenance_problem,
-                                 "%s is in maintenance: its groups do not fail over, and no group fails over "
-                                 "to it",
-                                 about.node),
-                   "node", about.node);
+        set_maintenance_off_remedy(
+                problem_raise(&about, &core_maintenance_problem,
+                              "%s is in maintenance: its groups do not fail over, and no group fails over "
+                              "to it",
+                              about.node),
+                "node", about.node);
 }
 
-void core_maintenance_problems(const struct core *core, const struct problem_sink *to)
+void core_maintenance_raise_problems(const struct core *core, const struct problem_sink *to)
 {
         for (int g = 0; g < (int)core->config->group_count; g++)
-                raise_group_maintenance(core, g, to);
+                raise_group_maintenance_warning(core, g, to);
         for (int node = 0; node < (int)core->config->node_count; node++)
-                raise_node_maintenance(core, node, to);
+                raise_node_maintenance_warning(core, node, to);
 }

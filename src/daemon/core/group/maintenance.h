@@ -14,7 +14,7 @@ void core_maintenance_update(struct core *core);
 /* These functions add any maintenance of the group or node to its status. */
 void core_maintenance_view_group(const struct core *core, int group, struct view_group *v);
 void core_maintenance_view_node(const struct core *core, int node, struct view_node *v);
-void core_maintenance_problems(const struct core *core, const struct problem_sink *to);
+void core_maintenance_raise_problems(const struct core *core, const struct problem_sink *to);
 /* If maintenance keeps haven from managing the group (see cluster/groups/maintenance.h), writes the cause and
  * the command that ends it to `text`, and returns true. The same is done for a group on a node that
  * `haven detach` has left without havend. Returns false for any other group. */

@@ -35,7 +35,7 @@ static uint64_t record_key_for_request(const struct request *c)
         return c->group[0] ? reason_record_key("group", c->group) : reason_record_key("node", c->node);
 }
 
-static void write_reason(struct monitoring *w, const struct request *c)
+static void write_maintenance_reason(struct monitoring *w, const struct request *c)
 {
         uint8_t bytes[1 + sizeof(c->who) + 1 + sizeof(c->text) + 1 + 8];
         int64_t now = monitoring_now().wall_us;
@@ -57,7 +57,7 @@ void core_maintenance_record_reason(struct core *core, const struct request *c)
         struct monitoring *w = core->monitoring;
 
         if (w && c->on)
-                write_reason(w, c);
+                write_maintenance_reason(w, c);
         else if (w)
                 alert_state_erase(w->alert_state, record_key_for_request(c),
                                   (uint32_t)(monitoring_now().wall_us / 1000000));
@@ -88,7 +88,7 @@ struct maintenance_reason {
 /* Returns who turned the maintenance on and why, from the record with the key `record`. `left` is the
  * remaining time, or zero. An expired record is ignored, because it can belong to an earlier maintenance: a
  * node with an older release turns maintenance on without writing a new record. */
-static struct maintenance_reason read_reason(const struct core *core, uint64_t record, span left)
+static struct maintenance_reason read_maintenance_reason(const struct core *core, uint64_t record, span left)
 {
         const struct alert_record *r =
                 core->monitoring ? alert_state_get(core->monitoring->alert_state, record) : NULL;
@@ -119,7 +119,8 @@ void core_maintenance_view(const struct core *core, struct view *v)
         v->maintenance = d->maintenance;
         if (!d->maintenance)
                 return;
-        struct maintenance_reason e = read_reason(core, reason_record_key("", ""), d->maintenance_left);
+        struct maintenance_reason e =
+                read_maintenance_reason(core, reason_record_key("", ""), d->maintenance_left);
         text_copy(v->maintenance_who, sizeof(v->maintenance_who), e.who);
         text_copy(v->maintenance_why, sizeof(v->maintenance_why), e.why);
         text_copy(v->maintenance_text, sizeof(v->maintenance_text), e.text);
@@ -128,7 +129,7 @@ void core_maintenance_view(const struct core *core, struct view *v)
 void core_maintenance_append_reason(const struct core *core, const char *type, const char *name, span left,
                                     char *text, size_t size)
 {
-        struct maintenance_reason e = read_reason(core, reason_record_key(type, name), left);
+        struct maintenance_reason e = read_maintenance_reason(core, reason_record_key(type, name), left);
 
         if (e.text[0])
                 append_formatted(text, size, " (%s)", e.text);

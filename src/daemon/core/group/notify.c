@@ -22,7 +22,7 @@
 /* Delay before the `notify` program is called again with the role MASTER after a split brain. When a split
  * brain ends, both nodes still run the group for a moment. The delay ensures that only the node that keeps
  * the group repeats the call. */
-#define REPEAT_DELAY span_s(1)
+#define MASTER_RENOTIFY_DELAY span_s(1)
 
 enum notify_role {
         NOTIFY_ROLE_NONE,
@@ -142,7 +142,8 @@ static int spawn_notify_program(struct core *core, int group, struct notify_stat
         return child_start(&setup, &n->child);
 }
 
-static void report_role(struct core *core, int group, struct notify_state *n, enum notify_role part)
+static void run_notify_program_for_role(struct core *core, int group, struct notify_state *n,
+                                        enum notify_role part)
 {
         n->reported_role = part;
         n->repeat = false;
@@ -170,7 +171,7 @@ static void notify_if_role_changed(struct core *core, int group)
         bool repeats = n->repeat && instant_reached(instant_now(), n->repeat_at) &&
                        get_ownership_state(core, g->id) == OWNERSHIP_STARTED;
         if (part != n->reported_role || repeats)
-                report_role(core, group, n, part);
+                run_notify_program_for_role(core, group, n, part);
 }
 
 void core_notify_update(struct core *core)
@@ -192,7 +193,7 @@ void core_notify_repeat_master(struct core *core, int group)
                 if (n->group != core->config->group[group].id || n->reported_role != NOTIFY_ROLE_MASTER)
                         continue;
                 n->repeat = true;
-                n->repeat_at = instant_add(instant_now(), REPEAT_DELAY);
+                n->repeat_at = instant_add(instant_now(), MASTER_RENOTIFY_DELAY);
         }
 }
 

@@ -15,7 +15,7 @@ static const struct alert_record *find_attribute_record(const struct core *core,
 {
         const struct alert_record *r =
                 core->monitoring ? alert_state_get(core->monitoring->alert_state,
-                                                   alert_state_key(ALERT_RECORD_SHARED_NOTE, name))
+                                                   alert_state_key(ALERT_RECORD_AGENT_SHARED_DATA, name))
                                  : NULL;
         size_t n = strlen(name) + 1;
 
@@ -36,10 +36,11 @@ static int set_attribute(void *user, const char *name, const char *text)
                 return -EMSGSIZE;
         int error = 0;
         if (text)
-                error = alert_state_put(w->alert_state, alert_state_key(ALERT_RECORD_SHARED_NOTE, name),
-                                        ALERT_RECORD_SHARED_NOTE, bytes, (size_t)n + 1, wall);
+                error = alert_state_put(w->alert_state, alert_state_key(ALERT_RECORD_AGENT_SHARED_DATA, name),
+                                        ALERT_RECORD_AGENT_SHARED_DATA, bytes, (size_t)n + 1, wall);
         else
-                alert_state_erase(w->alert_state, alert_state_key(ALERT_RECORD_SHARED_NOTE, name), wall);
+                alert_state_erase(w->alert_state, alert_state_key(ALERT_RECORD_AGENT_SHARED_DATA, name),
+                                  wall);
         file_saver_mark_dirty(w->saver);
         return error == -EALREADY ? 0 : error;
 }
@@ -63,7 +64,7 @@ static bool is_online_peer(const struct core *core, size_t node)
 static bool is_replication_pending(void *user, const char *name, int *ret_node)
 {
         struct core *core = user;
-        uint64_t key = alert_state_key(ALERT_RECORD_SHARED_NOTE, name);
+        uint64_t key = alert_state_key(ALERT_RECORD_AGENT_SHARED_DATA, name);
 
         for (size_t i = 0; i < core->config->node_count; i++)
                 if (is_online_peer(core, i) && core->monitoring &&

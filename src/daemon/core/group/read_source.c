@@ -23,7 +23,7 @@ static bool is_lag_acceptable(const struct core *core, const struct config_group
         return is->role == DATA_ROLE_REPLICA && is->lag != DATA_LAG_UNKNOWN && is->lag <= limit;
 }
 
-static void update_read_source(struct core *core, int group)
+static void update_reader_group_eligibility(struct core *core, int group)
 {
         const struct config_group *g = &core->config->group[group];
         int read = g->reads[0] ? config_find_group(core->config, g->reads) : -1;
@@ -60,5 +60,5 @@ static void update_read_source(struct core *core, int group)
 void core_update_read_sources(struct core *core)
 {
         for (size_t g = 0; g < core->config->group_count; g++)
-                update_read_source(core, (int)g);
+                update_reader_group_eligibility(core, (int)g);
 }

@@ -45,7 +45,7 @@ static bool has_failover_target(const struct core *core, uint8_t group)
                          &(struct what_if_scenario){.lost = 1ULL << core->self, .group = CLUSTER_GROUPS_MAX},
                          p, NULL);
         return p[group].to != NODE_NONE && p[group].reason != PLACEMENT_DEGRADED_NODE &&
-               p[group].reason != PLACEMENT_WAITS;
+               p[group].reason != PLACEMENT_NO_NODE_READY;
 }
 
 static struct replica_placement get_replica_placement(const struct core *core, uint8_t group)
@@ -136,7 +136,7 @@ void core_restore_database_names(struct core *core)
                         continue;
                 text_copy(s.group, sizeof(s.group), g->name);
                 text_copy(s.data, sizeof(s.data), config_replicated_path(r));
-                data_state_find_resource(&s, core->data_dir, name);
+                data_state_find_resource_name(&s, core->data_dir, name);
                 if (!name[0])
                         continue;
                 log_warning(

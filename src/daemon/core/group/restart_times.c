@@ -15,7 +15,7 @@
 
 /* Returns the group's measured start and stop durations. Returns zeros if the group restarts quickly, so that
  * such groups do not cause the file to be rewritten. */
-static struct restart_times times_to_save(const struct core *core, size_t group)
+static struct restart_times get_restart_times_if_slow(const struct core *core, size_t group)
 {
         struct restart_times t = cluster_restart_times(core->cluster, (uint8_t)group);
 
@@ -31,7 +31,7 @@ static void save_restart_times(const struct core *core)
                 path_join(core->options.run_dir, PATH_RESTART_TIMES, path) == 0 ? fopen(path, "we") : NULL;
 
         for (size_t g = 0; file && g < core->config->group_count; g++) {
-                struct restart_times t = times_to_save(core, g);
+                struct restart_times t = get_restart_times_if_slow(core, g);
                 if (t.start.us || t.stop.us)
                         fprintf(file, "%08" PRIx32 " %" PRId64 " %" PRId64 "\n", core->config->group[g].id,
                                 t.start.us, t.stop.us);
@@ -47,7 +47,7 @@ void core_restart_times_update(struct core *core)
         int64_t sum = 0;
 
         for (size_t g = 0; g < core->config->group_count; g++) {
-                struct restart_times t = times_to_save(core, g);
+                struct restart_times t = get_restart_times_if_slow(core, g);
                 sum += t.start.us + t.stop.us;
         }
         if (sum != core->restart_times_sum)

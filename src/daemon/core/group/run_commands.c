@@ -80,7 +80,7 @@ void core_run_commands_close(struct core *core)
                 close(core->runs->fd);
         if (core->runs->unlinked_fd != -1)
                 close(core->runs->unlinked_fd);
-        uv_close((uv_handle_t *)&core->runs->timer, loop_free_data);
+        uv_close((uv_handle_t *)&core->runs->timer, loop_free_handle_data);
         core->runs = NULL;
 }
 

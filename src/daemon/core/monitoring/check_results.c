@@ -7,7 +7,8 @@
 #include "base/text.h"
 #include "monitor/watch/check_record.h"
 
-#define RECORDS_MAX 1024 /* cluster-wide limit on shared check results, to leave room for alert records */
+#define CHECK_RESULT_RECORDS_MAX                                                                             \
+        1024 /* cluster-wide limit on shared check results, to leave room for alert records */
 
 /* Returns the key of a check's result in the replicated alert state. `g` is NULL for a check of the node
  * itself. The key changes whenever haven-core restarts on that node. This is necessary because the logical
@@ -24,8 +25,8 @@ static uint64_t check_record_key(const struct monitoring *w, int node, const str
         return alert_state_key(ALERT_RECORD_CHECK_RESULT, name);
 }
 
-static bool read_current_record(const struct monitoring *w, int node, uint64_t key,
-                                struct check_record *ret_record)
+static bool read_check_record_if_current(const struct monitoring *w, int node, uint64_t key,
+                                         struct check_record *ret_record)
 {
         struct incarnation now = cluster_incarnation(w->core->cluster, (uint8_t)node);
         const struct alert_record *r = alert_state_get(w->alert_state, key);
@@ -48,11 +49,11 @@ static bool publish_check_result(struct monitoring *w, uint64_t key, const struc
             result.state == CHECK_STATE_UNKNOWN)
                 return false;
         bool up = result.state == CHECK_STATE_UP;
-        if (read_current_record(w, core->self, key, &r) && r.up == up &&
+        if (read_check_record_if_current(w, core->self, key, &r) && r.up == up &&
             (up || r.reason == (uint8_t)result.reason))
                 return true;
         if (!alert_state_get(w->alert_state, key) &&
-            alert_state_count(w->alert_state, ALERT_RECORD_CHECK_RESULT) >= RECORDS_MAX)
+            alert_state_count(w->alert_state, ALERT_RECORD_CHECK_RESULT) >= CHECK_RESULT_RECORDS_MAX)
                 return false;
         struct incarnation self = cluster_incarnation(core->cluster, (uint8_t)core->self);
         int64_t wall_us = monitoring_now().wall_us;
@@ -76,16 +77,17 @@ static bool contains_key(const uint64_t *keys, size_t count, uint64_t key)
         return false;
 }
 
-void monitoring_publish_checks(struct monitoring *w)
+void monitoring_publish_check_results(struct monitoring *w)
 {
         const struct config *c = w->core->config;
         const struct config_node *n = &c->node[w->core->self];
-        uint64_t keys[RECORDS_MAX], from = 0;
+        uint64_t keys[CHECK_RESULT_RECORDS_MAX], from = 0;
         size_t count = 0;
 
         for (size_t i = 0; i <= c->group_count; i++) {
                 const struct config_group *g = i > 0 ? &c->group[i - 1] : NULL;
-                for (size_t k = 0; k < (g ? g->check_count : n->check_count) && count < RECORDS_MAX; k++) {
+                for (size_t k = 0;
+                     k < (g ? g->check_count : n->check_count) && count < CHECK_RESULT_RECORDS_MAX; k++) {
                         const struct config_check *check = g ? &g->check[k] : &n->check[k];
                         uint64_t key = check_record_key(w, w->core->self, g, check);
                         if (publish_check_result(w, key, check))
@@ -93,7 +95,7 @@ void monitoring_publish_checks(struct monitoring *w)
                 }
         }
         for (const struct alert_record *r;
-             (r = alert_state_next(w->alert_state, ALERT_RECORD_CHECK_RESULT, from));) {
+             (r = alert_state_next_record(w->alert_state, ALERT_RECORD_CHECK_RESULT, from));) {
                 uint64_t key = r->key;
                 if (r->author == n->id && !contains_key(keys, count, key))
                         alert_state_erase(w->alert_state, key,
@@ -111,7 +113,7 @@ static void append_check_json(const struct monitoring *w, int node, bool online,
 {
         const struct config_node *n = &w->core->config->node[node];
         struct check_record r = {0};
-        bool known = online && read_current_record(w, node, check_record_key(w, node, g, check), &r);
+        bool known = online && read_check_record_if_current(w, node, check_record_key(w, node, g, check), &r);
         int64_t age = known ? span_max(span_us(monitoring_now().wall_us - r.since_us), SPAN_ZERO).us : -1;
         const char *state = r.up ? "up" : "down", *no_result = online ? "" : "the node is offline";
 

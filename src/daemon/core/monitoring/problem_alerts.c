@@ -13,7 +13,7 @@
 /* How long a problem must be absent from the problem list before it is announced as resolved. The delay is
  * needed because a restarted node takes time to detect its problems again. The delay for warnings is longer,
  * because a warning must persist for a while before it is listed again. */
-#define CLEAR_DELAY         span_s(5)
+#define PROBLEM_CLEAR_DELAY span_s(5)
 #define WARNING_CLEAR_DELAY span_s(40)
 
 #define TITLE_SIZE (PROBLEM_CODE_SIZE + PROBLEM_OBJECT_SIZE + 2 * PROBLEM_NAME_SIZE + 32)
@@ -26,7 +26,7 @@ static uint64_t problem_record_key(const struct problem *p)
         return alert_state_key(ALERT_RECORD_PROBLEM, name);
 }
 
-static bool read_record(const struct alert_record *r, struct problem *ret_problem)
+static bool decode_problem_record(const struct alert_record *r, struct problem *ret_problem)
 {
         struct problem_list list = {0};
         bool valid = r && problem_list_decode(&list, r->bytes, r->size) == 0 && list.count == 1;
@@ -37,7 +37,7 @@ static bool read_record(const struct alert_record *r, struct problem *ret_proble
         return valid;
 }
 
-static int write_record(struct monitoring *w, struct problem p)
+static int write_problem_record(struct monitoring *w, struct problem p)
 {
         uint8_t *bytes;
         size_t n;
@@ -61,8 +61,8 @@ static const char *get_problem_subject(const struct problem *p)
 }
 
 /* Records an event about the problem. For a watched service, the event's subject is the name of the watch. */
-static void record_event(struct monitoring *w, const struct problem *p, enum reason_code code,
-                         const char *text)
+static void log_problem_event(struct monitoring *w, const struct problem *p, enum reason_code code,
+                              const char *text)
 {
         const char *name = get_problem_subject(p);
         char subject[NAME_SIZE];
@@ -91,10 +91,10 @@ static void announce_problem(struct monitoring *w, const struct problem *p)
         char full[sizeof(brief) + PROBLEM_TEXT_SIZE + 16];
         struct problem known;
 
-        if (read_record(alert_state_get(w->alert_state, problem_record_key(p)), &known) &&
+        if (decode_problem_record(alert_state_get(w->alert_state, problem_record_key(p)), &known) &&
             known.severity >= p->severity)
                 return;
-        if (write_record(w, *p) < 0)
+        if (write_problem_record(w, *p) < 0)
                 /* Without a record, the problem would be announced again on every call. Skip it; the next
                  * attempt is in a second. */
                 return;
@@ -102,7 +102,7 @@ static void announce_problem(struct monitoring *w, const struct problem *p)
         text_format(brief, sizeof(brief), "%s (%s)%s%s: %s", p->code, problem_severity_name(p->severity),
                     named ? "" : ", ", named ? "" : problem_format_subject(p, place), p->cause);
         text_format(full, sizeof(full), "%s; remedy: %s", brief, p->remedy);
-        record_event(w, p, CODE_PROBLEM_CONFIRMED, full);
+        log_problem_event(w, p, CODE_PROBLEM_CONFIRMED, full);
         core_raise_alert(w->core, ALERT_PROBLEM, "problem", get_problem_subject(p),
                          strlen(full) < NOTIFICATION_TEXT_SIZE ? full : brief);
 }
@@ -114,7 +114,7 @@ static void announce_problem_cleared(struct monitoring *w, const struct problem 
         alert_state_erase(w->alert_state, problem_record_key(p),
                           (uint32_t)(instant_wall_clock_us() / 1000000));
         text_format(text, sizeof(text), "%s has cleared for %s", p->code, problem_format_subject(p, place));
-        record_event(w, p, CODE_PROBLEM_CLEARED, text);
+        log_problem_event(w, p, CODE_PROBLEM_CLEARED, text);
         core_raise_alert(w->core, ALERT_RESOLVED, "problem", get_problem_subject(p), text);
 }
 
@@ -132,7 +132,7 @@ static bool is_offline(const struct core *core, const char *name, instant now)
 /* Returns whether the announced problem `p` might still exist. That is the case if it is in the current
  * problem list. It is also the case if too little is known about the problem's node: the node is offline, its
  * problem report or a check result is missing, or it has problems that are not confirmed yet. */
-static bool may_still_exist(const struct core *core, const struct problem *p, instant now)
+static bool problem_may_still_exist(const struct core *core, const struct problem *p, instant now)
 {
         const struct problem_list *list = core_problems_get_list(core);
 
@@ -155,13 +155,13 @@ static void announce_cleared_problems(struct monitoring *w, instant now, struct 
         const struct alert_record *r;
         struct problem p;
 
-        for (uint64_t from = 0; (r = alert_state_next(w->alert_state, ALERT_RECORD_PROBLEM, from));) {
+        for (uint64_t from = 0; (r = alert_state_next_record(w->alert_state, ALERT_RECORD_PROBLEM, from));) {
                 from = r->key + 1;
-                if (!read_record(r, &p) || may_still_exist(w->core, &p, now))
+                if (!decode_problem_record(r, &p) || problem_may_still_exist(w->core, &p, now))
                         continue;
-                const struct problem *before = problem_list_find(&w->absent, &p);
+                const struct problem *before = problem_list_find(&w->disappeared_problems, &p);
                 instant since = {before ? before->since_us : now.us};
-                span needed = p.severity == SEVERITY_WARNING ? WARNING_CLEAR_DELAY : CLEAR_DELAY;
+                span needed = p.severity == SEVERITY_WARNING ? WARNING_CLEAR_DELAY : PROBLEM_CLEAR_DELAY;
                 if (instant_reached(now, instant_add(since, needed))) {
                         announce_problem_cleared(w, &p);
                         continue;
@@ -189,6 +189,6 @@ void monitoring_announce_problems(struct monitoring *w, enum alert_queue_role ro
         /* A node without a leader sees too little of the cluster to know that a problem has ended. */
         if (role == ALERT_QUEUE_LEADER)
                 announce_cleared_problems(w, instant_now(), &absent);
-        problem_list_free(&w->absent);
-        w->absent = absent;
+        problem_list_free(&w->disappeared_problems);
+        w->disappeared_problems = absent;
 }

@@ -68,12 +68,13 @@ void monitoring_prune_traps(struct monitoring *w)
         uint32_t wall = (uint32_t)(monitoring_now().wall_us / 1000000);
         const struct alert_record *r;
 
-        for (uint64_t from = 0; (r = alert_state_next(w->alert_state, ALERT_RECORD_LAST_TRAP, from));) {
+        for (uint64_t from = 0;
+             (r = alert_state_next_record(w->alert_state, ALERT_RECORD_LAST_TRAP, from));) {
                 uint64_t key = r->key;
                 struct trap_record history;
 
                 if (trap_record_decode(r->bytes, r->size, &history) < 0 ||
-                    !trap_record_is_configured(w->core->config, history.name))
+                    !trap_record_check_is_configured(w->core->config, history.name))
                         alert_state_erase(w->alert_state, key, wall);
                 from = key + 1;
         }

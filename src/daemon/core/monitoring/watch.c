@@ -18,12 +18,12 @@
 #define NO_LEADER_TIMEOUT span_s(10)
 /* A new leader waits at least this long before it delivers alerts, so that it can learn which ones the
  * previous leader has delivered. */
-#define HANDOVER_DELAY_MIN span_s(1)
+#define NEW_LEADER_ALERT_DELAY_MIN span_s(1)
 /* A new leader starts to deliver alerts after this time, even if the alert state of some online node has not
  * arrived. */
-#define HANDOVER_DELAY_MAX      span_s(5)
-#define SILENCE_UPDATE_INTERVAL span_s(60)
-#define FILE_NAME               "watch"
+#define NEW_LEADER_ALERT_DELAY_MAX span_s(5)
+#define SILENCE_UPDATE_INTERVAL    span_s(60)
+#define ALERT_STATE_FILE_NAME      "watch"
 
 struct watch_time monitoring_now(void)
 {
@@ -43,13 +43,14 @@ static void on_evaluation_timer(uv_timer_t *timer);
 
 static void arm_evaluation_timer(struct monitoring *w, int64_t ms)
 {
-        if (uv_is_active((uv_handle_t *)&w->step) && uv_timer_get_due_in(&w->step) <= (uint64_t)ms)
+        if (uv_is_active((uv_handle_t *)&w->evaluation_timer) &&
+            uv_timer_get_due_in(&w->evaluation_timer) <= (uint64_t)ms)
                 return;
         uv_update_time(w->core->loop);
-        uv_timer_start(&w->step, on_evaluation_timer, (uint64_t)ms, 0);
+        uv_timer_start(&w->evaluation_timer, on_evaluation_timer, (uint64_t)ms, 0);
 }
 
-void monitoring_schedule_evaluation(struct monitoring *w)
+void monitoring_schedule_notifications(struct monitoring *w)
 {
         arm_evaluation_timer(w, EVALUATION_DELAY_MS);
 }
@@ -86,7 +87,7 @@ static int build_check_ids(struct monitoring *w)
                 const struct watch_target *t = watches_get_target(w->watches, i);
                 const struct config_service *s = &c->watch[t->watch].service[t->service];
                 watch_target_name(w->watches, t, name);
-                w->key[i] = alert_state_key(ALERT_RECORD_TARGET, name);
+                w->key[i] = alert_state_key(ALERT_RECORD_SERVICE_STATE, name);
                 for (size_t k = 0; k < s->check_count; k++) {
                         text_format(text, sizeof(text), "%s/%s", name, s->check[k].name);
                         w->id[n++] = (struct watch_check_id){.id = WATCH_CHECK_ID_FLAG | text_hash(text) >> 2,
@@ -144,12 +145,12 @@ static void on_notification(void *user, const struct watch_notification *n)
         case ALERT_UNKNOWN:
         case ALERT_UP:
         case ALERT_MOVED:
-        case ALERT_SPLIT:
+        case ALERT_SPLIT_BRAIN:
         case ALERT_BLOCKED:
         case ALERT_FENCED:
         case ALERT_PROBLEM:
         case ALERT_RESOLVED:
-        case ALERT_QUORUM: text_copy(text, sizeof(text), t->text); break;
+        case ALERT_QUORUM_LOST: text_copy(text, sizeof(text), t->text); break;
         }
         alert_queue_add(w->alert_queue, n->alert, n->event, "watch", watch_target_name(w->watches, t, name),
                         text, n->id);
@@ -165,8 +166,8 @@ static void expire_suppressions(struct monitoring *w)
                 return;
         for (size_t i = watches_suppression_count(w->watches); i-- > 0;) {
                 struct watch_suppression m = *watches_get_suppression(w->watches, i);
-                if (instant_reached(now, m.until) ||
-                    (m.type == SUPPRESSION_ACKNOWLEDGED && !watches_suppression_has_failure(w->watches, &m)))
+                if (instant_reached(now, m.until) || (m.type == SUPPRESSION_ACKNOWLEDGED &&
+                                                      !watches_suppression_covers_failure(w->watches, &m)))
                         monitoring_remove_suppression(w, m.type, m.about);
         }
 }
@@ -174,7 +175,7 @@ static void expire_suppressions(struct monitoring *w)
 /* On the leader, writes the remaining time of each alert silence (`haven silence`) to the replicated alert
  * state once a minute. Only the leader's clock decides when a silence ends. A node that joins later or
  * becomes the leader continues from the recorded value. */
-static void update_silence_times(struct monitoring *w, instant now)
+static void publish_remaining_silence_times(struct monitoring *w, instant now)
 {
         bool any = false;
 
@@ -229,8 +230,8 @@ void core_watch_on_check_result(struct core *core, uint32_t id, const struct che
                               result->cannot_probe ? WATCH_TARGET_UNCHECKABLE : states[result->state],
                               failures, result->text, &time);
         monitoring_record_trap(w, k, result);
-        if (t->state == WATCH_TARGET_DOWN && watches_is_threshold_reached(w->watches, k->watched))
-                monitoring_schedule_evaluation(w);
+        if (t->state == WATCH_TARGET_DOWN && watches_has_enough_failures_to_alert(w->watches, k->watched))
+                monitoring_schedule_notifications(w);
         if (t->state == before)
                 return;
         text_format(text, sizeof(text), "%s@%s: %s", c->service[t->service].name, c->host[t->host], t->text);
@@ -240,7 +241,7 @@ void core_watch_on_check_result(struct core *core, uint32_t id, const struct che
                 core_log_event(core, "watch-unknown", CODE_WATCH_UNKNOWN, c->name, 0, text);
         else if (before == WATCH_TARGET_DOWN || before == WATCH_TARGET_UNCHECKABLE)
                 core_log_event(core, "watch-up", CODE_WATCH_RECOVERED, c->name, 0, text);
-        monitoring_schedule_evaluation(w);
+        monitoring_schedule_notifications(w);
 }
 
 /* --- Which node runs a watch --- */
@@ -267,12 +268,12 @@ static void start_or_stop_checks(struct monitoring *w, int watch, bool here)
                                 core->config->watch[watch].name, s->check[w->id[i].check].name,
                                 core->config->watch[watch].host[t->host], strerror(-error));
                 checker_report_each_failure(core->checker, w->id[i].id,
-                                            watches_max_alert_threshold(w->watches, w->id[i].watched));
+                                            watches_max_failures_before_alert(w->watches, w->id[i].watched));
                 monitoring_restore_trap(w, &w->id[i]);
         }
 }
 
-static bool should_run_locally(const struct core *core, const struct config_watch *watch, bool leads)
+static bool should_run_watch_locally(const struct core *core, const struct config_watch *watch, bool leads)
 {
         int g = watch->group[0] ? config_find_group(core->config, watch->group) : -1;
 
@@ -295,15 +296,15 @@ static bool is_synced_with_peers(const struct monitoring *w, instant now)
         return true;
 }
 
-static enum alert_queue_role current_delivery_role(const struct monitoring *w, instant now)
+static enum alert_queue_role get_alert_delivery_role(const struct monitoring *w, instant now)
 {
         if (w->leader_since.us == INSTANT_NEVER.us)
                 return instant_reached(now, instant_add(w->leader_seen, NO_LEADER_TIMEOUT))
                                ? ALERT_QUEUE_LEADERLESS
                                : ALERT_QUEUE_STANDBY;
-        if (instant_reached(now, instant_add(w->leader_since, HANDOVER_DELAY_MAX)))
+        if (instant_reached(now, instant_add(w->leader_since, NEW_LEADER_ALERT_DELAY_MAX)))
                 return ALERT_QUEUE_LEADER;
-        return instant_reached(now, instant_add(w->leader_since, HANDOVER_DELAY_MIN)) &&
+        return instant_reached(now, instant_add(w->leader_since, NEW_LEADER_ALERT_DELAY_MIN)) &&
                                is_synced_with_peers(w, now)
                        ? ALERT_QUEUE_LEADER
                        : ALERT_QUEUE_STANDBY;
@@ -325,7 +326,7 @@ void core_watch_update(struct core *core)
         else if (w->leader_since.us == INSTANT_NEVER.us)
                 w->leader_since = now;
         for (int i = 0; i < (int)core->config->watch_count; i++) {
-                bool here = should_run_locally(core, &core->config->watch[i], leads);
+                bool here = should_run_watch_locally(core, &core->config->watch[i], leads);
                 if (here == watches_is_run_locally(w->watches, i))
                         continue;
                 struct watch_time time = monitoring_now();
@@ -333,10 +334,10 @@ void core_watch_update(struct core *core)
                          here ? "now runs on this node" : "no longer runs on this node");
                 watches_set_run_locally(w->watches, i, here, &time);
                 start_or_stop_checks(w, i, here);
-                monitoring_schedule_evaluation(w);
+                monitoring_schedule_notifications(w);
         }
-        update_silence_times(w, now);
-        alert_queue_set_role(w->alert_queue, current_delivery_role(w, now));
+        publish_remaining_silence_times(w, now);
+        alert_queue_set_role(w->alert_queue, get_alert_delivery_role(w, now));
 }
 
 static void on_tick(uv_timer_t *timer)
@@ -344,8 +345,8 @@ static void on_tick(uv_timer_t *timer)
         struct monitoring *w = timer->data;
 
         core_watch_update(w->core);
-        monitoring_announce_problems(w, current_delivery_role(w, instant_now()));
-        monitoring_publish_checks(w);
+        monitoring_announce_problems(w, get_alert_delivery_role(w, instant_now()));
+        monitoring_publish_check_results(w);
 }
 
 /* --- Setup and shutdown --- */
@@ -384,14 +385,14 @@ int core_watch_open(struct core *core)
         w->leader_since = INSTANT_NEVER;
         w->leader_seen = instant_now();
         randombytes_buf(&instance, sizeof(instance));
-        uv_timer_init(core->loop, &w->step);
+        uv_timer_init(core->loop, &w->evaluation_timer);
         uv_timer_init(core->loop, &w->tick);
-        w->step.data = w->tick.data = w;
+        w->evaluation_timer.data = w->tick.data = w;
         w->alert_state = alert_state_new(core->config->node[core->self].id, instance);
         w->watches = watches_new(core->config);
         int error = w->alert_state && w->watches ? build_check_ids(w) : -ENOMEM;
         if (!error)
-                error = path_join(core->options.state_dir, FILE_NAME, path);
+                error = path_join(core->options.state_dir, ALERT_STATE_FILE_NAME, path);
         if (!error)
                 error = file_saver_new(core->loop, path, encode_alert_state, w, &w->saver);
         if (!error)
@@ -430,7 +431,7 @@ int core_watch_reload(struct core *core)
                 if (watches_is_run_locally(w->watches, i))
                         start_or_stop_checks(w, i, true);
         core_watch_update(core);
-        monitoring_schedule_evaluation(w);
+        monitoring_schedule_notifications(w);
         return error;
 }
 
@@ -460,10 +461,10 @@ void core_watch_close(struct core *core)
         file_saver_free(w->saver);
         watches_free(w->watches);
         alert_state_free(w->alert_state);
-        problem_list_free(&w->absent);
+        problem_list_free(&w->disappeared_problems);
         free(w->id);
         free(w->key);
         w->handles = 2;
-        uv_close((uv_handle_t *)&w->step, on_closed);
+        uv_close((uv_handle_t *)&w->evaluation_timer, on_closed);
         uv_close((uv_handle_t *)&w->tick, on_closed);
 }

@@ -27,7 +27,7 @@ struct monitoring {
         struct alert_queue *alert_queue;
         struct alert_probes *probes; /* NULL until an alert is configured */
         struct file_saver *saver;
-        uv_timer_t step; /* next evaluation of which notifications are due */
+        uv_timer_t evaluation_timer; /* next evaluation of which notifications are due */
         /* fires every second, to update whether this node delivers the alerts and to announce problems */
         uv_timer_t tick;
         int handles; /* timers that libuv has not closed yet, during shutdown */
@@ -43,13 +43,13 @@ struct monitoring {
         struct problem_list
                 /* Announced problems that have disappeared, but too recently to be announced as resolved. In
                  * these entries, `since_us` is the time at which the problem disappeared. */
-                absent;
+                disappeared_problems;
 };
 
 struct watch_time monitoring_now(void);
 /* Starts a short timer after which any due notifications are sent. Call this when the state of a monitored
  * service or an alert suppression has changed. */
-void monitoring_schedule_evaluation(struct monitoring *w);
+void monitoring_schedule_notifications(struct monitoring *w);
 /* Schedules a write of the replicated alert state to disk. This function and the next four are defined in
  * watch_state.c. */
 void monitoring_schedule_save(struct monitoring *w);
@@ -77,7 +77,7 @@ void monitoring_prune_traps(struct monitoring *w);
 void monitoring_announce_problems(struct monitoring *w, enum alert_queue_role role);
 /* Replicates the results of the node and group health checks that run on this node, so that other nodes can
  * display them. Called once a second. Defined in check_results.c. */
-void monitoring_publish_checks(struct monitoring *w);
+void monitoring_publish_check_results(struct monitoring *w);
 /* Returns the results of the checks that run on other nodes, as a new JSON array. */
 json_t *monitoring_remote_checks_json(const struct monitoring *w);
 

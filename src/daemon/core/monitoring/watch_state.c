@@ -40,7 +40,7 @@ static void publish_service_state(struct monitoring *w, size_t i)
 
         if (n == 0)
                 alert_state_erase(w->alert_state, w->key[i], wall_clock_seconds());
-        else if (alert_state_put(w->alert_state, w->key[i], ALERT_RECORD_TARGET, bytes, n,
+        else if (alert_state_put(w->alert_state, w->key[i], ALERT_RECORD_SERVICE_STATE, bytes, n,
                                  wall_clock_seconds()) == -ENOSPC)
                 log_warning(
                         "watch: too many monitored services are down to report them all to the other nodes; run 'haven checks' on this node for the complete list");
@@ -125,7 +125,7 @@ int monitoring_add_suppression(struct monitoring *w, const struct watch_suppress
                                         ALERT_RECORD_SUPPRESSION, bytes,
                                         watch_encode_suppression(mark, &time, bytes), wall_clock_seconds());
         monitoring_schedule_save(w);
-        monitoring_schedule_evaluation(w);
+        monitoring_schedule_notifications(w);
         return error == -EALREADY ? 0 : error;
 }
 
@@ -134,7 +134,7 @@ void monitoring_remove_suppression(struct monitoring *w, enum watch_suppression_
         alert_state_erase(w->alert_state, suppression_key(kind, about), wall_clock_seconds());
         watches_remove_suppression(w->watches, kind, about);
         monitoring_schedule_save(w);
-        monitoring_schedule_evaluation(w);
+        monitoring_schedule_notifications(w);
 }
 
 /* Applies a record that adds or removes an alert suppression (an acknowledgment, a silence or a disabled
@@ -165,7 +165,7 @@ static void apply_service_record(struct monitoring *w, const struct alert_record
                           : watch_apply_target_record(w->watches, r->bytes, r->size, &time);
 
         if (i >= 0 && r->erased)
-                watch_reset_target(w->watches, (size_t)i, &time);
+                watch_reset_target_to_up(w->watches, (size_t)i, &time);
         if (i == -EBUSY)
                 i = find_service_by_key(w, r->key);
         /* If this node checks the service itself, the record comes from another node that also believed it
@@ -180,7 +180,7 @@ static void on_alert_state_record(void *user, const struct alert_record *r)
         struct monitoring *w = user;
 
         switch ((enum alert_record_type)r->type) {
-        case ALERT_RECORD_TARGET: apply_service_record(w, r); break;
+        case ALERT_RECORD_SERVICE_STATE: apply_service_record(w, r); break;
         case ALERT_RECORD_SUPPRESSION: apply_suppression_record(w, r, SPAN_ZERO); break;
         case ALERT_RECORD_WATCH_SUMMARY:
         case ALERT_RECORD_NOTIFICATION:
@@ -191,9 +191,9 @@ static void on_alert_state_record(void *user, const struct alert_record *r)
         case ALERT_RECORD_FAILOVER_TEST: break;
         case ALERT_RECORD_PROBLEM:
         case ALERT_RECORD_CHECK_RESULT:
-        case ALERT_RECORD_SHARED_NOTE: return; /* These records cause no notifications. */
+        case ALERT_RECORD_AGENT_SHARED_DATA: return; /* These records cause no notifications. */
         }
-        monitoring_schedule_evaluation(w);
+        monitoring_schedule_notifications(w);
 }
 
 size_t core_alert_state_write(void *user, int node, uint8_t *bytes, size_t size)
@@ -241,10 +241,11 @@ void monitoring_load_alert_state(struct monitoring *w, const char *path)
         else if (n < 0 && n != -ENOENT)
                 log_error("cannot read %s: %s", path, strerror((int)-n));
         free(bytes);
-        for (uint64_t from = 0; (r = alert_state_next(w->alert_state, ALERT_RECORD_TARGET, from));
+        for (uint64_t from = 0;
+             (r = alert_state_next_record(w->alert_state, ALERT_RECORD_SERVICE_STATE, from));
              from = r->key + 1)
                 apply_service_record(w, r);
-        for (uint64_t from = 0; (r = alert_state_next(w->alert_state, ALERT_RECORD_SUPPRESSION, from));
+        for (uint64_t from = 0; (r = alert_state_next_record(w->alert_state, ALERT_RECORD_SUPPRESSION, from));
              from = r->key + 1)
                 apply_suppression_record(w, r, ago);
 }

@@ -27,7 +27,7 @@ static bool is_more_severe(const struct watch_target *t, const struct watch_targ
                                        : instant_before(t->since, than->since);
 }
 
-static void fill_watch(const struct monitoring *w, int watch, struct view_watch *v)
+static void fill_watch_status(const struct monitoring *w, int watch, struct view_watch *v)
 {
         const struct config_watch *c = &w->core->config->watch[watch];
         const struct watch_target *oldest = NULL;
@@ -75,15 +75,15 @@ void core_watch_view(const struct core *core, struct view *v)
                 return;
         v->watch_count = (int)core->config->watch_count;
         for (int i = 0; i < v->watch_count; i++)
-                fill_watch(w, i, &v->watch[i]);
+                fill_watch_status(w, i, &v->watch[i]);
         alert_queue_get_status(w->alert_queue, &queue);
         v->alerts_waiting = (int)queue.waiting;
         int64_t old = queue.oldest_wall_us ? monitoring_now().wall_us - queue.oldest_wall_us : 0;
-        if (old < 10000000 && queue.trouble[0] == '\0' && queue.dropped == 0)
+        if (old < 10000000 && queue.delivery_problem[0] == '\0' && queue.dropped == 0)
                 return; /* Alert delivery is working normally, so the status needs no text about it. */
         text_format(v->alerts_text, sizeof(v->alerts_text), "%zu pending (oldest %s)%s%s%s", queue.waiting,
-                    duration_format(span_us(old), age), queue.trouble[0] ? "; " : "", queue.trouble,
-                    queue.dropped ? "; some alerts were dropped, see the log" : "");
+                    duration_format(span_us(old), age), queue.delivery_problem[0] ? "; " : "",
+                    queue.delivery_problem, queue.dropped ? "; some alerts were dropped, see the log" : "");
 }
 
 static void set_json_string(json_t *object, const char *key, const char *text)
@@ -101,7 +101,7 @@ static const char *suppression_reason(const struct monitoring *w, const struct w
         for (size_t i = 0; i < ARRAY_SIZE(kinds); i++)
                 if (watches_find_suppression(w->watches, t, kinds[i], time->now))
                         return suppression_names[kinds[i]];
-        return t->blocked ? "behind a failure" : t->flapping ? "flapping" : "";
+        return t->dependency_failing ? "behind a failure" : t->flapping ? "flapping" : "";
 }
 
 /* Counts, for each `watch` section, the monitored services whose check cannot be run
@@ -199,7 +199,7 @@ json_t *core_watch_to_json(void *user)
         alert_queue_get_status(w->alert_queue, &queue);
         json_object_set_new(alerts, "waiting", json_integer((json_int_t)queue.waiting));
         json_object_set_new(alerts, "dropped", json_integer((json_int_t)queue.dropped));
-        set_json_string(alerts, "text", queue.trouble);
+        set_json_string(alerts, "text", queue.delivery_problem);
         json_object_set_new(report, "others", monitoring_remote_checks_json(w));
         json_object_set_new(report, "watched", watched);
         json_object_set_new(report, "marks", suppressions_to_json(w, &time));
@@ -244,7 +244,7 @@ static bool has_suppression(const struct monitoring *w, const struct watch_suppr
 
 /* Returns whether every current failure is acknowledged. An acknowledgment does not cover failures that begin
  * after it. */
-static bool all_are_acknowledged(const struct monitoring *w, instant now)
+static bool are_all_failures_acknowledged(const struct monitoring *w, instant now)
 {
         for (size_t i = 0; i < watches_target_count(w->watches); i++) {
                 const struct watch_target *t = watches_get_target(w->watches, i);
@@ -255,7 +255,7 @@ static bool all_are_acknowledged(const struct monitoring *w, instant now)
         return true;
 }
 
-void core_watch_command(struct core *core, const struct request *c, struct api_reply *reply)
+void core_handle_monitoring_command(struct core *core, const struct request *c, struct api_reply *reply)
 {
         struct monitoring *w = core->monitoring;
         struct watch_time time = monitoring_now();
@@ -280,13 +280,14 @@ void core_watch_command(struct core *core, const struct request *c, struct api_r
                 api_reply_send(reply, -ENOENT, text);
                 return;
         }
-        if (c->type == REQUEST_ACK && !watches_suppression_has_failure(w->watches, &m)) {
+        if (c->type == REQUEST_ACK && !watches_suppression_covers_failure(w->watches, &m)) {
                 text_format(text, sizeof(text), "%s has no failure to acknowledge", c->about);
                 api_reply_send(reply, -ENOENT, text);
                 return;
         }
         if (has_suppression(w, &m) &&
-            (c->type == REQUEST_DISABLE || (c->type == REQUEST_ACK && all_are_acknowledged(w, time.now))))
+            (c->type == REQUEST_DISABLE ||
+             (c->type == REQUEST_ACK && are_all_failures_acknowledged(w, time.now))))
                 api_reply_mark_unchanged(reply);
         int error = monitoring_add_suppression(w, &m);
         text_format(text, sizeof(text), "%s by %s%s%s", suppression_names[m.type], m.who,

@@ -15,9 +15,9 @@
 
 #include <string.h>
 
-#define MISSES_TO_SUSPECT  2
-#define MISSES_TO_CONFIRM  5
-#define REPLIES_TO_RECOVER 3
+#define MISSED_PROBES_TO_SUSPECT 2
+#define MISSED_PROBES_TO_CONFIRM 5
+#define REPLIES_TO_RECOVER       3
 
 /* This node counts as cut off from the gateway when its isolation score reaches this threshold. A separate
  * score is kept for each other node. The gateway is probed once a second. Each probe that fails here, while
@@ -103,7 +103,7 @@ static struct problem_sink problem_sink_for_groups(const struct core *core, cons
 /* Returns whether a problem that affects `groups` may have its `disqualifies` flag set, which makes this node
  * ineligible. The flag can apply only to a single group or to all groups of the node. For any other set of
  * groups, it would also exclude groups that are not affected. */
-static bool can_disqualify(const struct core *core, uint64_t groups)
+static bool can_disqualify_only_these_groups(const struct core *core, uint64_t groups)
 {
         return __builtin_popcountll(groups) == 1 || groups == node_group_mask(core, core->self);
 }
@@ -167,7 +167,7 @@ static void raise_interface_fault(const struct core *core, const struct problem_
 
         problem_raise(&about, type, "%s cannot serve virtual IPs: %s", to->node,
                       address_status_text(f->address))
-                ->disqualifies = can_disqualify(core, f->groups);
+                ->disqualifies = can_disqualify_only_these_groups(core, f->groups);
 }
 
 static enum address_holder get_address_holder(const struct core *core, int group, instant now, int *ret_owner)
@@ -191,7 +191,8 @@ static enum address_holder get_address_holder(const struct core *core, int group
         return state == GROUP_STOPPED ? HOLDER_NOBODY : HOLDER_UNKNOWN;
 }
 
-static void assign_address_roles(struct core *core, int group, instant now, struct interface_faults *faults)
+static void update_expected_vip_holders(struct core *core, int group, instant now,
+                                        struct interface_faults *faults)
 {
         const struct config_group *g = &core->config->group[group];
         uint64_t bit = (uint64_t)has_node(g, core->self) << group;
@@ -243,7 +244,7 @@ static bool node_reports_problem(const struct core *core, int node, const char *
 /* Returns whether `node` might be unable to reach the gateway even though it reports no such problem. That is
  * the case if its problem report is missing. It is also the case if the node has no usable interface or no
  * gateway for `groups`, because it is then not probing the gateway at all. */
-static bool is_report_inconclusive(const struct core *core, int node, uint64_t groups)
+static bool is_peer_gateway_state_unknown(const struct core *core, int node, uint64_t groups)
 {
         const struct problem_list *list = core_problems_get_list(core);
 
@@ -314,7 +315,7 @@ static void update_isolation_score(struct core *core, struct neighbor *n, const 
                      silent = is_peer && node_reports_problem(core, i, object);
 
                 n->urgent |= down || silent;
-                if (!fails || !is_peer || silent || is_report_inconclusive(core, i, n->groups) ||
+                if (!fails || !is_peer || silent || is_peer_gateway_state_unknown(core, i, n->groups) ||
                     !has_working_network_link(core, i, now))
                         n->isolation_score[i] = 0;
                 else if (n->missed && !n->isolated)
@@ -336,7 +337,7 @@ static void check_neighbor(struct core *core, const struct problem_sink *to, str
                     ip_format(&n->ip, ip));
         update_isolation_score(core, n, object, to->now);
         if (!n->isolated && n->answered.us != INSTANT_LONG_AGO.us &&
-            n->misses < (n->urgent ? 1 : MISSES_TO_SUSPECT))
+            n->misses < (n->urgent ? 1 : MISSED_PROBES_TO_SUSPECT))
                 return;
         if (n->error)
                 p = problem_raise(&about, type, "%s cannot probe %s on %s: %s", to->node, ip, n->device,
@@ -351,10 +352,10 @@ static void check_neighbor(struct core *core, const struct problem_sink *to, str
                         p,
                         "on that node, check that %s is up and that havend may use packet sockets (CAP_NET_RAW)",
                         n->device);
-        p->confirmed = n->isolated || n->misses >= MISSES_TO_CONFIRM;
+        p->confirmed = n->isolated || n->misses >= MISSED_PROBES_TO_CONFIRM;
         /* Keep groups away from this node only if another node can reach the gateway. If no node reaches it,
          * moving the groups would not help. */
-        p->disqualifies = n->isolated && can_disqualify(core, n->groups);
+        p->disqualifies = n->isolated && can_disqualify_only_these_groups(core, n->groups);
         if (n->is_essential && n->has_active_vip)
                 p->severity = SEVERITY_SERVICE_DOWN;
 }
@@ -383,7 +384,7 @@ static void report_missing_gateway(const struct core *core, const struct problem
         }
 }
 
-void core_address_problems(struct core *core, const struct problem_sink *to)
+void core_raise_address_problems(struct core *core, const struct problem_sink *to)
 {
         struct interface_faults faults;
         bool has_gateway = false;
@@ -391,7 +392,7 @@ void core_address_problems(struct core *core, const struct problem_sink *to)
 
         faults.count = 0;
         for (int g = 0; g < (int)core->config->group_count; g++) {
-                assign_address_roles(core, g, to->now, &faults);
+                update_expected_vip_holders(core, g, to->now, &faults);
                 groups |= (uint64_t)(engine_get_address(core->engine, g, 0) != NULL) << g;
         }
         for (size_t i = 0; i < faults.count; i++)

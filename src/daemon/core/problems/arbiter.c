@@ -55,7 +55,7 @@ static const struct problem_type arbiter_state_outdated = {
                 "bring any offline nodes back; haven repairs the arbiter's state automatically once more than half of the nodes are online and connected",
 };
 
-static void raise_fault(const struct problem_sink *to, const struct arbiter_diagnosis *d)
+static void raise_arbiter_fault(const struct problem_sink *to, const struct arbiter_diagnosis *d)
 {
         static const struct problem_type *const types[] = {
                 [ARBITER_FAULT_UNREACHABLE] = &arbiter_unreachable,
@@ -69,7 +69,7 @@ static void raise_fault(const struct problem_sink *to, const struct arbiter_diag
                 problem_set_remedy(p, "%s", d->remedy);
 }
 
-static void raise_state_lost(const struct problem_sink *to, bool outdated)
+static void raise_arbiter_state_lost(const struct problem_sink *to, bool outdated)
 {
         struct problem_sink about = *to;
 
@@ -103,16 +103,16 @@ static void check_strong_arbiter(struct core *core, const struct problem_sink *t
         else if (core->disk)
                 core_arbiter_disk_diagnose(core, &d);
         if (d.fault != ARBITER_FAULT_NONE)
-                raise_fault(to, &d);
+                raise_arbiter_fault(to, &d);
         else if (!responds)
                 problem_raise(to, &arbiter_unreachable,
                               "%s receives no response from the arbiter within the failure timeout",
                               to->node);
         else if (s.arbiter_lost)
-                raise_state_lost(to, s.arbiter_outdated);
+                raise_arbiter_state_lost(to, s.arbiter_outdated);
 }
 
-void core_arbiter_problems(struct core *core, const struct problem_sink *to)
+void core_raise_arbiter_problems(struct core *core, const struct problem_sink *to)
 {
         enum arbiter_type kind = core->config->arbiter.type;
         char object[PROBLEM_OBJECT_SIZE];
@@ -130,5 +130,5 @@ void core_arbiter_problems(struct core *core, const struct problem_sink *to)
         }
         core_arbiter_ping_diagnose(core, &about, &d);
         if (d.fault != ARBITER_FAULT_NONE)
-                raise_fault(&about, &d);
+                raise_arbiter_fault(&about, &d);
 }

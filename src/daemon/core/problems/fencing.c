@@ -84,7 +84,7 @@ static void check_fence_devices(struct core *core, const struct problem_sink *to
                 view.targets |= 1ULL << i;
                 check_fence_limit(core, i, *to);
         }
-        fencer_problems(core->fencer, view, to);
+        fencer_report_problems(core->fencer, view, to);
 }
 
 static void check_watchdog(const struct core *core, struct problem_sink to)
@@ -150,7 +150,7 @@ static void check_lease_filter(const struct core *core, const struct problem_sin
                         problem_raise(
                                 &about, &filter_required,
                                 "the mandatory packet filter for virtual IPs ('gate = require') is not active: %s",
-                                core->gate_text[0] ? core->gate_text : text);
+                                core->lease_gate_error[0] ? core->lease_gate_error : text);
                 else if (text[0])
                         problem_raise(
                                 to, &filter_incomplete,
@@ -159,10 +159,10 @@ static void check_lease_filter(const struct core *core, const struct problem_sin
         }
 }
 
-void core_fencing_problems(struct core *core, const struct problem_sink *to)
+void core_raise_fencing_problems(struct core *core, const struct problem_sink *to)
 {
         check_fence_devices(core, to);
-        core_unfence_problems(core, to);
+        core_unfence_raise_problems(core, to);
         check_watchdog(core, *to);
         check_lease_filter(core, to);
 }

@@ -93,7 +93,7 @@ static enum node_state node_state(const struct core *core, uint8_t node, instant
 
 /* Returns the time that the configuration allows for stopping and starting the group and the groups that it
  * depends on. */
-static span transition_timeout(const struct core *core, int group)
+static span total_stop_and_start_timeout(const struct core *core, int group)
 {
         uint64_t groups = core->settings->group[group].after | 1ULL << group;
         int64_t us = 0;
@@ -150,16 +150,16 @@ static struct problem *raise_group_state_problem(const struct core *core, int gr
                         p,
                         "'haven explain %s' shows what prevents the group from running, and 'haven events --all %s' shows what happened",
                         to->group, to->group);
-        if (transition && to->wall_us - p->since_us < transition_timeout(core, group).us)
+        if (transition && to->wall_us - p->since_us < total_stop_and_start_timeout(core, group).us)
                 p->confirmed = false;
         return p;
 }
 
 /* Examines a group that runs on all its nodes (`everywhere`), and raises a problem for each node on which it
- * should run but does not. Nodes on which the group has failed are reported by examine_failure_records()
+ * should run but does not. Nodes on which the group has failed are reported by raise_recorded_group_failures()
  * instead. */
-static void examine_everywhere_group(const struct core *core, int group, const struct state_reason *overall,
-                                     const struct problem_sink *to)
+static void raise_everywhere_group_problems(const struct core *core, int group,
+                                            const struct state_reason *overall, const struct problem_sink *to)
 {
         const struct config_group *g = &core->config->group[group];
         struct problem_sink about = *to;
@@ -173,7 +173,7 @@ static void examine_everywhere_group(const struct core *core, int group, const s
                         cluster_group_state_on_node(core->cluster, (uint8_t)group, g->node[i], to->now);
                 struct state_reason reason = {0};
                 if (state == GROUP_STARTED || node_state(core, g->node[i], to->now) != NODE_ONLINE ||
-                    cluster_is_spare(core->cluster, (uint8_t)group, g->node[i]))
+                    cluster_is_spare_node_for_group(core->cluster, (uint8_t)group, g->node[i]))
                         continue;
                 failed |= state == GROUP_FAILED;
                 if (state == GROUP_FAILED)
@@ -197,8 +197,8 @@ static void examine_everywhere_group(const struct core *core, int group, const s
                         &(struct state_reason){CODE_NO_ELIGIBLE_NODE, "none of its nodes can run it"}, to);
 }
 
-static void examine_failure_records(const struct core *core, int group, uint64_t failed,
-                                    const struct problem_sink *to)
+static void raise_recorded_group_failures(const struct core *core, int group, uint64_t failed,
+                                          const struct problem_sink *to)
 {
         const struct config_group *g = &core->config->group[group];
         struct problem_sink about = *to;
@@ -220,7 +220,7 @@ static void examine_failure_records(const struct core *core, int group, uint64_t
 
 /* Raises a problem if this node's asynchronous replica is not replicating or lags too much. Only the
  * replica's own node knows its lag. */
-static void examine_async_replica(const struct core *core, int group, const struct problem_sink *to)
+static void raise_async_replica_problems(const struct core *core, int group, const struct problem_sink *to)
 {
         const struct replica_view *own = engine_get_replica_view(core->engine, group);
         struct problem_sink about = *to;
@@ -244,8 +244,8 @@ static void examine_async_replica(const struct core *core, int group, const stru
                         about.node, delay.us ? " in addition to its configured delay" : "", own->status.text);
 }
 
-static void examine_replicas(const struct core *core, int group, uint8_t primary,
-                             const struct problem_sink *to)
+static void raise_replica_problems(const struct core *core, int group, uint8_t primary,
+                                   const struct problem_sink *to)
 {
         const struct cluster_group *g = &core->settings->group[group];
         const struct replica_view *own = engine_get_replica_view(core->engine, group);
@@ -262,7 +262,7 @@ static void examine_replicas(const struct core *core, int group, uint8_t primary
                         "commits on %s are waiting, because there is no synchronous replica and the setting 'synchronous-strict' requires one",
                         core->config->node[primary].name);
         if (primary != core->self && g->asynchronous & 1ULL << core->self)
-                examine_async_replica(core, group, to);
+                raise_async_replica_problems(core, group, to);
         for (size_t i = 0; i < g->node_count; i++) {
                 uint8_t node = g->node[i];
                 bool known = node == core->self && own && own->has_report;
@@ -281,7 +281,7 @@ static void examine_replicas(const struct core *core, int group, uint8_t primary
 
 /* Raises the problems that follow from the group's cluster-wide state, such as failed, blocked or not
  * running. The caller must set `to->group` and leave `to->node` empty. */
-static void examine_group_state(const struct core *core, int group, const struct problem_sink *to)
+static void raise_enabled_group_problems(const struct core *core, int group, const struct problem_sink *to)
 {
         const struct cluster_group *g = &core->settings->group[group];
         const struct assignment *a = document_find_group_const(cluster_document(core->cluster), g->id);
@@ -289,14 +289,14 @@ static void examine_group_state(const struct core *core, int group, const struct
         enum group_state state = cluster_group_status(core->cluster, (uint8_t)group, to->now, &reason);
 
         if (a)
-                examine_failure_records(core, group, a->failed, to);
+                raise_recorded_group_failures(core, group, a->failed, to);
         if (reason.code == CODE_IN_MAINTENANCE)
                 return; /* The group is not expected to run, and its maintenance is listed separately. */
         if (state == GROUP_UNKNOWN)
                 /* The group's node is detached, which is already reported as the problem node-detached. */
                 return;
         if (g->everywhere)
-                examine_everywhere_group(core, group, &reason, to);
+                raise_everywhere_group_problems(core, group, &reason, to);
         else if (!cluster_has_lease(core->cluster, to->now))
                 /* Without a lease, this node's view of the group may be outdated. The cause is already listed
                  * as the problem no-quorum. */
@@ -304,12 +304,12 @@ static void examine_group_state(const struct core *core, int group, const struct
         else if (state != GROUP_STARTED)
                 raise_group_state_problem(core, group, state, &reason, to);
         else if (g->replicated && a)
-                examine_replicas(core, group, a->owner, to);
+                raise_replica_problems(core, group, a->owner, to);
 }
 
 /* Examines a group that an operator has stopped. Such a group has a problem only if this node cannot stop
  * it. */
-static void examine_stopped_group(const struct core *core, int group, const struct problem_sink *to)
+static void raise_stopped_group_problems(const struct core *core, int group, const struct problem_sink *to)
 {
         static const struct state_reason reason = {
                 CODE_STOP_FAILED, "the group could not be stopped; stop its resources manually on that node"};
@@ -320,7 +320,7 @@ static void examine_stopped_group(const struct core *core, int group, const stru
                         SEVERITY_REDUNDANCY_LOST;
 }
 
-static void examine_resources(const struct core *core, int group, const struct problem_sink *to)
+static void raise_resource_problems(const struct core *core, int group, const struct problem_sink *to)
 {
         const struct config_group *g = &core->config->group[group];
         bool here = cluster_holds_group(core->cluster, g->id);
@@ -360,7 +360,7 @@ static const char *remedy_for_failed_check(enum probe_reason reason)
         return NULL;
 }
 
-static void examine_checks(const struct core *core, int group, const struct problem_sink *to)
+static void raise_failed_check_problems(const struct core *core, int group, const struct problem_sink *to)
 {
         const struct config_group *g = &core->config->group[group];
         char object[PROBLEM_OBJECT_SIZE], text[REASON_TEXT_SIZE];
@@ -381,7 +381,7 @@ static void examine_checks(const struct core *core, int group, const struct prob
         }
 }
 
-void core_group_problems(const struct core *core, const struct problem_sink *to)
+void core_raise_group_problems(const struct core *core, const struct problem_sink *to)
 {
         uint64_t stopped = placement_stopped_groups(core->settings, cluster_document(core->cluster));
         char object[PROBLEM_OBJECT_SIZE];
@@ -394,11 +394,11 @@ void core_group_problems(const struct core *core, const struct problem_sink *to)
                 struct problem_sink cluster = here;
                 cluster.node = "";
                 if (stopped & 1ULL << i)
-                        examine_stopped_group(core, i, &here);
+                        raise_stopped_group_problems(core, i, &here);
                 else
-                        examine_group_state(core, i, &cluster);
-                examine_resources(core, i, &here);
+                        raise_enabled_group_problems(core, i, &cluster);
+                raise_resource_problems(core, i, &here);
                 if (cluster_holds_group(core->cluster, core->config->group[i].id))
-                        examine_checks(core, i, &here);
+                        raise_failed_check_problems(core, i, &here);
         }
 }

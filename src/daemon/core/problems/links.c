@@ -12,14 +12,14 @@
  * node. The heartbeat links are tested with packets that are large enough for this growth. A group's entry
  * can gain a former owner that might still run it, the source node of a move, a failure record and an epoch
  * that has ended. A node's entry can gain its fencing state. */
-#define EXTRA_BYTES_PER_GROUP 51
-#define EXTRA_BYTES_PER_NODE  14
+#define STATE_GROWTH_BYTES_PER_GROUP 51
+#define STATE_GROWTH_BYTES_PER_NODE  14
 
 #define SAMPLE_INTERVAL     span_ms(900)
 #define RECENT_SAMPLES_MASK ((1ULL << 40) - 1)
 /* A link is reported as unstable if it was interrupted this often in the last 40 samples
  * (RECENT_SAMPLES_MASK). */
-#define INTERRUPTIONS_LIMIT 5
+#define UNSTABLE_LINK_INTERRUPTIONS 5
 
 static const struct problem_type link_down = {
         .code = "link-down",
@@ -89,8 +89,9 @@ static size_t max_extra_payload_size(const struct core *core)
         static uint8_t bytes[DOCUMENT_BYTES_MAX];
         const struct document *d = cluster_document(core->cluster);
         int n = document_encode(d, bytes, sizeof(bytes));
-        size_t state = (n > 0 ? (size_t)n : sizeof(bytes)) + EXTRA_BYTES_PER_GROUP * (size_t)d->group_count +
-                       EXTRA_BYTES_PER_NODE * (size_t)d->member_count;
+        size_t state = (n > 0 ? (size_t)n : sizeof(bytes)) +
+                       STATE_GROWTH_BYTES_PER_GROUP * (size_t)d->group_count +
+                       STATE_GROWTH_BYTES_PER_NODE * (size_t)d->member_count;
 
         return state > PIGGYBACK_SIZE_MAX ? state : PIGGYBACK_SIZE_MAX;
 }
@@ -130,14 +131,14 @@ static const char *format_link_endpoint(const struct config *c, int link, int no
         return text;
 }
 
-static void examine_link(const struct core *core, int node, int link, enum link_state state,
-                         const struct problem_sink *to)
+static void raise_link_state_problems(const struct core *core, int node, int link, enum link_state state,
+                                      const struct problem_sink *to)
 {
-        size_t dropped = transport_dropped_size(core->transport, node, link);
+        size_t dropped = transport_dropped_test_packet_size(core->transport, node, link);
         /* Only a network link can be reported as unstable. Serial lines and disks are inherently slow, so
          * their heartbeats are often late. */
         bool unstable = config_link_ip(core->config, link, node) &&
-                        count_interruptions(link_down_history[node][link]) >= INTERRUPTIONS_LIMIT;
+                        count_interruptions(link_down_history[node][link]) >= UNSTABLE_LINK_INTERRUPTIONS;
         char here[PROBLEM_OBJECT_SIZE], there[PROBLEM_OBJECT_SIZE];
 
         if ((state == LINK_UP && !dropped && !unstable) || has_known_root_cause(core, node, link, to->object))
@@ -162,7 +163,7 @@ static void examine_link(const struct core *core, int node, int link, enum link_
 
 /* Raises a problem, and returns false, if no interface of this node has the address that the link is
  * configured with. Returns true if the address exists or the link needs none. */
-static bool examine_own_address(const struct core *core, int link, const struct problem_sink *to)
+static bool check_local_link_address_exists(const struct core *core, int link, const struct problem_sink *to)
 {
         const struct ip *own = config_link_local_ip(core->config, link, core->self);
         char device[VIP_IFNAME_SIZE], address[IP_TEXT_SIZE];
@@ -177,7 +178,7 @@ static bool examine_own_address(const struct core *core, int link, const struct 
         return false;
 }
 
-static void examine_rejections(const struct core *core, int node, const struct problem_sink *to)
+static void raise_rejected_heartbeat_problem(const struct core *core, int node, const struct problem_sink *to)
 {
         char object[PROBLEM_OBJECT_SIZE];
         struct problem_sink about = *to;
@@ -186,7 +187,7 @@ static void examine_rejections(const struct core *core, int node, const struct p
         about.node = core->config->node[node].name;
         about.object = object;
         text_format(object, sizeof(object), "node %s", about.node);
-        core_mismatch_explain(core, node, to->now, &reason);
+        core_key_mismatch_explain(core, node, to->now, &reason);
         if (reason.code == CODE_KEY_MISMATCH)
                 problem_raise(&about, &link_key_mismatch,
                               "%s rejects the heartbeats of %s, which uses a different cluster key", to->node,
@@ -199,7 +200,7 @@ static void examine_rejections(const struct core *core, int node, const struct p
 
 /* Returns a bit mask of the other nodes that are online; the caller examines only the links to those. For
  * each offline node, raises a problem if its heartbeats arrive but are rejected. */
-static uint32_t examine_nodes(const struct core *core, const struct problem_sink *to)
+static uint32_t check_peers_and_get_online_mask(const struct core *core, const struct problem_sink *to)
 {
         uint32_t online = 0;
 
@@ -212,14 +213,14 @@ static uint32_t examine_nodes(const struct core *core, const struct problem_sink
                         continue;
                 }
                 memset(link_down_history[node], 0, sizeof(link_down_history[node]));
-                examine_rejections(core, node, to);
+                raise_rejected_heartbeat_problem(core, node, to);
         }
         return online;
 }
 
-void core_link_problems(struct core *core, const struct problem_sink *to)
+void core_raise_link_problems(struct core *core, const struct problem_sink *to)
 {
-        uint32_t online = examine_nodes(core, to);
+        uint32_t online = check_peers_and_get_online_mask(core, to);
         bool sample = instant_reached(to->now, next_sample);
 
         if (sample) {
@@ -232,7 +233,7 @@ void core_link_problems(struct core *core, const struct problem_sink *to)
 
                 text_format(object, sizeof(object), "link %d", link + 1);
                 about.object = object;
-                if (!examine_own_address(core, link, &about))
+                if (!check_local_link_address_exists(core, link, &about))
                         continue;
                 about.node = "";
                 for (int node = 0; node < (int)core->config->node_count; node++) {
@@ -245,7 +246,7 @@ void core_link_problems(struct core *core, const struct problem_sink *to)
                         if (sample)
                                 link_down_history[node][link] =
                                         link_down_history[node][link] << 1 | (state != LINK_UP);
-                        examine_link(core, node, link, state, &about);
+                        raise_link_state_problems(core, node, link, state, &about);
                 }
         }
 }

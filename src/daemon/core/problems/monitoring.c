@@ -27,7 +27,8 @@ struct failure_summary {
  * an operator has acknowledged, silenced or disabled it, or if it results from a failed dependency. */
 static bool is_suppressed(const struct monitoring *w, const struct watch_target *t, instant now)
 {
-        return t->blocked || watches_find_suppression(w->watches, t, SUPPRESSION_ACKNOWLEDGED, now) ||
+        return t->dependency_failing ||
+               watches_find_suppression(w->watches, t, SUPPRESSION_ACKNOWLEDGED, now) ||
                watches_find_suppression(w->watches, t, SUPPRESSION_SILENCED, now) ||
                watches_find_suppression(w->watches, t, SUPPRESSION_DISABLED, now);
 }
@@ -86,7 +87,7 @@ static void on_alert_recovered(void *user, const char *alert)
         alert_queue_retry_now(w->alert_queue, alert);
 }
 
-void core_monitoring_problems(struct core *core, const struct problem_sink *to)
+void core_raise_monitoring_problems(struct core *core, const struct problem_sink *to)
 {
         struct monitoring *w = core->monitoring;
         char program[PATH_SIZE];

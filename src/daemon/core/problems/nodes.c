@@ -71,7 +71,7 @@ static const struct problem_type quorum_at_risk = {
 static void raise_node_offline(const struct core *core, int node, struct state_reason *reason,
                                const struct problem_sink *to)
 {
-        core_mismatch_explain(core, node, to->now, reason);
+        core_key_mismatch_explain(core, node, to->now, reason);
         const char *advice = strstr(reason->text, "; ");
         /* The texts of these reasons have the form "CAUSE; ADVICE". Use that advice instead of the problem's
          * default remedy. */
@@ -162,7 +162,7 @@ static void set_quorum_remedy(struct problem *p, const struct quorum_status *s)
 }
 
 /* Raises the node's problems, and returns whether the node is online. */
-static bool examine_node(const struct core *core, int node, const struct problem_sink *to)
+static bool raise_problems_of_node(const struct core *core, int node, const struct problem_sink *to)
 {
         char object[PROBLEM_OBJECT_SIZE];
         struct problem_sink about = *to;
@@ -187,7 +187,7 @@ static bool examine_node(const struct core *core, int node, const struct problem
         return true;
 }
 
-static void examine_own_checks(const struct core *core, const struct problem_sink *to)
+static void raise_node_check_problems(const struct core *core, const struct problem_sink *to)
 {
         const struct config_node *n = &core->config->node[core->self];
         char object[PROBLEM_OBJECT_SIZE], text[REASON_TEXT_SIZE];
@@ -211,7 +211,7 @@ static void examine_own_checks(const struct core *core, const struct problem_sin
 
 /* Raises a problem if the quorum is lost, if one more lost vote would end it, or if this node has no lease.
  * `to` must name the cluster and no node. `online` is the number of online nodes, including this one. */
-static void examine_quorum(const struct core *core, int online, const struct problem_sink *to)
+static void raise_quorum_problems(const struct core *core, int online, const struct problem_sink *to)
 {
         const char *self = core->config->node[core->self].name;
         struct quorum_status s = cluster_quorum_status(core->cluster, to->now);
@@ -244,7 +244,7 @@ static void examine_quorum(const struct core *core, int online, const struct pro
         }
 }
 
-void core_node_problems(const struct core *core, const struct problem_sink *to)
+void core_raise_node_problems(const struct core *core, const struct problem_sink *to)
 {
         char object[PROBLEM_OBJECT_SIZE];
         struct problem_sink cluster = *to;
@@ -254,16 +254,16 @@ void core_node_problems(const struct core *core, const struct problem_sink *to)
         cluster.object = object;
         text_format(object, sizeof(object), "cluster %s", core->config->cluster);
         for (int i = 0; i < (int)core->config->node_count; i++) {
-                if (!core->config->node[i].name[0] || !examine_node(core, i, to))
+                if (!core->config->node[i].name[0] || !raise_problems_of_node(core, i, to))
                         continue;
                 online++;
                 if (cluster_config_differs(core->cluster, (uint8_t)i))
                         problem_raise(&cluster, &config_differs, "%s and %s use different configurations",
                                       to->node, core->config->node[i].name);
         }
-        examine_own_checks(core, to);
-        examine_quorum(core, online, &cluster);
-        core_maintenance_problems(core, to);
+        raise_node_check_problems(core, to);
+        raise_quorum_problems(core, online, &cluster);
+        core_maintenance_raise_problems(core, to);
         if (cluster_document(core->cluster)->maintenance)
                 problem_raise(&cluster, &core_maintenance_problem,
                               "maintenance mode is on: no group fails over or switches over");

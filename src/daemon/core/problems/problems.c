@@ -77,7 +77,7 @@ static bool is_online_peer(const struct core *core, int node, instant now)
                cluster_node_state(core->cluster, (uint8_t)node, now, text, sizeof(text)) != NODE_OFFLINE;
 }
 
-static const struct problem_list *get_node_report(const struct core *core, int node, instant now)
+static const struct problem_list *get_node_problem_report(const struct core *core, int node, instant now)
 {
         span max_age = span_max(REPORT_MAX_AGE, span_multiply(cluster_timing(core->cluster).heartbeat, 20));
 
@@ -101,7 +101,7 @@ static void check_peer_reports(struct core *core, const struct problem_sink *to)
                 p->incarnation[i] = online ? now : (struct incarnation){0};
                 if (!online || (before.boot && (before.boot != now.boot || before.core != now.core)))
                         problem_exchange_reset_peer(p->exchange, i);
-                if (!online || get_node_report(core, i, to->now))
+                if (!online || get_node_problem_report(core, i, to->now))
                         continue;
                 struct problem_sink about = *to;
                 about.node = core->config->node[i].name;
@@ -116,27 +116,27 @@ static void check_peer_reports(struct core *core, const struct problem_sink *to)
 
 static void run_problem_checks(struct core *core, const struct problem_sink *to)
 {
-        core_node_problems(core, to);
-        core_group_problems(core, to);
-        core_survival_problems(core, to);
-        core_freezing_problems(core, to);
-        core_address_problems(core, to);
-        core_arbiter_problems(core, to);
-        core_link_problems(core, to);
+        core_raise_node_problems(core, to);
+        core_raise_group_problems(core, to);
+        core_raise_failover_risk_problems(core, to);
+        core_freezing_raise_problems(core, to);
+        core_raise_address_problems(core, to);
+        core_raise_arbiter_problems(core, to);
+        core_raise_link_problems(core, to);
         engine_report_problems(core->engine, to);
-        core_fencing_problems(core, to);
-        core_monitoring_problems(core, to);
-        core_web_problems(core, to);
+        core_raise_fencing_problems(core, to);
+        core_raise_monitoring_problems(core, to);
+        core_raise_web_problems(core, to);
 }
 
-static int merge_reports(struct core *core, instant now)
+static int merge_node_problem_reports(struct core *core, instant now)
 {
         struct problem_collector *p = core->problems;
         int error = 0;
 
         p->cluster.count = 0;
         for (int i = 0; !error && i < (int)core->config->node_count; i++) {
-                const struct problem_list *report = get_node_report(core, i, now);
+                const struct problem_list *report = get_node_problem_report(core, i, now);
                 if (report)
                         error = problem_list_merge(&p->cluster, report, core->config->node[i].name);
         }
@@ -164,7 +164,7 @@ static void collect_problems(struct core *core)
         run_problem_checks(core, &to);
         bool failed = problem_table_end_pass(&to, &p->own) < 0 ||
                       problem_exchange_publish(p->exchange, &p->own, to.now) < 0 ||
-                      merge_reports(core, to.now) < 0;
+                      merge_node_problem_reports(core, to.now) < 0;
         if (failed && !p->incomplete)
                 log_error("the list of problems is incomplete: out of memory");
         p->incomplete = failed;
@@ -231,12 +231,12 @@ void core_problems_view(struct core *core, struct view *v)
                 v->problem[i] = list->item[i];
 }
 
-bool core_problems_write(struct core *core, int node, struct writer *w)
+bool core_problems_write_report(struct core *core, int node, struct writer *w)
 {
         return core->problems && problem_exchange_write(core->problems->exchange, node, instant_now(), w);
 }
 
-void core_problems_read(struct core *core, int node, struct reader *r)
+void core_problems_read_report(struct core *core, int node, struct reader *r)
 {
         if (core->problems && problem_exchange_read(core->problems->exchange, node, instant_now(), r))
                 core->problems->due = INSTANT_LONG_AGO;

@@ -26,20 +26,20 @@ const struct problem_list *core_problems_get_list(const struct core *core);
  * collected again first, unless an event is being handled, a reload is in progress, or this process is
  * exiting. */
 void core_problems_view(struct core *core, struct view *v);
-/* These functions write and read the problem reports that are attached to heartbeats. core_problems_write()
+/* These functions write and read the problem reports that are attached to heartbeats. core_problems_write_report()
  * returns false if there is nothing to send. */
-bool core_problems_write(struct core *core, int node, struct writer *w);
-void core_problems_read(struct core *core, int node, struct reader *r);
+bool core_problems_write_report(struct core *core, int node, struct writer *w);
+void core_problems_read_report(struct core *core, int node, struct reader *r);
 
 /* Each of these functions examines one area, and adds the problems that it finds to `to`
  * (base/problem/problem.h). All of them are called each time the problem list is rebuilt, with `to->node` set
  * to this node and `to->group` empty. They must not block and must not call core_dispatch_event(). */
-void core_monitoring_problems(struct core *core, const struct problem_sink *to);
-void core_web_problems(struct core *core, const struct problem_sink *to);
-void core_node_problems(const struct core *core, const struct problem_sink *to);
-void core_address_problems(struct core *core, const struct problem_sink *to);
-void core_group_problems(const struct core *core, const struct problem_sink *to);
-void core_survival_problems(const struct core *core, const struct problem_sink *to);
-void core_fencing_problems(struct core *core, const struct problem_sink *to);
-void core_arbiter_problems(struct core *core, const struct problem_sink *to);
-void core_link_problems(struct core *core, const struct problem_sink *to);
+void core_raise_monitoring_problems(struct core *core, const struct problem_sink *to);
+void core_raise_web_problems(struct core *core, const struct problem_sink *to);
+void core_raise_node_problems(const struct core *core, const struct problem_sink *to);
+void core_raise_address_problems(struct core *core, const struct problem_sink *to);
+void core_raise_group_problems(const struct core *core, const struct problem_sink *to);
+void core_raise_failover_risk_problems(const struct core *core, const struct problem_sink *to);
+void core_raise_fencing_problems(struct core *core, const struct problem_sink *to);
+void core_raise_arbiter_problems(struct core *core, const struct problem_sink *to);
+void core_raise_link_problems(struct core *core, const struct problem_sink *to);

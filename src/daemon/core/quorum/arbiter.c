@@ -33,7 +33,7 @@ const char *core_arbiter_vote_text(enum arbiter_request_type ask, bool yes, bool
                    : ", but has not voted for this node; its vote is needed only if half of the nodes are unavailable";
 }
 
-static void deliver_weak_vote(struct core *core, bool yes, instant asked, const char *text)
+static void deliver_weak_arbiter_vote(struct core *core, bool yes, instant asked, const char *text)
 {
         core_arbiter_set_status(core, "%s this node; %.120s", yes ? "votes for" : "does not vote for", text);
         core->arbiter_answered = instant_now();
@@ -45,7 +45,7 @@ static void deliver_weak_vote(struct core *core, bool yes, instant asked, const 
 /* Returns whether the carrier is down on all interfaces that have this node's addresses or virtual IPs. Such
  * a node misses heartbeats because it is isolated itself, so it must not conclude that the other nodes have
  * failed. */
-static bool is_isolated(const struct core *core)
+static bool has_no_carrier_on_any_interface(const struct core *core)
 {
         const struct config_node *n = &core->config->node[core->self];
         char name[16];
@@ -77,7 +77,7 @@ static void on_ping_result(void *user, const struct ping_result *a)
 
         core->pinging = false;
         if (!a->replied) {
-                deliver_weak_vote(
+                deliver_weak_arbiter_vote(
                         core, false, instant_now(),
                         "this node considers itself isolated, because none of the hosts listed in 'arbiter ping' answers its pings");
                 return;
@@ -85,7 +85,7 @@ static void on_ping_result(void *user, const struct ping_result *a)
         snprintf(text, sizeof(text), "%s answered a ping in %s",
                  ip_format(&core->config->arbiter.target[a->target_index], target),
                  duration_format(a->rtt, rtt));
-        deliver_weak_vote(core, true, a->sent_at, text);
+        deliver_weak_arbiter_vote(core, true, a->sent_at, text);
 }
 
 span core_arbiter_ping_timeout(const struct core *core)
@@ -106,7 +106,7 @@ static void send_arbiter_pings(struct core *core)
                                    on_ping_result, core);
         if (error) {
                 core->pinging = false;
-                deliver_weak_vote(core, false, instant_now(), strerror(-error));
+                deliver_weak_arbiter_vote(core, false, instant_now(), strerror(-error));
         }
 }
 
@@ -120,14 +120,14 @@ void core_arbiter_send_request(struct core *core)
                 core_arbiter_witness_request(core, &core->output.arbiter_request);
         else if (core->config->arbiter.type == ARBITER_ETCD)
                 core_arbiter_etcd_request(core, &core->output.arbiter_request);
-        else if (is_isolated(core))
-                deliver_weak_vote(
+        else if (has_no_carrier_on_any_interface(core))
+                deliver_weak_arbiter_vote(
                         core, false, instant_now(),
                         "no interface of this node has a carrier (link signal), so this node considers itself isolated");
         else if (core->config->arbiter.type == ARBITER_PING)
                 send_arbiter_pings(core);
         else
-                deliver_weak_vote(
+                deliver_weak_arbiter_vote(
                         core, true, instant_now(),
                         "no other node is reachable on any heartbeat link, so this node assumes that the others have failed");
 }

@@ -115,7 +115,7 @@ int core_arbiter_disk_open(struct core *core, const struct keyring *keys)
         sodium_memzero(&setup.keys, sizeof(setup.keys));
         struct medium *relay = transport_get_disk_relay(core->transport);
         if (!error && relay)
-                disk_relay_bind(relay, send_disk_message, core);
+                disk_relay_set_send_callback(relay, send_disk_message, core);
         return error;
 }
 
@@ -133,7 +133,7 @@ void core_arbiter_disk_request(struct core *core, const struct arbiter_request *
                                                                           core->disk, text, sizeof(text))});
         }
         /* A reload may have changed the heartbeat interval. */
-        disk_arbiter_set_interval(core->disk, core->config->heartbeat);
+        disk_arbiter_set_read_interval(core->disk, core->config->heartbeat);
         disk_arbiter_submit_request(core->disk, q);
 }
 

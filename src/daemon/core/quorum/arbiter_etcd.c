@@ -28,7 +28,7 @@
  * key (cluster/arbiter/cas_arbiter.h). Reaching this number normally takes a minute. The delay is for older
  * releases of haven, which know only the first key: a node that restarts within that minute still finds the
  * state there. */
-#define RENEWAL_WRITES_MAX 600
+#define RENEWAL_WRITES_BEFORE_READ_ONLY 600
 /* Timeout in seconds of core_arbiter_etcd_can_vote(). haven-etcd makes two requests, and each gets half of
  * this time. */
 #define VOTE_TEST_TIMEOUT_S 3
@@ -160,9 +160,9 @@ void core_arbiter_etcd_request(struct core *core, const struct arbiter_request *
         const struct shared_state *l = core->inherited.shared;
 
         next->requested_at = instant_now();
-        next->q = witness_convert_request(q, core->config->node[core->self].name,
-                                          (struct incarnation){.boot = l->boot, .core = l->core},
-                                          next->document);
+        next->q = witness_from_arbiter_request(q, core->config->node[core->self].name,
+                                               (struct incarnation){.boot = l->boot, .core = l->core},
+                                               next->document);
         w->has_next = true;
         if (w->busy && span_between(w->sent, next->requested_at).us > 2 * q->dead.us)
                 report_unavailable(w, ARBITER_FAULT_UNREACHABLE,
@@ -176,7 +176,7 @@ void core_arbiter_etcd_request(struct core *core, const struct arbiter_request *
 static void post_reply_event(struct etcd_arbiter *w)
 {
         static struct document document; /* Static because it is large; only the event loop uses it. */
-        struct arbiter_reply reply = witness_convert_reply(&w->answer, &document);
+        struct arbiter_reply reply = witness_to_arbiter_reply(&w->answer, &document);
 
         core_dispatch_event(w->core, &(struct cluster_event){.type = CLUSTER_EV_ARBITER,
                                                              .requested_at = w->current.requested_at,
@@ -184,7 +184,7 @@ static void post_reply_event(struct etcd_arbiter *w)
                                                              .text = w->reply.text});
 }
 
-static void report_reply(struct etcd_arbiter *w)
+static void deliver_arbiter_reply(struct etcd_arbiter *w)
 {
         const struct witness_reply *a = &w->answer;
         char took[SPAN_TEXT_SIZE];
@@ -201,7 +201,7 @@ static void report_reply(struct etcd_arbiter *w)
 /* Tells the state machine that the lease was renewed, although etcd refused to store the renewal. An etcd
  * that is out of space must not cost the surviving node its lease, so the preceding read of the key is
  * accepted as the renewal. */
-static void report_unwritten_renewal(struct etcd_arbiter *w)
+static void renew_lease_despite_write_error(struct etcd_arbiter *w)
 {
         log_error_once(w, w->reply.text);
         core_arbiter_set_status(w->core,
@@ -210,15 +210,14 @@ static void report_unwritten_renewal(struct etcd_arbiter *w)
         post_reply_event(w);
 }
 
-static void evaluate_request(struct etcd_arbiter *w)
+static void decide_vote_from_etcd_value(struct etcd_arbiter *w)
 {
         size_t n;
 
-        enum cas_action verdict =
-                cas_arbiter_evaluate_request(&w->cas, instant_now(), w->current.requested_at, &w->current.q,
-                                             &w->answer, w->request.bytes, &n);
+        enum cas_action verdict = cas_arbiter_grant_or_deny(&w->cas, instant_now(), w->current.requested_at,
+                                                            &w->current.q, &w->answer, w->request.bytes, &n);
         if (verdict == CAS_ACTION_REPLY) {
-                report_reply(w);
+                deliver_arbiter_reply(w);
                 return;
         }
         if (w->tries++ == CAS_ATTEMPTS_MAX)
@@ -248,7 +247,7 @@ static void test_write_if_due(struct etcd_arbiter *w)
                 send_request(w, ETCD_TEST_WRITE);
 }
 
-static void handle_failure(struct etcd_arbiter *w)
+static void handle_failed_etcd_request(struct etcd_arbiter *w)
 {
         bool wrote = w->request.op == ETCD_SWAP || w->request.op == ETCD_SWAP_QUIET;
 
@@ -256,7 +255,7 @@ static void handle_failure(struct etcd_arbiter *w)
                 record_write_result(w, w->reply.text);
         if (wrote && cas_arbiter_on_swap_failed(&w->cas, instant_now(), w->current.requested_at,
                                                 &w->current.q, &w->answer))
-                report_unwritten_renewal(w);
+                renew_lease_despite_write_error(w);
         else
                 report_unavailable(
                         w, wrote || w->reply.full ? ARBITER_FAULT_UNWRITABLE : ARBITER_FAULT_UNREACHABLE,
@@ -271,13 +270,13 @@ static void handle_reply(struct etcd_arbiter *w)
         if (w->request.op == ETCD_TEST_WRITE) {
                 record_write_result(w, r->result == ETCD_FAILED ? r->text : "");
         } else if (r->result == ETCD_FAILED) {
-                handle_failure(w);
+                handle_failed_etcd_request(w);
         } else if (r->result == ETCD_SWAPPED) {
                 record_write_result(w, "");
                 cas_arbiter_on_swapped(&w->cas, instant_now(), r->revision);
-                report_reply(w);
+                deliver_arbiter_reply(w);
         } else if (cas_arbiter_on_read(&w->cas, instant_now(), r->revision, r->quiet, r->bytes, r->n)) {
-                evaluate_request(w);
+                decide_vote_from_etcd_value(w);
         } else {
                 report_unavailable(
                         w, ARBITER_FAULT_INVALID,
@@ -334,7 +333,7 @@ int core_arbiter_etcd_open(struct core *core)
                 return -ENOMEM;
         core->etcd = w;
         w->core = core;
-        w->cas.quiet_after = RENEWAL_WRITES_MAX;
+        w->cas.quiet_after = RENEWAL_WRITES_BEFORE_READ_ONLY;
         snprintf(w->key, sizeof(w->key), "%s%s", core->config->arbiter.key_prefix, core->config->cluster);
         const struct supervised_setup helper = {
                 .loop = core->loop,
@@ -353,7 +352,7 @@ void core_arbiter_etcd_close(struct core *core)
         if (!w)
                 return;
         supervised_stop(&w->helper, 0);
-        supervised_done(&w->helper);
+        supervised_destroy(&w->helper);
         w->busy = false;
 }
 

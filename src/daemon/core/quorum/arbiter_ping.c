@@ -14,7 +14,7 @@
  * slow target can be distinguished from an unreachable one. */
 #define PROBE_TIMEOUT span_s(2)
 
-_Static_assert(TARGETS_MAX < PING_QUERIES_MAX, "the probes leave room for an arbitration");
+_Static_assert(TARGET_ADDRESSES_MAX < PING_QUERIES_MAX, "the probes leave room for an arbitration");
 
 static const struct problem_type ping_target_unreachable = {
         .code = "ping-target-unreachable",
@@ -26,18 +26,18 @@ static const struct problem_type ping_target_unreachable = {
 
 /* The state of each ping target. The array is static because the pinger keeps pointers into it, and the
  * pinger exists until the process exits. */
-static struct target {
+static struct ping_target {
         struct ip ip;
         span limit; /* longest acceptable round-trip time */
         struct readiness_check check;
         /* Advice for the operator about the last failure. If NULL, the default advice in
          * ping_target_unreachable is shown. */
         const char *remedy;
-} targets[TARGETS_MAX];
+} targets[TARGET_ADDRESSES_MAX];
 
 static void on_reply(void *user, const struct ping_result *a)
 {
-        struct target *t = user;
+        struct ping_target *t = user;
         char ip[IP_TEXT_SIZE], rtt[SPAN_TEXT_SIZE], limit[SPAN_TEXT_SIZE];
 
         ip_format(&t->ip, ip);
@@ -57,14 +57,14 @@ static void on_reply(void *user, const struct ping_result *a)
                 readiness_record_success(&t->check, instant_now());
 }
 
-static void probe_if_due(struct core *core, const struct problem_sink *to, struct target *t,
+static void probe_if_due(struct core *core, const struct problem_sink *to, struct ping_target *t,
                          const struct ip *ip)
 {
         char text[IP_TEXT_SIZE];
 
         if (!t->check.running && !ip_equal(&t->ip, ip))
-                *t = (struct target){.ip = *ip,
-                                     .check = {.subject = "the ping target", .interval = PROBE_INTERVAL}};
+                *t = (struct ping_target){
+                        .ip = *ip, .check = {.subject = "the ping target", .interval = PROBE_INTERVAL}};
         if (!readiness_begin_if_due(&t->check, to))
                 return;
         t->limit = core_arbiter_ping_timeout(core);
@@ -79,7 +79,7 @@ static void probe_if_due(struct core *core, const struct problem_sink *to, struc
         }
 }
 
-static void report_target_problem(const struct problem_sink *to, const struct target *t)
+static void report_target_problem(const struct problem_sink *to, const struct ping_target *t)
 {
         char object[PROBLEM_OBJECT_SIZE], ip[IP_TEXT_SIZE];
         struct problem_sink about = *to;

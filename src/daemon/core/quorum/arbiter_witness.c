@@ -143,8 +143,8 @@ void core_arbiter_witness_request(struct core *core, const struct arbiter_reques
                                    "cluster's name and key");
         if (w->unanswered_since.us != 0)
                 w->use_second_key = !w->use_second_key;
-        w->request = witness_convert_request(q, name, (struct incarnation){.boot = l->boot, .core = l->core},
-                                             w->document);
+        w->request = witness_from_arbiter_request(
+                q, name, (struct incarnation){.boot = l->boot, .core = l->core}, w->document);
         w->repeated = false;
         send_request(w);
 }
@@ -196,7 +196,7 @@ static void handle_reply(struct witness_client *w, const struct witness_reply *a
                 send_request(w);
                 return;
         }
-        struct arbiter_reply reply = witness_convert_reply(a, &document);
+        struct arbiter_reply reply = witness_to_arbiter_reply(a, &document);
         instant now = instant_now();
         ip_from_sockaddr(from, &ip);
         core_arbiter_set_status(
@@ -317,11 +317,11 @@ static int open_udp_socket(struct witness_client *w, int family)
 
 void core_arbiter_witness_set_keys(struct core *core, const struct keyring *keys)
 {
-        char name[WITNESS_KEY_CONTEXT_SIZE];
+        char name[WITNESS_KEY_DERIVATION_NAME_SIZE];
 
         if (!core->witness)
                 return;
-        witness_key_context(core->config->cluster, name);
+        witness_key_derivation_name(core->config->cluster, name);
         cipher_init(&core->witness->cipher, name, keys);
         cipher_init_with_second_key(&core->witness->second_cipher, name, keys);
         core->witness->use_second_key = false;

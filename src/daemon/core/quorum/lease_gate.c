@@ -30,14 +30,14 @@ static bool add_inherited_addresses(struct core *core)
                                                      state == SHARED_ENTRY_HELD);
         }
         if (error)
-                snprintf(core->gate_text, sizeof(core->gate_text),
+                snprintf(core->lease_gate_error, sizeof(core->lease_gate_error),
                          "cannot add a virtual IP to the filter: %s", strerror(-error));
         return !error;
 }
 
 static bool open_lease_gate(struct core *core)
 {
-        if (vip_gate_load(core->vip_manager, core_lease_gate_id(core), core->gate_text) < 0)
+        if (vip_gate_load(core->vip_manager, core_lease_gate_id(core), core->lease_gate_error) < 0)
                 return false;
         vip_set_lease_expiry(core->vip_manager, shared_state_lease_end(core->inherited.shared));
         return add_inherited_addresses(core);
@@ -52,7 +52,7 @@ void core_lease_gate_configure(struct core *core, const struct config *old)
         if (old && old->gate == policy)
                 return;
         vip_gate_set_required(core->vip_manager, policy == LEASE_GATE_POLICY_REQUIRE);
-        core->gate_text[0] = '\0';
+        core->lease_gate_error[0] = '\0';
         if (policy != LEASE_GATE_POLICY_OFF && open_lease_gate(core)) {
                 vip_gate_attach_all(core->vip_manager);
                 return;
@@ -63,11 +63,11 @@ void core_lease_gate_configure(struct core *core, const struct config *old)
         if (policy == LEASE_GATE_POLICY_REQUIRE)
                 log_error(
                         "this node brings up no virtual IP, because the mandatory eBPF packet filter ('gate = require') is unavailable: %s; fix this and run 'haven restart', or set 'gate = try' to run without the filter",
-                        core->gate_text);
+                        core->lease_gate_error);
         else if (policy == LEASE_GATE_POLICY_TRY)
                 log_warning(
                         "the packet filter that blocks virtual IPs if haven hangs is unavailable: %s. Without it, a hung node might still answer on its virtual IPs for up to 2 s after a failover",
-                        core->gate_text);
+                        core->lease_gate_error);
 }
 
 void core_lease_gate_view(const struct core *core, struct view *v)
@@ -76,9 +76,9 @@ void core_lease_gate_view(const struct core *core, struct view *v)
 
         if (core->config->gate == LEASE_GATE_POLICY_OFF) {
                 text_copy(v->gate, sizeof(v->gate), "off");
-        } else if (core->gate_text[0]) {
+        } else if (core->lease_gate_error[0]) {
                 text_copy(v->gate, sizeof(v->gate), "impossible");
-                text_copy(v->gate_text, sizeof(v->gate_text), core->gate_text);
+                text_copy(v->gate_text, sizeof(v->gate_text), core->lease_gate_error);
         } else {
                 text_copy(v->gate, sizeof(v->gate), in_force ? "in-force" : "incomplete");
         }

@@ -53,12 +53,12 @@ static void reset_if_pill_received(struct core *core, const char *mark)
             memcmp(noted, boot, PILL_BOOT_ID_SIZE) == 0) {
                 log_error(
                         "pill: this machine must be reset, because it has received a poison pill (another node's fencing request on the shared disk) since it booted");
-                atomic_store(&core->inherited.shared->reset_wanted, RESET_REASON_PILL);
+                atomic_store(&core->inherited.shared->reset_wanted, RESET_REASON_POISON_PILL);
         }
         close(fd);
 }
 
-static void send_keys(struct core *core)
+static void send_keys_to_pill_helper(struct core *core)
 {
         (void)supervised_send(&core->pill, &core->pill_keys, sizeof(core->pill_keys));
 }
@@ -103,7 +103,7 @@ static void start_helper(struct core *core)
                 supervised_restart_later(&core->pill);
                 return;
         }
-        send_keys(core);
+        send_keys_to_pill_helper(core);
 }
 
 static void stop_helper(struct core *core)
@@ -129,7 +129,7 @@ static void receive_pill_report(struct core *core)
 
 void core_pill_update(struct core *core)
 {
-        const char *device = config_pill_device(core->config);
+        const char *device = config_poison_pill_device(core->config);
 
         if (!device)
                 device = "";
@@ -168,12 +168,12 @@ void core_pill_set_keys(struct core *core, const struct keyring *keys)
 {
         core_derive_disk_keys(core, keys, &core->pill_keys);
         core_pill_configure_fencer(core);
-        send_keys(core);
+        send_keys_to_pill_helper(core);
 }
 
 void core_pill_close(struct core *core)
 {
         stop_helper(core);
-        supervised_done(&core->pill);
+        supervised_destroy(&core->pill);
         sodium_memzero(&core->pill_keys, sizeof(core->pill_keys));
 }

@@ -37,7 +37,7 @@ static bool uses_unfencing(const struct core *core)
         return core->settings->unfencing & 1ULL << core->self;
 }
 
-static void on_event(void *user, bool has_access, const char *text)
+static void on_unfencer_event(void *user, bool has_access, const char *text)
 {
         struct core *core = user;
 
@@ -53,7 +53,7 @@ int core_unfence_open(struct core *core)
                 return -ENOMEM;
         u->waiting_since = INSTANT_NEVER;
         u->unfencer = unfencer_new(core->loop, fencer_get_cache(core->fencer), core->options.run_dir,
-                                   on_event, core);
+                                   on_unfencer_event, core);
         return u->unfencer ? 0 : -ENOMEM;
 }
 
@@ -81,17 +81,17 @@ static bool may_use_storage(const struct config *c, const struct cluster_ownersh
 /* Returns whether groups on this node are using the shared storage that fencing protects, are still stopping,
  * or are not using it. When havend starts, every group counts as stopping until the resources of the previous
  * run are known to be gone. */
-static enum unfencer_storage_use storage_use(const struct core *core)
+static enum unfencer_storage_use get_shared_storage_use(const struct core *core)
 {
         const struct cluster_shared_state *p = cluster_get_shared_state(core->cluster);
-        enum unfencer_storage_use use = UNFENCER_UNUSED;
+        enum unfencer_storage_use use = UNFENCER_STORAGE_UNUSED;
 
         for (const struct cluster_ownership *t = p->ownership; t < p->ownership + p->ownership_count; t++) {
                 if (t->state < OWNERSHIP_STARTING || !may_use_storage(core->config, t))
                         continue;
                 if (t->state == OWNERSHIP_STARTING || t->state == OWNERSHIP_STARTED)
-                        return UNFENCER_IN_USE;
-                use = UNFENCER_STOPPING;
+                        return UNFENCER_STORAGE_IN_USE;
+                use = UNFENCER_STORAGE_USERS_STOPPING;
         }
         return use;
 }
@@ -112,7 +112,7 @@ static bool has_different_config(const struct core *core, uint8_t node)
 /* Returns whether unfencing this node could lock out a node that runs a group with `exclusive = data`. The
  * first node that registers with a disk also reserves it, which blocks the writes of all unregistered nodes.
  * An active node with a different configuration might not use unfencing, and would then lose its access. */
-static bool may_lock_out_owner(const struct core *core)
+static bool unfencing_might_lock_out_owner(const struct core *core)
 {
         for (size_t i = 0; i < core->config->group_count; i++) {
                 const struct config_group *g = &core->config->group[i];
@@ -128,11 +128,11 @@ static bool may_lock_out_owner(const struct core *core)
 
 static const char *find_unfence_obstacle(const struct core *core, enum unfencer_storage_use use)
 {
-        if (use != UNFENCER_UNUSED)
+        if (use != UNFENCER_STORAGE_UNUSED)
                 return "a group with exclusive = data might be running on it";
         if (!cluster_has_lease(core->cluster, instant_now()))
                 return "it has no quorum";
-        if (may_lock_out_owner(core))
+        if (unfencing_might_lock_out_owner(core))
                 return "its configuration differs from that of a node that runs a group with exclusive = data";
         return NULL;
 }
@@ -148,7 +148,7 @@ static void report_storage_access(struct core *core)
         if (access == u->has_access)
                 return;
         u->has_access = access;
-        core_dispatch_event(core, &(struct cluster_event){.type = CLUSTER_EV_STORAGE, .yes = access});
+        core_dispatch_event(core, &(struct cluster_event){.type = CLUSTER_EV_STORAGE_ACCESS, .yes = access});
 }
 
 static void report_eligibility(struct core *core)
@@ -170,7 +170,7 @@ void core_unfence_update(struct core *core)
         instant now = instant_now();
 
         if (uses_unfencing(core)) {
-                view.use = storage_use(core);
+                view.use = get_shared_storage_use(core);
                 view.obstacle = find_unfence_obstacle(core, view.use);
         }
         unfencer_run(u->unfencer, &view);
@@ -198,14 +198,14 @@ void core_unfence_reload(struct core *core)
  * confirmed the access, the cluster state machine is told that there is none. A switchover thus does not stop
  * the group on its owner before this node is known to be able to start it. In a failover the owner is
  * offline, and no query is made. */
-void core_unfence_verify(struct core *core, int group)
+void core_unfence_recheck_access(struct core *core, int group)
 {
         const struct config_group *g = &core->config->group[group];
         const struct assignment *a = document_find_group_const(cluster_document(core->cluster), g->id);
 
         if (!a || !needs_storage_access(core, g) || !is_online_peer(core, a->from))
                 return;
-        unfencer_verify(core->unfence->unfencer);
+        unfencer_verify_access(core->unfence->unfencer);
         report_storage_access(core);
 }
 
@@ -230,9 +230,9 @@ const char *core_unfence_forbids_fencing(const struct core *core, int node)
         return NULL;
 }
 
-void core_unfence_problems(struct core *core, const struct problem_sink *to)
+void core_unfence_raise_problems(struct core *core, const struct problem_sink *to)
 {
-        unfencer_problems(core->unfence->unfencer, to);
+        unfencer_report_problems(core->unfence->unfencer, to);
 }
 
 /* --- Reloads --- */

@@ -11,10 +11,10 @@ int core_unfence_open(struct core *core);
 void core_unfence_close(struct core *core);
 void core_unfence_update(struct core *core);
 void core_unfence_reload(struct core *core);
-void core_unfence_problems(struct core *core, const struct problem_sink *to);
+void core_unfence_raise_problems(struct core *core, const struct problem_sink *to);
 /* Asks the fence devices again whether this node still has access to the storage. Called when this node
  * prepares to receive the group in a switchover. */
-void core_unfence_verify(struct core *core, int group);
+void core_unfence_recheck_access(struct core *core, int group);
 /* Returns whether the group must run elsewhere, because this node has no access to the storage. */
 bool core_unfence_excludes_group(const struct core *core, int group);
 /* Returns the reason why this node must not fence `node` at present, or NULL if it may. */

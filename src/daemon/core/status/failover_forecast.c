@@ -24,7 +24,7 @@ struct failover_forecast {
         uint8_t active; /* the active node; NODE_NONE unless the group runs on a single node */
         /* True if the obstacle to a failover is already listed as a problem of its own. The problem
          * "no-failover" is then not raised in addition. */
-        bool has_problem;
+        bool cause_already_reported;
         /* Advice for the operator. If NULL, the default advice of the problem "no-failover" is shown. */
         const char *remedy;
 };
@@ -36,7 +36,7 @@ static void set_forecast(struct failover_forecast *f, int answer, bool has_probl
         va_list args;
 
         f->survival.answer = answer;
-        f->has_problem = has_problem;
+        f->cause_already_reported = has_problem;
         if (answer == SURVIVES_NO)
                 f->survival.node[0] = '\0';
         va_start(args, format);
@@ -61,7 +61,7 @@ static bool problem_applies_to(const struct core *core, const struct problem *p,
         return !p->group[0] || (group >= 0 && groups & 1ULL << group);
 }
 
-static bool needs_arbiter(const struct core *core, instant now)
+static bool failover_needs_arbiter_vote(const struct core *core, instant now)
 {
         struct quorum_status s = cluster_quorum_status(core->cluster, now);
         bool votes = s.arbiter_strong ? s.arbiter_present
@@ -70,10 +70,10 @@ static bool needs_arbiter(const struct core *core, instant now)
         return votes && s.votes - 2 < s.needed;
 }
 
-static bool needs_fencing(const struct core *core, int group, uint8_t active, instant now)
+static bool failover_needs_fencing(const struct core *core, int group, uint8_t active, instant now)
 {
-        return (core->config->arbiter.type == ARBITER_FENCE && needs_arbiter(core, now)) ||
-               core_group_would_block(core, &core->settings->group[group], active, false);
+        return (core->config->arbiter.type == ARBITER_FENCE && failover_needs_arbiter_vote(core, now)) ||
+               core_failover_would_be_blocked(core, &core->settings->group[group], active, false);
 }
 
 /* Returns whether the problem would prevent the group's failover from the active node to the target. */
@@ -95,27 +95,29 @@ static bool prevents_failover(const struct core *core, const struct problem *p, 
         if (strcmp(p->code, "address-conflict") == 0)
                 return problem_applies_to(core, p, "", to->unit);
         if (has_prefix(p->object, "arbiter "))
-                return (!p->node[0] || strcmp(p->node, target) == 0) && needs_arbiter(core, now);
+                return (!p->node[0] || strcmp(p->node, target) == 0) &&
+                       failover_needs_arbiter_vote(core, now);
         if ((!has_prefix(p->object, "fence ") && strcmp(p->code, "fence-limit-reached") != 0) ||
             (p->node[0] && strcmp(p->node, core->config->node[active].name) != 0))
                 return false;
-        return needs_fencing(core, group, active, now);
+        return failover_needs_fencing(core, group, active, now);
 }
 
-static bool is_result_missing(const struct problem *p)
+static bool is_readiness_result_missing(const struct problem *p)
 {
         return strcmp(p->code, "readiness-unknown") == 0 || strcmp(p->code, "report-missing") == 0;
 }
 
-static void apply_problems(const struct core *core, int group, const struct placement *to, instant now,
-                           struct failover_forecast *f)
+static void adjust_forecast_for_problems(const struct core *core, int group, const struct placement *to,
+                                         instant now, struct failover_forecast *f)
 {
         const struct problem_list *list = core_problems_get_list(core);
         const char *target = core->config->node[to->to].name;
 
         for (const struct problem *p = list->item; p < list->item + list->count; p++) {
                 bool prevents = prevents_failover(core, p, group, f->active, to, now);
-                if (!prevents && !(is_result_missing(p) && problem_applies_to(core, p, target, to->unit)))
+                if (!prevents &&
+                    !(is_readiness_result_missing(p) && problem_applies_to(core, p, target, to->unit)))
                         continue;
                 bool certain = prevents && p->confirmed;
                 set_forecast(f, certain ? SURVIVES_NO : SURVIVES_UNKNOWN, true, "%s %s take over: %s", target,
@@ -126,7 +128,7 @@ static void apply_problems(const struct core *core, int group, const struct plac
 }
 
 /* Explains what keeps each of the other nodes from running the group. */
-static void explain_no_target(const struct core *core, int group, struct failover_forecast *f)
+static void explain_no_failover_target(const struct core *core, int group, struct failover_forecast *f)
 {
         const struct cluster_group *g = &core->settings->group[group];
         uint64_t current = cluster_replication_instructions(core->cluster, (uint8_t)group).sync_set;
@@ -170,8 +172,8 @@ static bool has_spare_replica(const struct core *core, int group, uint8_t active
 
 /* Predicts whether the group would fail over if its active node failed, and stores the result in `f`. `to`
  * says where the group would be placed without that node. */
-static void forecast_group(const struct core *core, int group, const struct placement *to, instant now,
-                           struct failover_forecast *f)
+static void forecast_group_failover(const struct core *core, int group, const struct placement *to,
+                                    instant now, struct failover_forecast *f)
 {
         const struct cluster_group *g = &core->settings->group[group];
         const char *active = core->config->node[f->active].name;
@@ -188,8 +190,8 @@ static void forecast_group(const struct core *core, int group, const struct plac
         } else if (!core_has_quorum_without(core, f->active, now)) {
                 set_forecast(f, SURVIVES_NO, true, "the quorum would be lost");
         } else if (to->to == NODE_NONE) {
-                explain_no_target(core, group, f);
-        } else if (core_group_would_block(core, g, f->active, true)) {
+                explain_no_failover_target(core, group, f);
+        } else if (core_failover_would_be_blocked(core, g, f->active, true)) {
                 set_forecast(f, SURVIVES_NO, false,
                              "no fence device or watchdog could confirm that %s has stopped using the data",
                              active);
@@ -202,7 +204,7 @@ static void forecast_group(const struct core *core, int group, const struct plac
         } else {
                 f->survival.answer = SURVIVES_YES;
                 text_copy(f->survival.node, sizeof(f->survival.node), core->config->node[to->to].name);
-                apply_problems(core, group, to, now, f);
+                adjust_forecast_for_problems(core, group, to, now, f);
         }
 }
 
@@ -217,7 +219,7 @@ static void forecast_everywhere_group(const struct core *core, int group, instan
         for (uint8_t i = 0; i < g->node_count; i++) {
                 running += cluster_group_state_on_node(core->cluster, (uint8_t)group, g->node[i], now) ==
                            GROUP_STARTED;
-                spare |= cluster_is_spare(core->cluster, (uint8_t)group, g->node[i]) &&
+                spare |= cluster_is_spare_node_for_group(core->cluster, (uint8_t)group, g->node[i]) &&
                          cluster_eligibility(core->cluster, (uint8_t)group, g->node[i], why, sizeof(why)) ==
                                  CODE_ELIGIBLE &&
                          core_has_quorum_without(core, g->node[i], now);
@@ -230,7 +232,8 @@ static void forecast_everywhere_group(const struct core *core, int group, instan
 
 /* Corrects the forecasts for dependencies (setting `after`). If a group depends on another group that runs on
  * the same node and cannot fail over, the dependent group cannot fail over either. */
-static void apply_dependencies(const struct core *core, struct failover_forecast f[static GROUPS_MAX])
+static void adjust_forecasts_for_dependencies(const struct core *core,
+                                              struct failover_forecast f[static GROUPS_MAX])
 {
         for (bool changed = true; changed;) {
                 changed = false;
@@ -284,9 +287,9 @@ static void forecast_all_groups(const struct core *core, instant now,
                         NULL);
                 for (int g = 0; g < count; g++)
                         if (f[g].active == node)
-                                forecast_group(core, g, &to[g], now, &f[g]);
+                                forecast_group_failover(core, g, &to[g], now, &f[g]);
         }
-        apply_dependencies(core, f);
+        adjust_forecasts_for_dependencies(core, f);
 }
 
 /* Returns whether the group should be able to fail over but cannot. A group with a single node is not
@@ -297,7 +300,7 @@ static bool lacks_failover(const struct core *core, int group, const struct fail
                core->config->group[group].node_count > 1;
 }
 
-void core_survival_problems(const struct core *core, const struct problem_sink *to)
+void core_raise_failover_risk_problems(const struct core *core, const struct problem_sink *to)
 {
         struct failover_forecast f[GROUPS_MAX];
         char object[PROBLEM_OBJECT_SIZE];
@@ -307,7 +310,7 @@ void core_survival_problems(const struct core *core, const struct problem_sink *
         about.object = object;
         forecast_all_groups(core, to->now, f);
         for (int g = 0; g < (int)core->config->group_count; g++) {
-                if (!lacks_failover(core, g, &f[g]) || f[g].has_problem)
+                if (!lacks_failover(core, g, &f[g]) || f[g].cause_already_reported)
                         continue;
                 about.group = core->config->group[g].name;
                 text_format(object, sizeof(object), "group %s", about.group);
@@ -349,8 +352,9 @@ static void list_unverified_conditions(const struct core *core, int group, uint8
 
         for (size_t i = 0; i < c->fence_count; i++) {
                 const struct config_fence *f = &c->fence[i];
-                if (!f->confirm && !config_fence_is_pill(f) && memchr(f->node, active, f->node_count) &&
-                    needs_fencing(core, group, active, now))
+                if (!f->confirm && !config_fence_is_poison_pill(f) &&
+                    memchr(f->node, active, f->node_count) &&
+                    failover_needs_fencing(core, group, active, now))
                         add_unverified_condition(s, "the device", "fence", f->name);
         }
         for (const struct config_resource *r = g->resource; r < g->resource + g->resource_count; r++) {
@@ -366,7 +370,7 @@ static void list_unverified_conditions(const struct core *core, int group, uint8
         }
 }
 
-void core_survival_view(const struct core *core, instant now, struct view *v)
+void core_failover_forecast_view(const struct core *core, instant now, struct view *v)
 {
         struct failover_forecast f[GROUPS_MAX];
 

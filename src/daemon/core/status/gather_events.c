@@ -34,8 +34,8 @@
 /* Maximum number of bytes of the reply to `haven events --all` that one heartbeat carries. A chunk of this
  * size fits into one Ethernet frame together with its header and the heartbeat. */
 #define EVENT_CHUNK_SIZE_MAX 1100
-#define CHUNKS_MAX           256
-#define EVENTS_MAX           200 /* most events that `haven events --all` fetches from one node */
+#define EVENT_CHUNKS_MAX     256
+#define EVENTS_PER_NODE_MAX  200 /* most events that `haven events --all` fetches from one node */
 #define POLL_INTERVAL_MS     50
 /* How long `haven events --all` waits for the next chunk of a node's events before giving up on that node. If
  * 20 heartbeat intervals are longer, that time is used instead. */
@@ -53,15 +53,15 @@ enum {
 };
 
 /* The chunks of events that have been received so far from one node, for `haven events --all`. */
-struct incoming_reply {
+struct incoming_events_reply {
         bool wanted, complete;
         uint16_t chunks, first_missing;
-        bool received[CHUNKS_MAX];
+        bool received[EVENT_CHUNKS_MAX];
         char *text;
         instant at;
 };
 
-struct timeline {
+struct event_timeline {
         size_t n;
         struct timeline_entry {
                 struct view_event event;
@@ -76,12 +76,12 @@ struct events_request {
         uv_timer_t timer;
         uint32_t number;
         uint16_t count;
-        struct incoming_reply answer[NODES_MAX];
-        struct timeline timeline;
+        struct incoming_events_reply answer[NODES_MAX];
+        struct event_timeline timeline;
 };
 
 /* The events that this node is sending to another node, on which `haven events --all` is running. */
-struct outgoing_reply {
+struct outgoing_events_reply {
         uint32_t number; /* number of the request; 0: none received */
         uint16_t chunks, next, first_missing;
         size_t n;
@@ -92,7 +92,7 @@ struct outgoing_reply {
 struct event_collector {
         uint32_t number;
         struct events_request *request; /* NULL if no local client is waiting */
-        struct outgoing_reply outgoing[NODES_MAX];
+        struct outgoing_events_reply outgoing[NODES_MAX];
         /* for each node, the PIGGYBACK_* type to try first in the next heartbeat */
         uint8_t next_type[NODES_MAX];
 };
@@ -129,40 +129,42 @@ static void append_event_line(void *user, const struct view_event *e)
 }
 
 /* Prepares the reply to another node's request for this node's last `count` events. If the events do not fit
- * into CHUNKS_MAX chunks, the oldest ones are dropped. */
-static void prepare_reply(struct core *core, struct outgoing_reply *a, uint32_t number, int count)
+ * into EVENT_CHUNKS_MAX chunks, the oldest ones are dropped. */
+static void prepare_events_reply(struct core *core, struct outgoing_events_reply *a, uint32_t number,
+                                 int count)
 {
         struct line_buffer l = {0};
 
-        journal_read(core->journal, 0, count < EVENTS_MAX ? count : EVENTS_MAX, append_event_line, &l);
-        if (l.n > CHUNKS_MAX * EVENT_CHUNK_SIZE_MAX) {
-                const char *from = memchr(l.text + l.n - CHUNKS_MAX * EVENT_CHUNK_SIZE_MAX, '\n',
-                                          CHUNKS_MAX * EVENT_CHUNK_SIZE_MAX);
+        journal_read(core->journal, 0, count < EVENTS_PER_NODE_MAX ? count : EVENTS_PER_NODE_MAX,
+                     append_event_line, &l);
+        if (l.n > EVENT_CHUNKS_MAX * EVENT_CHUNK_SIZE_MAX) {
+                const char *from = memchr(l.text + l.n - EVENT_CHUNKS_MAX * EVENT_CHUNK_SIZE_MAX, '\n',
+                                          EVENT_CHUNKS_MAX * EVENT_CHUNK_SIZE_MAX);
                 l.n -= (size_t)(from + 1 - l.text);
                 memmove(l.text, from + 1, l.n);
         }
         free(a->text);
-        *a = (struct outgoing_reply){.number = number, .n = l.n, .text = l.text};
+        *a = (struct outgoing_events_reply){.number = number, .n = l.n, .text = l.text};
         a->chunks = (uint16_t)(l.n == 0 ? 1 : (l.n + EVENT_CHUNK_SIZE_MAX - 1) / EVENT_CHUNK_SIZE_MAX);
 }
 
 static void handle_events_request(struct core *core, int node, struct reader *r)
 {
-        struct outgoing_reply *a = &core->gather->outgoing[node];
+        struct outgoing_events_reply *a = &core->event_collector->outgoing[node];
         uint32_t number = reader_get_u32(r);
         uint16_t count = reader_get_u16(r), first_missing = reader_get_u16(r), pieces = reader_get_u16(r);
 
         if (r->failed || number == 0)
                 return;
         if (a->number != number)
-                prepare_reply(core, a, number, count);
+                prepare_events_reply(core, a, number, count);
         a->first_missing = first_missing < a->chunks ? first_missing : 0;
         a->due = pieces == 0 || first_missing < pieces;
         if (a->next < a->first_missing)
                 a->next = a->first_missing;
 }
 
-static void encode_reply_chunk(struct outgoing_reply *a, struct writer *w)
+static void encode_reply_chunk(struct outgoing_events_reply *a, struct writer *w)
 {
         size_t at = (size_t)a->next * EVENT_CHUNK_SIZE_MAX;
 
@@ -192,7 +194,7 @@ static void encode_events_request(const struct events_request *q, int node, stru
 
 static void add_timeline_entry(void *user, const struct view_event *e)
 {
-        struct timeline *t = user;
+        struct event_timeline *t = user;
 
         t->entry[t->n++] = (struct timeline_entry){.event = *e};
 }
@@ -201,7 +203,7 @@ static void add_timeline_entry(void *user, const struct view_event *e)
  * events are skipped. */
 static void merge_reply_events(struct events_request *q, int node)
 {
-        struct incoming_reply *a = &q->answer[node];
+        struct incoming_events_reply *a = &q->answer[node];
         char *rest = a->text;
         int count = 0;
 
@@ -219,15 +221,15 @@ static void merge_reply_events(struct events_request *q, int node)
 
 static void handle_reply_chunk(struct core *core, int node, struct reader *r)
 {
-        struct events_request *q = core->gather->request;
+        struct events_request *q = core->event_collector->request;
         uint32_t number = reader_get_u32(r);
         uint16_t piece = reader_get_u16(r), pieces = reader_get_u16(r);
         size_t n = reader_remaining(r);
 
-        if (!q || r->failed || number != q->number || pieces == 0 || pieces > CHUNKS_MAX || piece >= pieces ||
-            n > EVENT_CHUNK_SIZE_MAX || (n < EVENT_CHUNK_SIZE_MAX && piece + 1 < pieces))
+        if (!q || r->failed || number != q->number || pieces == 0 || pieces > EVENT_CHUNKS_MAX ||
+            piece >= pieces || n > EVENT_CHUNK_SIZE_MAX || (n < EVENT_CHUNK_SIZE_MAX && piece + 1 < pieces))
                 return;
-        struct incoming_reply *a = &q->answer[node];
+        struct incoming_events_reply *a = &q->answer[node];
         if (!a->wanted || a->complete || (a->chunks && a->chunks != pieces))
                 return;
         if (!a->text)
@@ -271,7 +273,7 @@ static void send_merged_events(struct events_request *q)
 {
         const struct config *config = q->core->config;
         json_t *events = json_array(), *silent = json_array();
-        struct timeline *t = &q->timeline;
+        struct event_timeline *t = &q->timeline;
 
         qsort(t->entry, t->n, sizeof(*t->entry), compare_entries);
         for (size_t i = t->n > q->count ? t->n - q->count : 0; i < t->n; i++) {
@@ -282,7 +284,7 @@ static void send_merged_events(struct events_request *q)
         for (size_t i = 0; i < config->node_count; i++)
                 if ((int)i != q->core->self && config->node[i].name[0] && !q->answer[i].complete)
                         json_array_append_new(silent, json_string(config->node[i].name));
-        q->core->gather->request = NULL;
+        q->core->event_collector->request = NULL;
         api_reply_events(q->reply, events, silent);
         uv_close((uv_handle_t *)&q->timer, on_closed);
 }
@@ -300,16 +302,16 @@ static void on_poll_timer(uv_timer_t *timer)
         send_merged_events(q);
 }
 
-void core_gather_events(void *user, int count, struct api_reply *reply)
+void core_collect_cluster_events(void *user, int count, struct api_reply *reply)
 {
         struct core *core = user;
         instant now = instant_now();
         char text[CLUSTER_TEXT_SIZE];
 
-        if (core->gather->request || count > EVENTS_MAX) {
+        if (core->event_collector->request || count > EVENTS_PER_NODE_MAX) {
                 api_reply_send(
                         reply, -EBUSY,
-                        count > EVENTS_MAX
+                        count > EVENTS_PER_NODE_MAX
                                 ? "at most 200 events can be requested from all nodes at once; request fewer events"
                                 : "another client is collecting the events of all nodes; try again in a moment");
                 return;
@@ -325,7 +327,8 @@ void core_gather_events(void *user, int count, struct api_reply *reply)
         }
         *q = (struct events_request){
                 .core = core, .reply = reply, .count = (uint16_t)count, .timeline.entry = entry};
-        q->number = ++core->gather->number ? core->gather->number : ++core->gather->number;
+        q->number = ++core->event_collector->number ? core->event_collector->number
+                                                    : ++core->event_collector->number;
         journal_read(core->journal, 0, count, add_timeline_entry, &q->timeline);
         for (size_t i = 0; i < q->timeline.n; i++)
                 entry[i].node = core->self;
@@ -338,12 +341,12 @@ void core_gather_events(void *user, int count, struct api_reply *reply)
         uv_timer_init(core->loop, &q->timer);
         q->timer.data = q;
         uv_timer_start(&q->timer, on_poll_timer, POLL_INTERVAL_MS, POLL_INTERVAL_MS);
-        core->gather->request = q;
+        core->event_collector->request = q;
 }
 
 /* --- Data attached to heartbeats --- */
 
-static bool write_request_if_pending(const struct event_collector *g, int node, struct writer *w)
+static bool write_pending_events_request(const struct event_collector *g, int node, struct writer *w)
 {
         const struct events_request *q = g->request;
 
@@ -353,7 +356,7 @@ static bool write_request_if_pending(const struct event_collector *g, int node, 
         return true;
 }
 
-static bool write_reply_if_due(struct event_collector *g, int node, struct writer *w)
+static bool write_next_events_chunk(struct event_collector *g, int node, struct writer *w)
 {
         if (!g->outgoing[node].due)
                 return false;
@@ -364,14 +367,14 @@ static bool write_reply_if_due(struct event_collector *g, int node, struct write
 static bool write_piggyback(struct core *core, int type, int node, struct writer *w)
 {
         if (type == PIGGYBACK_EVENTS_REQUEST)
-                return write_request_if_pending(core->gather, node, w);
+                return write_pending_events_request(core->event_collector, node, w);
         if (type == PIGGYBACK_EVENTS_REPLY)
-                return write_reply_if_due(core->gather, node, w);
+                return write_next_events_chunk(core->event_collector, node, w);
         writer_put_u8(w, (uint8_t)type);
         if (type == PIGGYBACK_ADMIN)
                 return core_admin_take_listen_request(node);
         if (type == PIGGYBACK_PROBLEMS)
-                return core_problems_write(core, node, w);
+                return core_problems_write_report(core, node, w);
         return type == PIGGYBACK_DATABASE_REQUEST ? core_database_write_request(node, w)
                                                   : core_database_write_reply(core, node, w);
 }
@@ -379,7 +382,7 @@ static bool write_piggyback(struct core *core, int type, int node, struct writer
 size_t core_piggyback_write(void *user, int node, uint8_t *bytes, size_t size)
 {
         struct core *core = user;
-        struct event_collector *g = core->gather;
+        struct event_collector *g = core->event_collector;
         struct writer w;
         size_t n = 0;
 
@@ -414,7 +417,7 @@ void core_piggyback_read(void *user, int node, const uint8_t *bytes, size_t n)
         switch (reader_get_u8(&r)) {
         case PIGGYBACK_EVENTS_REQUEST: handle_events_request(core, node, &r); break;
         case PIGGYBACK_EVENTS_REPLY: handle_reply_chunk(core, node, &r); break;
-        case PIGGYBACK_PROBLEMS: core_problems_read(core, node, &r); break;
+        case PIGGYBACK_PROBLEMS: core_problems_read_report(core, node, &r); break;
         case PIGGYBACK_DATABASE_REQUEST: core_database_read_request(node, &r); break;
         case PIGGYBACK_DATABASE_REPLY: core_database_read_reply(node, &r); break;
         case PIGGYBACK_ADMIN: core_admin_open_port(core); break;
@@ -422,21 +425,21 @@ void core_piggyback_read(void *user, int node, const uint8_t *bytes, size_t n)
         }
 }
 
-int core_gather_open(struct core *core)
+int core_event_collector_open(struct core *core)
 {
-        core->gather = calloc(1, sizeof(*core->gather));
-        if (!core->gather)
+        core->event_collector = calloc(1, sizeof(*core->event_collector));
+        if (!core->event_collector)
                 return -ENOMEM;
         /* Start the numbering of `haven events --all` requests at a random value. Other nodes cache their
          * last reply by request number, so reusing a number of the previous haven-core would return stale
          * events. */
-        randombytes_buf(&core->gather->number, sizeof(core->gather->number));
+        randombytes_buf(&core->event_collector->number, sizeof(core->event_collector->number));
         return 0;
 }
 
-void core_gather_close(struct core *core)
+void core_event_collector_close(struct core *core)
 {
-        struct event_collector *g = core->gather;
+        struct event_collector *g = core->event_collector;
 
         if (!g)
                 return;
@@ -446,5 +449,5 @@ void core_gather_close(struct core *core)
         for (int i = 0; i < NODES_MAX; i++)
                 free(g->outgoing[i].text);
         free(g);
-        core->gather = NULL;
+        core->event_collector = NULL;
 }

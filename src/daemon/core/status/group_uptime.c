@@ -12,9 +12,9 @@
 
 /* Record format: version u8, group text, node text, epoch (two u32), start time u64 (UTC in microseconds).
  * Later releases may append fields. */
-#define RECORD_VERSION   1
-#define RECORD_MAX       (1 + 2 * (1 + NAME_SIZE) + 8 + 8)
-#define RECORD_NAME_SIZE (2 * NAME_SIZE + 1)
+#define RECORD_VERSION        1
+#define START_RECORD_SIZE_MAX (1 + 2 * (1 + NAME_SIZE) + 8 + 8)
+#define RECORD_NAME_SIZE      (2 * NAME_SIZE + 1)
 
 struct start_record {
         char group[NAME_SIZE], node[NAME_SIZE];
@@ -50,7 +50,7 @@ static bool read_start_record(const struct alert_record *r, struct start_record 
 
 static void write_start_record(struct monitoring *w, const struct start_record *p)
 {
-        uint8_t bytes[RECORD_MAX];
+        uint8_t bytes[START_RECORD_SIZE_MAX];
         struct writer out;
 
         writer_init(&out, bytes, sizeof(bytes));
@@ -132,7 +132,8 @@ static void prune_stale_records(struct monitoring *w)
         const struct alert_record *r;
         struct start_record p;
 
-        for (uint64_t from = 0; (r = alert_state_next(w->alert_state, ALERT_RECORD_GROUP_PLACEMENT, from));) {
+        for (uint64_t from = 0;
+             (r = alert_state_next_record(w->alert_state, ALERT_RECORD_GROUP_PLACEMENT, from));) {
                 from = r->key + 1;
                 if (read_start_record(r, &p) &&
                     (config_find_group(config, p.group) < 0 || config_find_node(config, p.node) < 0))
@@ -151,7 +152,7 @@ static bool is_adopted_group(const struct core *core, const struct cluster_owner
 
 /* Returns the index of the group of entry `t` if that group runs on this node and its start time has not been
  * recorded yet. Otherwise returns -1. */
-static int find_unrecorded_group(const struct core *core, const struct cluster_ownership *t)
+static int find_group_without_start_time(const struct core *core, const struct cluster_ownership *t)
 {
         struct start_record p;
 
@@ -201,7 +202,7 @@ void core_group_uptime_update(struct core *core)
         for (uint8_t i = 0; i < shared->ownership_count; i++) {
                 const struct cluster_ownership *t = &shared->ownership[i];
                 struct start_record p = {.epoch = t->epoch};
-                int group = find_unrecorded_group(core, t);
+                int group = find_group_without_start_time(core, t);
 
                 if (group < 0)
                         continue;

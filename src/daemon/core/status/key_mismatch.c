@@ -28,15 +28,15 @@ static void describe_mismatch(const struct core *core, enum packet_result why, s
 }
 
 /* Returns whether the node's packets were rejected recently, and none has been accepted since. */
-static bool is_mismatch_current(const struct core *core, int node, instant now)
+static bool has_recent_key_mismatch(const struct core *core, int node, instant now)
 {
-        const struct core_mismatch *m = &core->mismatch[node];
+        const struct core_key_mismatch *m = &core->mismatch[node];
 
         return m->why != PACKET_ACCEPTED && instant_before(now, instant_add(m->at, REPORT_MAX_AGE)) &&
                instant_before(cluster_get_peer_liveness(core->cluster, (uint8_t)node).heard, m->at);
 }
 
-void core_mismatch_record(struct core *core, int node, enum packet_result why)
+void core_key_mismatch_record(struct core *core, int node, enum packet_result why)
 {
         instant now = instant_now();
         struct state_reason reason;
@@ -44,9 +44,9 @@ void core_mismatch_record(struct core *core, int node, enum packet_result why)
         if (node < 0 ||
             (why != PACKET_UNKNOWN_KEY && why != PACKET_AUTH_FAILED && why != PACKET_OTHER_CLUSTER))
                 return;
-        struct core_mismatch *m = &core->mismatch[node];
-        bool reported = m->reported && is_mismatch_current(core, node, now);
-        *m = (struct core_mismatch){.why = why, .at = now, .reported = reported};
+        struct core_key_mismatch *m = &core->mismatch[node];
+        bool reported = m->reported && has_recent_key_mismatch(core, node, now);
+        *m = (struct core_key_mismatch){.why = why, .at = now, .reported = reported};
         if (reported || cluster_node_status(core->cluster, (uint8_t)node, now, &reason) != NODE_OFFLINE)
                 return;
         m->reported = true;
@@ -54,12 +54,12 @@ void core_mismatch_record(struct core *core, int node, enum packet_result why)
         core_log_event(core, "link", reason.code, core->config->node[node].name, 0, reason.text);
 }
 
-void core_mismatch_explain(const struct core *core, int node, instant now, struct state_reason *reason)
+void core_key_mismatch_explain(const struct core *core, int node, instant now, struct state_reason *reason)
 {
         enum packet_result why = core->mismatch[node].why;
         span quiet = span_max(REJECTION_WINDOW_MIN, cluster_timing(core->cluster).dead);
 
-        if (is_mismatch_current(core, node, now) &&
+        if (has_recent_key_mismatch(core, node, now) &&
             instant_before(now, instant_add(transport_get_packet_counters(core->transport)[why].at, quiet)))
                 describe_mismatch(core, why, reason);
 }

@@ -188,7 +188,7 @@ static size_t count_drained_servers(const struct director *d)
         return count;
 }
 
-void core_drain_command(struct core *core, const struct request *c, struct api_reply *reply)
+void core_handle_drain_command(struct core *core, const struct request *c, struct api_reply *reply)
 {
         bool drain = c->type == REQUEST_DRAIN, changed = false;
         size_t places = 0;

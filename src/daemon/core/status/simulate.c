@@ -33,8 +33,8 @@ bool core_has_quorum_without(const struct core *core, uint8_t node, instant now)
  * unreachable node might still write the data (safety rule 15). Fencing always lifts the block. If the
  * arbiter rules out split brain, an armed watchdog lifts it too. With a weak arbiter (`ping` or `none`), it
  * is instead lifted by a setting that accepts the risk of split brain. */
-bool core_group_would_block(const struct core *core, const struct cluster_group *g, uint8_t node,
-                            bool can_fence)
+bool core_failover_would_be_blocked(const struct core *core, const struct cluster_group *g, uint8_t node,
+                                    bool can_fence)
 {
         bool weak = cluster_get_arbiter_type(core->cluster) == CLUSTER_ARBITER_WEAK;
 
@@ -59,7 +59,7 @@ static uint8_t predict_target_node(const struct core *core, const struct placeme
 
         *ret_why = placement_reason_text(to[group].reason);
         if (to[group].to == NODE_NONE || from == NODE_NONE || !(lost & 1ULL << from) ||
-            !core_group_would_block(core, &core->settings->group[group], from, true))
+            !core_failover_would_be_blocked(core, &core->settings->group[group], from, true))
                 return to[group].to;
         *ret_why = "the cluster could not confirm that the failed node has stopped using the data";
         return NODE_NONE;

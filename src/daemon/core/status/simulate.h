@@ -8,11 +8,11 @@
 bool core_has_quorum_without(const struct core *core, uint8_t node, instant now);
 /* Returns whether the group would stay blocked after the node failed, because nothing could prove that the
  * node has stopped. If `can_fence` is false, fence devices are assumed not to work. */
-bool core_group_would_block(const struct core *core, const struct cluster_group *g, uint8_t node,
-                            bool can_fence);
+bool core_failover_would_be_blocked(const struct core *core, const struct cluster_group *g, uint8_t node,
+                                    bool can_fence);
 
 /* failover_forecast.c */
 /* Fills in, for each group in `v`, whether the group would survive the failure of its node. Also corrects the
  * summary in `v` of how many node failures the cluster tolerates. The quorum fields of `v` must have been
  * filled in already. */
-void core_survival_view(const struct core *core, instant now, struct view *v);
+void core_failover_forecast_view(const struct core *core, instant now, struct view *v);

@@ -131,7 +131,7 @@ void core_status_file_open(struct core *core)
         core->status_file = w;
 }
 
-void core_status_file_ensure(struct core *core)
+void core_status_file_ensure_exists(struct core *core)
 {
         char path[PATH_SIZE];
 
@@ -168,7 +168,7 @@ static enum haven_state local_group_state(struct core *core, int group, const st
         return t ? to_haven_state(t) : HAVEN_AWAY;
 }
 
-static void write_group(struct core *core, int group, struct status_file_group *to)
+static void fill_status_file_group(struct core *core, int group, struct status_file_group *to)
 {
         const struct config_group *g = &core->config->group[group];
         const struct assignment *a =
@@ -193,7 +193,7 @@ static void write_group(struct core *core, int group, struct status_file_group *
 }
 
 /* Appends the cluster locks that programs on this node hold to the status file's list of groups. */
-static void write_locks(const struct core *core, struct status_file_group_list *list)
+static void append_status_file_locks(const struct core *core, struct status_file_group_list *list)
 {
         const struct cluster_shared_state *p = cluster_get_shared_state(core->cluster);
 
@@ -220,8 +220,8 @@ void core_status_file_write(struct core *core)
         memset(&w->next, 0, sizeof(w->next));
         w->next.count = (uint32_t)core->config->group_count;
         for (int i = 0; i < (int)core->config->group_count; i++)
-                write_group(core, i, &w->next.group[i]);
-        write_locks(core, &w->next);
+                fill_status_file_group(core, i, &w->next.group[i]);
+        append_status_file_locks(core, &w->next);
         bool differs = memcmp(&w->next, &w->mapping->list[serial % 2], sizeof(w->next)) != 0;
         if (differs) {
                 w->mapping->list[(serial + 1) % 2] = w->next;

@@ -35,7 +35,7 @@ static void set_link_name(struct core *core, int node, int link, struct view_lin
                 text_copy(v->name, sizeof(v->name), name);
 }
 
-static void fill_link(struct core *core, int node, int link, instant now, struct view_link *v)
+static void fill_link_status(struct core *core, int node, int link, instant now, struct view_link *v)
 {
         span silent;
 
@@ -89,7 +89,7 @@ static void describe_local_problem(struct core *core, struct state_reason *r)
                 r->code = CODE_ADDRESS_MISSING;
 }
 
-static void fill_node(struct core *core, int node, instant now, struct view_node *v)
+static void fill_node_status(struct core *core, int node, instant now, struct view_node *v)
 {
         struct incarnation inc = cluster_incarnation(core->cluster, (uint8_t)node);
         struct state_reason reason;
@@ -101,14 +101,15 @@ static void fill_node(struct core *core, int node, instant now, struct view_node
         if (v->self && reason.code == CODE_NONE)
                 describe_local_problem(core, &reason);
         if (state == NODE_OFFLINE)
-                core_mismatch_explain(core, node, now, &reason);
+                core_key_mismatch_explain(core, node, now, &reason);
         text_copy(v->code, sizeof(v->code), reason_code_name(reason.code));
         text_copy(v->text, sizeof(v->text), reason.text);
-        if (reason.code == CODE_NODE_OFF && fencer_outcome(core->fencer, node)[0])
-                text_format(v->text, sizeof(v->text), "fenced: %s", fencer_outcome(core->fencer, node));
+        if (reason.code == CODE_NODE_OFF && fencer_get_outcome_text(core->fencer, node)[0])
+                text_format(v->text, sizeof(v->text), "fenced: %s",
+                            fencer_get_outcome_text(core->fencer, node));
         core_maintenance_view_node(core, node, v);
         if (v->self)
-                core_admin_view_self(core, now, v);
+                core_admin_show_confirm_deadline(core, now, v);
         fill_fencing_state(core, node, v);
         v->config_differs = cluster_config_differs(core->cluster, (uint8_t)node);
         v->boot = inc.boot;
@@ -117,10 +118,10 @@ static void fill_node(struct core *core, int node, instant now, struct view_node
                 return;
         for (int l = 0; l < (int)core->config->link_count; l++)
                 if (config_link_is_shared(core->config, l, core->self, node))
-                        fill_link(core, node, l, now, &v->link[v->link_count++]);
+                        fill_link_status(core, node, l, now, &v->link[v->link_count++]);
 }
 
-static void fill_resources(struct core *core, int group, bool here, struct view_group *v)
+static void fill_resource_status(struct core *core, int group, bool here, struct view_group *v)
 {
         const struct config_group *g = &core->config->group[group];
 
@@ -142,7 +143,7 @@ static void fill_resources(struct core *core, int group, bool here, struct view_
         }
 }
 
-static void fill_checks(struct core *core, int group, struct view_group *v)
+static void fill_check_status(struct core *core, int group, struct view_group *v)
 {
         static const char *const names[] = {"unknown", "up", "down"};
         const struct config_group *g = &core->config->group[group];
@@ -219,7 +220,7 @@ static void fill_eligibility(const struct core *core, int group, struct view_gro
 
 /* Returns a bit mask of the nodes on which the group is active. Besides the assigned owner, this can include
  * a previous owner that is still stopping the group. */
-static uint64_t running_nodes(const struct core *core, int group, instant now)
+static uint64_t get_nodes_running_group(const struct core *core, int group, instant now)
 {
         uint64_t nodes = 0;
 
@@ -232,7 +233,7 @@ static uint64_t running_nodes(const struct core *core, int group, instant now)
         return nodes;
 }
 
-static void fill_group(struct core *core, int group, instant now, struct view_group *v)
+static void fill_group_status(struct core *core, int group, instant now, struct view_group *v)
 {
         const struct config_group *g = &core->config->group[group];
         const struct assignment *a = document_find_group_const(cluster_document(core->cluster), g->id);
@@ -262,15 +263,16 @@ static void fill_group(struct core *core, int group, instant now, struct view_gr
         if (a && a->failed & 1ULL << core->self)
                 text_copy(v->failure, sizeof(v->failure),
                           cluster_last_group_failure(core->cluster, (uint8_t)group));
-        format_node_names(core, running_nodes(core, group, now), v->running_on, sizeof(v->running_on));
+        format_node_names(core, get_nodes_running_group(core, group, now), v->running_on,
+                          sizeof(v->running_on));
         fill_eligibility(core, group, v);
-        fill_resources(core, group, cluster_holds_group(core->cluster, g->id), v);
-        fill_checks(core, group, v);
+        fill_resource_status(core, group, cluster_holds_group(core->cluster, g->id), v);
+        fill_check_status(core, group, v);
         core_replication_view(core, group, v);
         core_freezing_view(core, group, &v->freezing);
 }
 
-static void fill_locks(const struct core *core, struct view *v)
+static void fill_lock_status(const struct core *core, struct view *v)
 {
         struct cluster_lock_info lock;
 
@@ -303,7 +305,7 @@ static void fill_rejected_packets(const struct core *core, struct view *v)
         }
 }
 
-static void fill_quorum(struct core *core, instant now, struct view *v)
+static void fill_quorum_status(struct core *core, instant now, struct view *v)
 {
         bool odd = cluster_get_arbiter_type(core->cluster) == CLUSTER_ARBITER_ABSENT,
              strong = config_arbiter_is_strong(core->config->arbiter.type);
@@ -364,7 +366,7 @@ static void describe_delay_cause(struct core *core, const struct cluster_tuning_
         }
 }
 
-static void fill_timing(struct core *core, struct view_timing *s)
+static void fill_timing_status(struct core *core, struct view_timing *s)
 {
         struct timing t = cluster_timing(core->cluster);
         struct cluster_tuning_status p = cluster_get_tuning_status(core->cluster);
@@ -412,7 +414,7 @@ static void fill_timing_text(struct core *core, struct view *v)
 
 static void fill_missing_protections(const struct core *core, struct view *v)
 {
-        _Static_assert(PROTECTION_COUNT <= VIEW_UNAVAILABLE_MAX, "the view holds every protection");
+        _Static_assert(PROTECTION_COUNT <= VIEW_UNAVAILABLE_FEATURES_MAX, "the view holds every protection");
 
         v->unavailable_count = 0;
         for (enum protection i = 0; i < PROTECTION_COUNT; i++) {
@@ -424,7 +426,7 @@ static void fill_missing_protections(const struct core *core, struct view *v)
         }
 }
 
-void core_build_view(void *user, struct view *v)
+void core_build_status_view(void *user, struct view *v)
 {
         struct core *core = user;
         const struct document *d = cluster_document(core->cluster);
@@ -441,21 +443,21 @@ void core_build_view(void *user, struct view *v)
         snprintf(v->document, sizeof(v->document), "%u.%u.%u", d->version.term, d->version.author,
                  d->version.n);
         core_problems_view(core, v);
-        fill_quorum(core, now, v);
+        fill_quorum_status(core, now, v);
         fill_timing_text(core, v);
-        fill_timing(core, &v->speed);
+        fill_timing_status(core, &v->speed);
         core_lease_gate_view(core, v);
         fill_missing_protections(core, v);
         core_maintenance_view(core, v);
         v->node_count = 0;
         for (int i = 0; i < (int)core->config->node_count; i++)
                 if (core->config->node[i].name[0])
-                        fill_node(core, i, now, &v->node[v->node_count++]);
+                        fill_node_status(core, i, now, &v->node[v->node_count++]);
         v->group_count = (int)core->config->group_count;
         for (int i = 0; i < v->group_count; i++)
-                fill_group(core, i, now, &v->group[i]);
-        core_survival_view(core, now, v);
-        fill_locks(core, v);
+                fill_group_status(core, i, now, &v->group[i]);
+        core_failover_forecast_view(core, now, v);
+        fill_lock_status(core, v);
         core_watch_view(core, v);
         fill_rejected_packets(core, v);
 }
@@ -488,7 +490,7 @@ void core_notify_status_change(struct core *core)
                 add_to_hash(&hash, a ? a->owner : NODE_NONE);
                 add_to_hash(&hash, a ? a->epoch.n : 0);
                 add_to_hash(&hash, a ? a->maintenance.on + a->maintenance.resource : 0);
-                add_to_hash(&hash, (uint32_t)running_nodes(core, (int)i, now));
+                add_to_hash(&hash, (uint32_t)get_nodes_running_group(core, (int)i, now));
                 add_to_hash(&hash, core_replication_digest(core, (int)i));
         }
         for (int g = (int)core->config->group_count; g < cluster_group_count(core->cluster); g++) {

@@ -23,9 +23,9 @@
 #include <unistd.h>
 #include <uv.h>
 
-#define CORE_FD              3
+#define CORE_SOCKET_FD       3
 #define RUNNING_COMMANDS_MAX 512  /* Further commands are not run, and their checks report a local error. */
-#define GRACE_MS             1000 /* Time from SIGTERM to SIGKILL. */
+#define SIGTERM_GRACE_MS     1000 /* Time from SIGTERM to SIGKILL. */
 #define STRING_LIST_MAX      256
 /* Soft limit on open files for commands. It is lowered to the usual value, because some programs try to close
  * every descriptor up to the limit. */
@@ -244,7 +244,7 @@ static void on_command_canceled(uv_poll_t *handle, int status, int events)
         if (kill(-r->pid, SIGTERM) == -1)
                 kill(r->pid, SIGTERM);
         kill(-r->pid, SIGCONT);
-        uv_timer_start(&r->grace_timer, on_grace_expired, GRACE_MS, 0);
+        uv_timer_start(&r->grace_timer, on_grace_expired, SIGTERM_GRACE_MS, 0);
 }
 
 /* Starts monitoring a child. Takes ownership of `socket` if it returns 0. */
@@ -468,7 +468,7 @@ int command_host_start(bool as_users)
         }
         if (pid == 0) {
                 close(fd[0]);
-                close(CORE_FD); /* Only haven-checker may hold the socket to haven-core. */
+                close(CORE_SOCKET_FD); /* Only haven-checker may hold the socket to haven-core. */
                 run_command_host(fd[1]);
         }
         close(fd[1]);

@@ -19,7 +19,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define CORE_FD 3
+#define CORE_SOCKET_FD 3
 
 /* Gets the directory of this program, which also contains its shared objects. */
 static int get_program_directory(char *path, size_t size)
@@ -48,11 +48,11 @@ int main(int argc, char **argv)
         socklen_t size = sizeof(type);
 
         log_open("haven-checker", true, LOG_LEVEL_INFO);
-        if (getsockopt(CORE_FD, SOL_SOCKET, SO_TYPE, &type, &size) == -1 || type != SOCK_SEQPACKET) {
+        if (getsockopt(CORE_SOCKET_FD, SOL_SOCKET, SO_TYPE, &type, &size) == -1 || type != SOCK_SEQPACKET) {
                 fprintf(stderr, "haven-checker is an internal helper of havend; do not run it directly\n");
                 return 2;
         }
-        close_range(CORE_FD + 1, ~0U, 0);
+        close_range(CORE_SOCKET_FD + 1, ~0U, 0);
         context.command_host_fd = command_host_start(context.as_users);
         context.icmp4 = context.as_users ? -EPERM : icmp_socket_open(AF_INET);
         context.icmp6 = context.as_users ? -EPERM : icmp_socket_open(AF_INET6);
@@ -76,7 +76,7 @@ int main(int argc, char **argv)
         if (r == 0)
                 r = poller_new(&loop, &context.poller);
         if (r == 0)
-                r = runner_new(&context, CORE_FD, directory, &runner);
+                r = runner_new(&context, CORE_SOCKET_FD, directory, &runner);
         if (r != 0) {
                 log_error("checker: initialization failed: %s", uv_strerror(r));
                 return 1;

@@ -39,7 +39,7 @@ static bool try_send_report(struct scheduled_check *l)
         if (!runner_send_packet(l->runner, &p))
                 return false;
         l->reported_at = l->probed_at;
-        l->unreported = 0;
+        l->probes_since_report = 0;
         l->message_changed = false;
         l->report_pending = false;
         return true;
@@ -67,9 +67,9 @@ static void batch_unchanged_report(struct scheduled_check *l)
                                                                        .generation = l->generation,
                                                                        .duration = l->outcome.duration,
                                                                        .probed_at = l->probed_at};
-        l->unreported = 0;
+        l->probes_since_report = 0;
         if (p->unchanged_count == UNCHANGED_REPORTS_MAX)
-                runner_flush_unchanged(l->runner);
+                runner_flush_unchanged_reports(l->runner);
 }
 
 /* Returns true if the probe must be reported although the check's state and reason code are unchanged. There
@@ -77,7 +77,7 @@ static void batch_unchanged_report(struct scheduled_check *l)
  * haven-core counts. (2) The check is a command that prints a load balancing weight, and its output has
  * changed. (3) The text of a failure has changed, and the last report is at least MESSAGE_REPORT_INTERVAL_MS
  * old. */
-static bool needs_extra_report(const struct scheduled_check *l)
+static bool must_report_despite_same_state(const struct scheduled_check *l)
 {
         enum probe_status finding = reason_to_probe_status(l->outcome.reason);
 
@@ -100,13 +100,13 @@ static bool is_up_and_unchanged(const struct scheduled_check *l)
 
 void runner_report_result(struct scheduled_check *l, bool changed)
 {
-        bool is_due = ++l->unreported >= REPORT_EVERY_N_PROBES;
+        bool is_due = ++l->probes_since_report >= REPORT_EVERY_N_PROBES;
 
         if (l->report_pending) /* The pending report will carry the latest result. */
                 return;
         if (is_due && !changed && is_up_and_unchanged(l))
                 batch_unchanged_report(l);
-        else if (is_due || changed || needs_extra_report(l))
+        else if (is_due || changed || must_report_despite_same_state(l))
                 send_or_defer_report(l);
 }
 
@@ -123,7 +123,7 @@ void runner_send_pending_reports(struct runner *r)
         runner_poll_writable(r, false);
 }
 
-void runner_flush_unchanged(struct runner *r)
+void runner_flush_unchanged_reports(struct runner *r)
 {
         if (r->unchanged_batch.unchanged_count > 0)
                 runner_send_packet(r, &r->unchanged_batch);

@@ -86,7 +86,7 @@ static void on_keepalive_timer(uv_timer_t *timer)
         struct runner *r = timer->data;
 
         runner_send_packet(r, &beat);
-        runner_flush_unchanged(r);
+        runner_flush_unchanged_reports(r);
 }
 
 /* --- Packets from haven-core --- */
@@ -115,7 +115,7 @@ static bool handle_start_packet(struct runner *r, const struct checker_packet *p
         l->failures_to_report = p->failures_to_report;
         l->outcome.failures = p->outcome.failures;
         l->outcome.reason = REASON_PENDING; /* Makes the first result count as a change. */
-        l->phase = old == NULL ? runner_phase_offset(r->started++) : old->phase;
+        l->phase = old == NULL ? runner_probe_offset_in_interval(r->started++) : old->phase;
         runner_free_check(old);
         if (config_check_decode(p->check, p->check_size, &l->check) != 0 ||
             checker_needs_user_switch(&l->check) != r->context.as_users)

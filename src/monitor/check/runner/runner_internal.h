@@ -79,10 +79,10 @@ struct scheduled_check {
         struct probe_outcome outcome; /* Owns its `message` string. */
         instant probed_at;
         instant reported_at;
-        int unreported;         /* Probes since the last report to haven-core. */
-        int failures_to_report; /* Number of consecutive failures that are reported individually. */
-        bool message_changed;   /* `outcome.message` has changed since the last report. */
-        bool report_pending;    /* A report is pending because the socket was full. */
+        int probes_since_report; /* Probes since the last report to haven-core. */
+        int failures_to_report;  /* Number of consecutive failures that are reported individually. */
+        bool message_changed;    /* `outcome.message` has changed since the last report. */
+        bool report_pending;     /* A report is pending because the socket was full. */
 };
 
 /* Returns the current time. The clock is read only once per event loop iteration. */
@@ -96,7 +96,7 @@ uint64_t runner_stalled_ms(struct runner *r);
 
 /* Returns when in each interval the nth check is probed, where 2^32 corresponds to the whole interval. The
  * offsets are spread evenly for any number of checks. */
-uint32_t runner_phase_offset(uint32_t n);
+uint32_t runner_probe_offset_in_interval(uint32_t n);
 /* Schedules the first probe of a new check. Returns 0 or -ENOMEM. */
 int runner_schedule_first_probe(struct scheduled_check *l);
 /* Gives a passive (`trap`) check the last result that it received earlier, if haven-core's START packet
@@ -117,6 +117,6 @@ void runner_report_result(struct scheduled_check *l, bool changed);
  * socket has become writable. */
 void runner_send_pending_reports(struct runner *r);
 /* Sends the batched reports of unchanged results. */
-void runner_flush_unchanged(struct runner *r);
+void runner_flush_unchanged_reports(struct runner *r);
 /* Turns polling of the socket to haven-core for writability on or off. */
 void runner_poll_writable(struct runner *r, bool wanted);

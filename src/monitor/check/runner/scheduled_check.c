@@ -10,11 +10,11 @@
 
 /* The first probes of new checks are spread over this time, or over the check interval if that is shorter. */
 #define FIRST_PROBE_SPREAD_MS 1000
-/* A probe may start late by 1/SLACK_DIVISOR of its interval, but by at most SLACK_MAX_MS, so that several
+/* A probe may start late by 1/SLACK_DIVISOR of its interval, but by at most PROBE_START_SLACK_MAX_MS, so that several
  * probes can be started in one wakeup. A result may be late by a tenth of the interval in total. The divisor
  * allows half of that for the start, and leaves the other half for reading the response. */
-#define SLACK_DIVISOR 20
-#define SLACK_MAX_MS  100
+#define PROBE_START_SLACK_DIVISOR 20
+#define PROBE_START_SLACK_MAX_MS  100
 /* While a probe runs, the runner wakes up this many times per timeout. A late wakeup reveals that the process
  * was paused. */
 #define WAKEUPS_PER_TIMEOUT 4
@@ -25,7 +25,7 @@
 /* Returns `n` with its bits reversed, which is the van der Corput sequence: as fractions of 2^32, the results
  * are 0, 1/2, 1/4, 3/4, 1/8 and so on. However many checks there are, their offsets are therefore spread
  * evenly. */
-uint32_t runner_phase_offset(uint32_t n)
+uint32_t runner_probe_offset_in_interval(uint32_t n)
 {
         uint32_t place = 0;
 
@@ -46,9 +46,9 @@ static uint64_t to_nonzero_ms(span s)
 static uint64_t latest_start_time(const struct scheduled_check *l)
 {
         span interval = l->on_schedule ? l->check.interval : span_min(l->check.quick, l->check.interval);
-        uint64_t slack = to_nonzero_ms(interval) / SLACK_DIVISOR;
+        uint64_t slack = to_nonzero_ms(interval) / PROBE_START_SLACK_DIVISOR;
 
-        return l->start_ms + (slack < SLACK_MAX_MS ? slack : SLACK_MAX_MS);
+        return l->start_ms + (slack < PROBE_START_SLACK_MAX_MS ? slack : PROBE_START_SLACK_MAX_MS);
 }
 
 int runner_schedule_first_probe(struct scheduled_check *l)
@@ -116,7 +116,7 @@ static void update_failure_count(struct scheduled_check *l, enum probe_status fi
 {
         switch (finding) {
         case PROBE_SUCCEEDED: l->outcome.failures = 0; break;
-        case PROBE_FAILED: l->outcome.failures += l->outcome.failures < FAILURES_MAX; break;
+        case PROBE_FAILED: l->outcome.failures += l->outcome.failures < CONSECUTIVE_FAILURES_MAX; break;
         case PROBE_INCONCLUSIVE: break;
         }
 }
@@ -134,7 +134,7 @@ static bool should_retry_after_stall(struct scheduled_check *l, enum probe_statu
         return l->repeated;
 }
 
-static void schedule_retry(struct scheduled_check *l)
+static void schedule_retry_after_stall(struct scheduled_check *l)
 {
         uint64_t interval = to_nonzero_ms(l->check.interval);
 
@@ -156,7 +156,7 @@ static void handle_probe_result(struct scheduled_check *l, const struct probe_re
         free(l->addresses);
         l->addresses = NULL;
         if (should_retry_after_stall(l, finding)) {
-                schedule_retry(l);
+                schedule_retry_after_stall(l);
                 return;
         }
         l->probed_at = runner_now(l->runner);
@@ -204,7 +204,7 @@ static int attach_backend(struct scheduled_check *l, const struct probe_ops *doo
         return 0;
 }
 
-static int ensure_backend(struct scheduled_check *l)
+static int ensure_probe_backend_loaded(struct scheduled_check *l)
 {
         const struct probe_ops *door;
         int e;
@@ -376,7 +376,7 @@ static void start_probe(struct scheduled_check *l)
 {
         struct runner *r = l->runner;
         uint64_t end = uv_now(r->loop) + (uint64_t)span_to_ms(l->check.timeout);
-        int e = ensure_backend(l);
+        int e = ensure_probe_backend_loaded(l);
 
         l->started_at = runner_now(r);
         l->stalled_ms = runner_stalled_ms(r);
@@ -391,7 +391,7 @@ void runner_restore_trap(struct scheduled_check *l, const struct checker_packet 
 {
         struct probe_result past = {.trap_at = p->outcome.trap_at, .detail = p->outcome.detail};
 
-        if (past.trap_at.us == 0 || ensure_backend(l) != 0 || l->backend->ops->restore == NULL)
+        if (past.trap_at.us == 0 || ensure_probe_backend_loaded(l) != 0 || l->backend->ops->restore == NULL)
                 return;
         text_copy(past.message, sizeof(past.message), p->message);
         l->backend->ops->restore(l->backend->shared, &l->check, &past);

@@ -20,7 +20,7 @@
 /* c-ares 1.28 added ares_query_dnsrec(), and deprecated ares_query() and ares_set_servers_ports(). */
 #define HAVE_DNSREC (ARES_VERSION >= 0x011c00)
 /* Some c-ares versions after 1.18, such as 1.27, discard a malformed response without reporting an error. */
-#define MAY_DISCARD_MALFORMED (ARES_VERSION >= 0x011300)
+#define CARES_DISCARDS_MALFORMED_REPLIES (ARES_VERSION >= 0x011300)
 
 struct probe {
         struct dns_loop ares;
@@ -36,7 +36,7 @@ struct probe {
 static void probe_free(struct probe *p)
 {
         p->closing = true;
-        dns_loop_close(&p->ares, loop_free_data, p);
+        dns_loop_close(&p->ares, loop_free_handle_data, p);
 }
 
 static void abort_probe(struct probe *p, struct probe_result *ret_result)
@@ -249,7 +249,7 @@ static int open_resolver_channel(struct probe *p, uv_loop_t *loop)
 
         if (r != 0)
                 return r;
-        if (MAY_DISCARD_MALFORMED)
+        if (CARES_DISCARDS_MALFORMED_REPLIES)
                 p->ares.on_readable = on_readable;
         r = set_server(p);
         if (c->source.family == AF_INET) {
@@ -274,7 +274,7 @@ static int start_probe(void *shared, const struct probe_context *context, const 
         p->user = user;
         r = open_resolver_channel(p, context->loop);
         if (r != 0) {
-                dns_loop_close(&p->ares, loop_free_data, p);
+                dns_loop_close(&p->ares, loop_free_handle_data, p);
                 return r;
         }
         send_query(p, check->dns.name, dns_type_number((enum dns_type)check->dns.type));

@@ -24,11 +24,11 @@
 #define BATCH_SIZE 64
 /* Maximum number of batches of echo replies that are read in one event loop iteration, so that other checks
  * are not starved. */
-#define BATCHES_MAX 16
+#define REPLY_BATCHES_PER_ITERATION 16
 /* Buffer for a reply: an IP header of up to 60 bytes, and struct echo_message. */
-#define REPLY_BUFFER_SIZE 128
-#define PAYLOAD_SIZE_MAX  8192 /* The largest `size` setting of a check. */
-#define PACKETS_MAX       20
+#define REPLY_BUFFER_SIZE     128
+#define PAYLOAD_SIZE_MAX      8192 /* The largest `size` setting of a check. */
+#define PACKETS_PER_PROBE_MAX 20
 
 /* The ICMP echo header and the start of the payload. The rest of the payload is zeros. The kernel computes
  * the checksum for ICMPv6. */
@@ -42,8 +42,8 @@ struct echo_message {
         uint32_t number; /* Index of the packet within the probe. */
         uint64_t secret;
 };
-#define TOKEN_SIZE 16
-_Static_assert(sizeof(struct echo_message) == 8 + TOKEN_SIZE, "as it is on the wire");
+#define ECHO_PAYLOAD_HEADER_SIZE 16
+_Static_assert(sizeof(struct echo_message) == 8 + ECHO_PAYLOAD_HEADER_SIZE, "as it is on the wire");
 
 struct icmp_shared;
 struct probe;
@@ -63,7 +63,7 @@ struct probe {
         int received;
         uint32_t received_mask; /* One bit per answered request, because a reply can be duplicated. */
         span rtt_sum;
-        instant sent_at[PACKETS_MAX];
+        instant sent_at[PACKETS_PER_PROBE_MAX];
         /* Sends the probe's echo requests at intervals. NULL if there is only one request. */
         struct loop_timer *send_timer;
         bool queued;
@@ -263,7 +263,7 @@ static void build_echo_request(struct packet_batch *o, int i, const struct probe
         if (!six)
                 o->echo[i].checksum = icmp_checksum(&o->echo[i], sizeof(o->echo[i]));
         o->part[i][0] = (struct iovec){&o->echo[i], sizeof(o->echo[i])};
-        o->part[i][1] = (struct iovec){zeros, (size_t)p->check->icmp.size - TOKEN_SIZE};
+        o->part[i][1] = (struct iovec){zeros, (size_t)p->check->icmp.size - ECHO_PAYLOAD_HEADER_SIZE};
         *m = (struct msghdr){.msg_iov = o->part[i], .msg_iovlen = 2, .msg_name = &o->to[i]};
         m->msg_namelen = ip_to_sockaddr(&p->check->ip, 0, &o->to[i]);
         if (p->check->source.family == p->check->ip.family)
@@ -283,7 +283,7 @@ static struct probe *pop_send_queue(struct echo_socket *endpoint)
         return p;
 }
 
-static void mark_queue_head_sent(struct echo_socket *endpoint, instant now)
+static void mark_first_queued_probe_sent(struct echo_socket *endpoint, instant now)
 {
         struct probe *p = pop_send_queue(endpoint);
 
@@ -292,7 +292,7 @@ static void mark_queue_head_sent(struct echo_socket *endpoint, instant now)
                 loop_timer_cancel(p->send_timer);
 }
 
-static void fail_queue_head(struct echo_socket *endpoint, int error)
+static void fail_first_queued_probe(struct echo_socket *endpoint, int error)
 {
         struct probe_result e = {.reason = reason_from_errno(error, false), .detail = error};
 
@@ -314,11 +314,11 @@ static bool send_batch(struct echo_socket *endpoint)
         if (sent == -1) {
                 /* An error from sendmmsg() concerns only the first packet. Fail that probe, and leave the
                  * others queued. */
-                fail_queue_head(endpoint, errno);
+                fail_first_queued_probe(endpoint, errno);
                 return true;
         }
         while (sent-- > 0)
-                mark_queue_head_sent(endpoint, now);
+                mark_first_queued_probe_sent(endpoint, now);
         return true;
 }
 
@@ -421,7 +421,7 @@ static void on_socket(uv_poll_t *poll, int status, int events)
                 uv_poll_start(poll, UV_READABLE, on_socket);
                 flush_send_queue(endpoint);
         }
-        for (int i = 0; i < BATCHES_MAX && receive_batch(endpoint); i++)
+        for (int i = 0; i < REPLY_BATCHES_PER_ITERATION && receive_batch(endpoint); i++)
                 ;
 }
 

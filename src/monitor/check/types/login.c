@@ -154,7 +154,7 @@ static bool line_has_mechanism(const char *line, const char *name)
 /* Returns the SASL mechanism (PLAIN or LOGIN) to fall back on, if the server's capability line offers one
  * alongside a challenge-response mechanism. Examples of such lines are "250-AUTH CRAM-MD5 LOGIN", "*
  * CAPABILITY IMAP4rev1 AUTH=PLAIN AUTH=CRAM-MD5" and "SASL PLAIN SCRAM-SHA-1". */
-static enum sasl_fallback find_offered_fallback(const char *line)
+static enum sasl_fallback find_offered_sasl_fallback(const char *line)
 {
         if ((strstr(line, "AUTH") == NULL && strstr(line, "SASL") == NULL) ||
             (strstr(line, "MD5") == NULL && strstr(line, "SCRAM") == NULL && strstr(line, "NTLM") == NULL))
@@ -191,13 +191,13 @@ static size_t on_server_response(char *bytes, size_t size, size_t n, void *user)
                 p->greeted = strncmp(line, "+OK", 3) == 0;
         if (is_error_line(line))
                 text_copy(p->error_line, sizeof(p->error_line), line);
-        if (find_offered_fallback(line) != FALLBACK_NONE)
-                p->offered = find_offered_fallback(line);
+        if (find_offered_sasl_fallback(line) != FALLBACK_NONE)
+                p->offered = find_offered_sasl_fallback(line);
         p->bytes += size * n;
         return p->bytes > RESPONSE_SIZE_MAX ? 0 : size * n;
 }
 
-static void evaluate_transfer(struct probe *p, CURLcode code, struct probe_result *e)
+static void set_result_from_curl_code(struct probe *p, CURLcode code, struct probe_result *e)
 {
         enum check_type kind = p->check->type;
 
@@ -240,7 +240,7 @@ static void on_transfer_done(void *user, CURL *easy, CURLcode code)
         }
         if (code == CURLE_OK && p->used != FALLBACK_NONE)
                 tsearch(p->check, &fallback_checks[p->used], compare_pointers);
-        evaluate_transfer(p, code, &result);
+        set_result_from_curl_code(p, code, &result);
         if (result.reason == REASON_OK && p->check->login.days > 0)
                 probe_curl_check_cert_expiry(easy, p->check->login.days, &result);
         probe_free(p);
@@ -298,7 +298,7 @@ static bool set_url(struct probe *p)
         return curl_easy_setopt(p->easy, CURLOPT_URL, url) == CURLE_OK;
 }
 
-static void set_command(struct probe *p)
+static void set_protocol_test_command(struct probe *p)
 {
         CURL *e = p->easy;
 
@@ -316,7 +316,7 @@ static void set_command(struct probe *p)
         }
 }
 
-static void set_options(struct probe *p)
+static void set_curl_options(struct probe *p)
 {
         const struct check_login *login = &p->check->login;
         CURL *e = p->easy;
@@ -361,8 +361,8 @@ static int start_probe(void *shared, const struct probe_context *context, const 
         p->user = user;
         p->easy = probe_curl_acquire_handle(p->loop);
         if (p->easy != NULL && set_url(p)) {
-                set_options(p);
-                set_command(p);
+                set_curl_options(p);
+                set_protocol_test_command(p);
                 p->connect_to =
                         probe_curl_set_addresses(p->easy, &check->source, is_named ? &check->ip : &as_it_is);
                 r = start_poll_timer(p, context->loop);

@@ -15,7 +15,7 @@
 
 /* Buffer size for the SIP OPTIONS request. It is sufficient because the URI, which occurs four times, has at
  * most 255 bytes. */
-#define REQUEST_MAX 2048
+#define SIP_REQUEST_SIZE_MAX 2048
 
 struct probe {
         const struct config_check *check;
@@ -46,8 +46,8 @@ static int generate_branch_id(struct probe *p)
 
 /* Writes the SIP OPTIONS request to `text` and returns its length. The rport parameter makes the server reply
  * to the request's source port (RFC 3581). */
-static size_t write_request(const struct probe *p, const struct ip *from, uint16_t port,
-                            char text[static REQUEST_MAX])
+static size_t format_options_request(const struct probe *p, const struct ip *from, uint16_t port,
+                                     char text[static SIP_REQUEST_SIZE_MAX])
 {
         const struct config_check *c = p->check;
         char own[IP_TEXT_SIZE], whom[IP_TEXT_SIZE], address[IP_TEXT_SIZE + 16];
@@ -58,7 +58,7 @@ static size_t write_request(const struct probe *p, const struct ip *from, uint16
                          ip_format(&c->ip, whom), c->port);
                 uri = address;
         }
-        return (size_t)snprintf(text, REQUEST_MAX,
+        return (size_t)snprintf(text, SIP_REQUEST_SIZE_MAX,
                                 "OPTIONS %s SIP/2.0\r\n"
                                 "Via: SIP/2.0/%s %s%s%s:%u;branch=%s;rport\r\n"
                                 "Max-Forwards: 70\r\n"
@@ -119,7 +119,7 @@ static void probe_free(struct probe *p)
         }
         uv_poll_stop(&p->poll);
         close(p->fd);
-        uv_close((uv_handle_t *)&p->poll, loop_free_data);
+        uv_close((uv_handle_t *)&p->poll, loop_free_handle_data);
 }
 
 static void finish_probe(void *user, const struct probe_result *e)
@@ -186,14 +186,14 @@ static void on_connected(uv_poll_t *poll, int status, int events)
         struct sockaddr_storage own = {0};
         socklen_t size = sizeof(own);
         struct ip from = {0};
-        char text[REQUEST_MAX];
+        char text[SIP_REQUEST_SIZE_MAX];
         int error = 0;
 
         if (getsockname(p->fd, (struct sockaddr *)&own, &size) == -1)
                 error = errno;
         uint16_t port = ip_from_sockaddr((struct sockaddr *)&own, &from);
-        if (!error &&
-            send(p->fd, text, write_request(p, &from, port, text), MSG_NOSIGNAL | MSG_DONTWAIT) == -1)
+        if (!error && send(p->fd, text, format_options_request(p, &from, port, text),
+                           MSG_NOSIGNAL | MSG_DONTWAIT) == -1)
                 error = errno;
         if (error) {
                 finish_with_errno(p, error, false);
@@ -219,7 +219,7 @@ static int start_udp_probe(struct probe *p, uv_loop_t *loop)
 {
         const struct udp_request_setup setup = {
                 .check = p->check, .on_response = on_packet, .on_done = finish_probe, .user = p};
-        char text[REQUEST_MAX];
+        char text[SIP_REQUEST_SIZE_MAX];
         struct ip from;
         uint16_t port;
         int r = udp_request_new(loop, &setup, &p->udp);
@@ -230,7 +230,7 @@ static int start_udp_probe(struct probe *p, uv_loop_t *loop)
         if (r != 0)
                 udp_request_free(p->udp);
         else
-                udp_request_send(p->udp, text, write_request(p, &from, port, text));
+                udp_request_send(p->udp, text, format_options_request(p, &from, port, text));
         return r;
 }
 

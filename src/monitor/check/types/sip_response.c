@@ -34,7 +34,7 @@ static bool header_name_equals(struct text_slice name, const char *full, const c
 
 /* Returns true if the first entry of a Via header has this branch parameter, which identifies the transaction
  * (RFC 3261 8.1.1.7). */
-static bool has_branch(struct text_slice via, const char *branch)
+static bool via_header_has_branch(struct text_slice via, const char *branch)
 {
         size_t n = strlen(branch);
 
@@ -105,7 +105,7 @@ static bool parse_header_field(const char *line, size_t n, const char *branch, s
         struct text_slice value = trim_slice(colon + 1, n - (size_t)(colon + 1 - line));
         if (header_name_equals(name, "Via", "v") && !seen->via) {
                 seen->via = true;
-                seen->branch_matches = has_branch(value, branch);
+                seen->branch_matches = via_header_has_branch(value, branch);
         } else if (header_name_equals(name, "CSeq", NULL)) {
                 static const char method[] = "OPTIONS";
                 size_t m = strlen(method);

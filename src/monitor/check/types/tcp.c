@@ -10,8 +10,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define RESPONSE_SIZE_MAX 4096
-#define SEND_MAX          512 /* Maximum size of the data that a check sends. */
+#define RESPONSE_SIZE_MAX    4096
+#define SEND_STRING_SIZE_MAX 512 /* Maximum size of the data that a check sends. */
 
 struct probe {
         struct polled_socket polled;
@@ -86,11 +86,11 @@ static int hex_digit_value(char c)
 
 /* Converts the escapes \r, \n, \t, \\ and \xHH to bytes, and keeps any other backslash. Returns the number of
  * bytes. */
-static size_t unescape_send_string(const char *text, char bytes[static SEND_MAX])
+static size_t unescape_send_string(const char *text, char bytes[static SEND_STRING_SIZE_MAX])
 {
         size_t n = 0;
 
-        for (; *text != '\0' && n < SEND_MAX; text++) {
+        for (; *text != '\0' && n < SEND_STRING_SIZE_MAX; text++) {
                 bytes[n] = *text;
                 if (*text == '\\' && text[1] != '\0') {
                         static const char names[] = "rnt\\", means[] = "\r\n\t\\";
@@ -146,7 +146,7 @@ static void read_response(struct probe *probe)
  * and was freed. */
 static bool handle_connect_result(struct probe *probe, uint32_t events)
 {
-        char bytes[SEND_MAX];
+        char bytes[SEND_STRING_SIZE_MAX];
         const char *text = probe->check->tcp.send;
         int error = 0;
         socklen_t size = sizeof(error);

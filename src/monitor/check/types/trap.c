@@ -191,7 +191,7 @@ static void free_listener(struct trap_listener *h)
                 return;
         uv_poll_stop(&h->poll);
         close(h->fd);
-        uv_close((uv_handle_t *)&h->poll, loop_free_data);
+        uv_close((uv_handle_t *)&h->poll, loop_free_handle_data);
 }
 
 /* --- Probes --- */
@@ -253,7 +253,7 @@ static void on_result_timer(uv_timer_t *timer)
         void *user = p->user;
 
         evaluate_last_trap(p->state, instant_now(), &e);
-        uv_close((uv_handle_t *)&p->timer, loop_free_data);
+        uv_close((uv_handle_t *)&p->timer, loop_free_handle_data);
         on_done(user, &e);
 }
 
@@ -279,7 +279,7 @@ static int start_probe(void *shared, const struct probe_context *context, const 
 static void abort_probe(struct probe *p, struct probe_result *ret_result)
 {
         evaluate_last_trap(p->state, instant_now(), ret_result);
-        uv_close((uv_handle_t *)&p->timer, loop_free_data);
+        uv_close((uv_handle_t *)&p->timer, loop_free_handle_data);
 }
 
 static void restore_last_trap(void *shared, const struct config_check *check, const struct probe_result *past)

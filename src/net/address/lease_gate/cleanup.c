@@ -22,7 +22,7 @@ static int delete_macvlans(struct netlink *n, struct interfaces *all, uint32_t i
                 if (!have_addresses)
                         r = netlink_dump(n, RTM_GETADDR, interfaces_on_message, all);
                 have_addresses = true;
-                if (r == 0 && !vmac_link_is_used(all, &all->links[i]))
+                if (r == 0 && !vmac_link_has_ip_address(all, &all->links[i]))
                         r = vmac_link_delete(n, all->links[i].index);
         }
         return r;

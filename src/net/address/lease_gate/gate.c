@@ -111,7 +111,7 @@ static int evict_removed_entries(int map)
         return removed ? 0 : -E2BIG;
 }
 
-static int set_entry(struct lease_gate *g, const struct ip *ip, const struct gate_entry *entry)
+static int set_address_entry(struct lease_gate *g, const struct ip *ip, const struct gate_entry *entry)
 {
         int map = g->addresses;
         struct gate_key key = ip_to_key(ip);
@@ -126,7 +126,7 @@ int lease_gate_add_address(struct lease_gate *g, const struct ip *ip, uint8_t pr
 {
         const struct gate_entry entry = {.mode = leased ? GATE_LEASED : GATE_BLOCKED, .prefix = prefix};
 
-        return set_entry(g, ip, &entry);
+        return set_address_entry(g, ip, &entry);
 }
 
 void lease_gate_mark_removed(struct lease_gate *g, const struct ip *ip, bool served)
@@ -137,7 +137,7 @@ void lease_gate_mark_removed(struct lease_gate *g, const struct ip *ip, bool ser
 
         /* A failure, which means that the map is full, is ignored. The only consequence is that packets from
          * the address that are still queued in this host can be sent. */
-        set_entry(g, ip, &entry);
+        set_address_entry(g, ip, &entry);
 }
 
 void lease_gate_mark_real_server(struct lease_gate *g, const struct ip *ip)
@@ -148,7 +148,7 @@ void lease_gate_mark_real_server(struct lease_gate *g, const struct ip *ip)
         if (bpf_map_lookup_elem(g->addresses, &key, &entry) != 0 || entry.mode != GATE_REMOVED)
                 return;
         entry.mode = GATE_REAL_SERVER;
-        set_entry(g, ip, &entry);
+        set_address_entry(g, ip, &entry);
 }
 
 static struct gate_mac_key make_mac_key(unsigned ifindex, struct mac mac)
@@ -175,7 +175,7 @@ void lease_gate_remove_mac(struct lease_gate *g, unsigned ifindex, struct mac ma
         bpf_map_delete_elem(g->macs, &key);
 }
 
-static void delete_entry(struct lease_gate *g, const struct ip *ip)
+static void delete_address_entry(struct lease_gate *g, const struct ip *ip)
 {
         struct gate_key key = ip_to_key(ip);
 
@@ -230,7 +230,7 @@ static int run_self_test(struct lease_gate *g)
         for (int i = 0; r == 0 && i < SELF_TEST_ATTEMPTS; i++)
                 r = self_test_once(g, &ip);
         lease_gate_set_expiry(g, INSTANT_LONG_AGO);
-        delete_entry(g, &ip);
+        delete_address_entry(g, &ip);
         return r;
 }
 
@@ -371,8 +371,8 @@ static int open_address_map(uint32_t program_id)
         return r < 0 ? r : -ENOENT;
 }
 
-int lease_gate_for_each_leftover(uint32_t instance, struct netlink *n, unsigned ifindex,
-                                 lease_gate_address_fn *on_found, void *user)
+int lease_gate_for_each_leftover_ip(uint32_t instance, struct netlink *n, unsigned ifindex,
+                                    lease_gate_address_fn *on_found, void *user)
 {
         struct gate_key key, *before = NULL;
         struct gate_entry entry;

@@ -71,13 +71,13 @@ int lease_gate_attach(struct lease_gate *g, struct netlink *n, unsigned ifindex)
 #define GATE_ERROR_EXCLUDED (-ECANCELED)
 const char *lease_gate_attach_error_text(int error);
 
-/* lease_gate_for_each_leftover() calls `on_found` for each address in the filter that an earlier process has
+/* lease_gate_for_each_leftover_ip() calls `on_found` for each address in the filter that an earlier process has
  * attached to the interface: the registered ones, and those that were recently removed from the node. It
  * returns 0, even if no filter is attached, or a negative errno. -EPERM means that this process may not read
  * the filter. */
 typedef void lease_gate_address_fn(void *user, const struct ip *ip, uint8_t prefix);
-int lease_gate_for_each_leftover(uint32_t instance, struct netlink *n, unsigned ifindex,
-                                 lease_gate_address_fn *on_found, void *user);
+int lease_gate_for_each_leftover_ip(uint32_t instance, struct netlink *n, unsigned ifindex,
+                                    lease_gate_address_fn *on_found, void *user);
 
 /* Makes this havend's eBPF lease filter pass all packets, and detaches it from all interfaces, which is slow
  * (cleanup.c). Also deletes the unused interfaces of virtual MAC addresses. Needs neither libbpf nor a struct

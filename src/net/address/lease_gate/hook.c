@@ -62,8 +62,8 @@ static struct tcmsg make_filter_tcmsg(unsigned ifindex, enum gate_direction dire
                               .tcm_info = TC_H_MAKE(FILTER_PRIORITY << 16, htons(ETH_P_ALL))};
 }
 
-static int filter_set(struct netlink *n, unsigned ifindex, enum gate_direction direction, uint32_t handle,
-                      int program)
+static int set_tc_filter(struct netlink *n, unsigned ifindex, enum gate_direction direction, uint32_t handle,
+                         int program)
 {
         const struct tcmsg place = make_filter_tcmsg(ifindex, direction, handle);
         char buffer[NETLINK_REQUEST_SIZE];
@@ -78,7 +78,7 @@ static int filter_set(struct netlink *n, unsigned ifindex, enum gate_direction d
         return netlink_transact(n, request, NULL, NULL);
 }
 
-static int on_filter(const struct nlmsghdr *message, void *user)
+static int parse_filter_program_id(const struct nlmsghdr *message, void *user)
 {
         const struct nlattr *attribute, *option;
         uint32_t *id = user;
@@ -99,8 +99,8 @@ static int on_filter(const struct nlmsghdr *message, void *user)
         return MNL_CB_OK;
 }
 
-static int filter_get(struct netlink *n, unsigned ifindex, enum gate_direction direction, uint32_t handle,
-                      uint32_t *ret_id)
+static int get_tc_filter_program_id(struct netlink *n, unsigned ifindex, enum gate_direction direction,
+                                    uint32_t handle, uint32_t *ret_id)
 {
         const struct tcmsg place = make_filter_tcmsg(ifindex, direction, handle);
         char buffer[NETLINK_REQUEST_SIZE];
@@ -108,7 +108,7 @@ static int filter_get(struct netlink *n, unsigned ifindex, enum gate_direction d
 
         *ret_id = 0;
         mnl_attr_put_strz(request, TCA_KIND, "bpf");
-        int r = netlink_transact(n, request, on_filter, ret_id);
+        int r = netlink_transact(n, request, parse_filter_program_id, ret_id);
         return r < 0 || *ret_id == 0 ? -ENOENT : 0;
 }
 
@@ -117,17 +117,18 @@ static int open_tcx_program(unsigned ifindex, enum gate_direction direction, uin
 {
         struct tcx_list list;
 
-        return tcx_list_programs(ifindex, direction, &list) < 0 ? -ENOENT : tcx_find_gate(&list, instance);
+        return tcx_list_programs(ifindex, direction, &list) < 0 ? -ENOENT
+                                                                : tcx_open_lease_filter(&list, instance);
 }
 
 int gate_hook_find_program(struct netlink *n, unsigned ifindex, uint32_t instance, bool tcx_too,
                            uint32_t *ret_id)
 {
         for (enum gate_direction direction = 0; direction < GATE_DIRECTIONS; direction++) {
-                if (filter_get(n, ifindex, direction, make_filter_handle(instance, CLSACT_OWNED), ret_id) ==
-                            0 ||
-                    filter_get(n, ifindex, direction, make_filter_handle(instance, CLSACT_FOREIGN), ret_id) ==
-                            0)
+                if (get_tc_filter_program_id(n, ifindex, direction,
+                                             make_filter_handle(instance, CLSACT_OWNED), ret_id) == 0 ||
+                    get_tc_filter_program_id(n, ifindex, direction,
+                                             make_filter_handle(instance, CLSACT_FOREIGN), ret_id) == 0)
                         return 0;
                 int program = tcx_too ? open_tcx_program(ifindex, direction, instance) : -ENOENT;
                 if (program < 0)
@@ -141,8 +142,8 @@ int gate_hook_find_program(struct netlink *n, unsigned ifindex, uint32_t instanc
 
 /* Replaces this instance's ingress or egress program on the interface, in both TCX and clsact. Returns 1 if
  * such a program was attached, 0 if not, or a negative errno. */
-static int replace_in_direction(struct netlink *n, unsigned ifindex, enum gate_direction direction,
-                                uint32_t instance, int program)
+static int replace_program_for_direction(struct netlink *n, unsigned ifindex, enum gate_direction direction,
+                                         uint32_t instance, int program)
 {
         int old = open_tcx_program(ifindex, direction, instance), r = 0;
         bool found = old >= 0;
@@ -154,10 +155,11 @@ static int replace_in_direction(struct netlink *n, unsigned ifindex, enum gate_d
                 close(old);
         }
         for (uint32_t whose = CLSACT_FOREIGN; whose <= CLSACT_OWNED && r == 0; whose++) {
-                if (filter_get(n, ifindex, direction, make_filter_handle(instance, whose), &id) < 0)
+                if (get_tc_filter_program_id(n, ifindex, direction, make_filter_handle(instance, whose),
+                                             &id) < 0)
                         continue;
                 found = true;
-                r = filter_set(n, ifindex, direction, make_filter_handle(instance, whose), program);
+                r = set_tc_filter(n, ifindex, direction, make_filter_handle(instance, whose), program);
         }
         return r < 0 ? r : found;
 }
@@ -165,8 +167,8 @@ static int replace_in_direction(struct netlink *n, unsigned ifindex, enum gate_d
 int gate_hook_replace(struct netlink *n, unsigned ifindex, uint32_t instance,
                       const int program[static GATE_DIRECTIONS])
 {
-        int in = replace_in_direction(n, ifindex, GATE_INGRESS, instance, program[GATE_INGRESS]);
-        int out = replace_in_direction(n, ifindex, GATE_EGRESS, instance, program[GATE_EGRESS]);
+        int in = replace_program_for_direction(n, ifindex, GATE_INGRESS, instance, program[GATE_INGRESS]);
+        int out = replace_program_for_direction(n, ifindex, GATE_EGRESS, instance, program[GATE_EGRESS]);
 
         return in < out ? in : out;
 }
@@ -182,12 +184,13 @@ int gate_hook_attach_clsact(struct netlink *n, unsigned ifindex, uint32_t instan
                 r = clsact_request(n, RTM_NEWQDISC, NLM_F_CREATE, ifindex);
                 if (r == -EINVAL)
                         return -EMEDIUMTYPE;
-                if (filter_get(n, ifindex, GATE_INGRESS, make_filter_handle(instance, CLSACT_OWNED), &id) < 0)
+                if (get_tc_filter_program_id(n, ifindex, GATE_INGRESS,
+                                             make_filter_handle(instance, CLSACT_OWNED), &id) < 0)
                         whose = CLSACT_FOREIGN;
         }
         for (enum gate_direction direction = 0; r == 0 && direction < GATE_DIRECTIONS; direction++)
-                r = filter_set(n, ifindex, direction, make_filter_handle(instance, whose),
-                               program[direction]);
+                r = set_tc_filter(n, ifindex, direction, make_filter_handle(instance, whose),
+                                  program[direction]);
         return r;
 }
 
@@ -240,7 +243,7 @@ int gate_hook_detach_clsact(struct netlink *n, unsigned ifindex, uint32_t instan
                         uint32_t id, handle = make_filter_handle(instance, whose);
                         const struct tcmsg place = make_filter_tcmsg(ifindex, direction, handle);
                         char buffer[NETLINK_REQUEST_SIZE];
-                        if (filter_get(n, ifindex, direction, handle, &id) < 0)
+                        if (get_tc_filter_program_id(n, ifindex, direction, handle, &id) < 0)
                                 continue;
                         was_there = true;
                         struct nlmsghdr *request = begin_tc_request(n, buffer, RTM_DELTFILTER, 0, &place);

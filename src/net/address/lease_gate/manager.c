@@ -16,7 +16,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-static bool is_excluded(const struct vip_manager *t, const struct net_interface *link)
+static bool is_interface_excluded(const struct vip_manager *t, const struct net_interface *link)
 {
         for (const char *p = t->gate_exclude; p && *p; p += strlen(p) + 1)
                 if (fnmatch(p, link->name, 0) == 0)
@@ -56,7 +56,7 @@ static void attach_to_interface(struct vip_manager *t, struct net_interface *lin
         bool was_attached = link->hook_known && !link->hook_excluded;
 
         link->hook_tried = link->hook_known = true;
-        link->hook_excluded = is_excluded(t, link);
+        link->hook_excluded = is_interface_excluded(t, link);
         if (link->hook_excluded)
                 record_attach_result(link, has_virtual_ip(t, link) ? GATE_ERROR_EXCLUDED : 0);
         else if (!t->tcx_only)
@@ -75,7 +75,7 @@ static bool attach_at_startup(struct vip_manager *t, struct net_interface *link)
         lease_gate_get_program_fds(t->gate, program);
         int replaced = gate_hook_replace(&t->requests, link->index, lease_gate_instance_id(t->gate), program);
         link->hook_tried = link->hook_known = true;
-        link->hook_excluded = is_excluded(t, link);
+        link->hook_excluded = is_interface_excluded(t, link);
         /* If virtual IPs are already in service, do not remove the clsact qdisc later. The kernel drops all
          * outgoing packets of an interface while it removes a qdisc. */
         link->keeps_clsact = replaced > 0 && t->gate_in_use;
@@ -95,8 +95,8 @@ static bool attach_at_startup(struct vip_manager *t, struct net_interface *link)
  * first. */
 static void send_interfaces_to_worker(struct vip_manager *t)
 {
-        struct gate_worker_list *list =
-                t->gate_worker ? gate_worker_list_new(t->interfaces.link_count) : NULL;
+        struct gate_interface_list *list =
+                t->gate_worker ? gate_interface_list_new(t->interfaces.link_count) : NULL;
 
         if (!list)
                 return;
@@ -113,21 +113,21 @@ static void send_interfaces_to_worker(struct vip_manager *t)
         gate_worker_set_interfaces(t->gate_worker, list);
 }
 
-static void update_gate_coverage(struct vip_manager *t)
+static void update_gate_fully_attached(struct vip_manager *t)
 {
         bool complete = t->gate != NULL;
 
         for (size_t i = 0; complete && i < t->interfaces.link_count; i++)
                 complete = t->interfaces.links[i].hook_error == 0;
-        if (t->gated && !complete)
+        if (t->gate_fully_attached && !complete)
                 vip_lifetime_invalidate_all(t);
-        t->gated = complete;
+        t->gate_fully_attached = complete;
 }
 
 /* Records the latest results of the thread that attaches the lease filter, if there are any. */
-static void collect_results(struct vip_manager *t)
+static void collect_attach_results(struct vip_manager *t)
 {
-        struct gate_worker_list *list = t->gate_worker ? gate_worker_take_results(t->gate_worker) : NULL;
+        struct gate_interface_list *list = t->gate_worker ? gate_worker_take_results(t->gate_worker) : NULL;
 
         if (!list)
                 return;
@@ -140,7 +140,7 @@ static void collect_results(struct vip_manager *t)
                         record_attach_result(link, list->link[i].result);
         }
         free(list);
-        update_gate_coverage(t);
+        update_gate_fully_attached(t);
 }
 
 void vip_gate_attach_missing(struct vip_manager *t)
@@ -153,7 +153,7 @@ void vip_gate_attach_missing(struct vip_manager *t)
                 if (!link->hook_tried)
                         attach_to_interface(t, link);
         }
-        update_gate_coverage(t);
+        update_gate_fully_attached(t);
         if (hung)
                 send_interfaces_to_worker(t);
 }
@@ -162,7 +162,7 @@ bool vip_gate_is_attach_pending(struct vip_manager *t, unsigned ifindex)
 {
         const struct net_interface *link = interfaces_by_index(&t->interfaces, ifindex);
 
-        collect_results(t);
+        collect_attach_results(t);
         return t->gate && link && link->hook_pending;
 }
 
@@ -173,7 +173,7 @@ void vip_gate_recheck_interface(struct vip_manager *t, unsigned ifindex)
         if (!t->gate || !link || !link->hook_excluded)
                 return;
         attach_to_interface(t, link);
-        update_gate_coverage(t);
+        update_gate_fully_attached(t);
 }
 
 int vip_gate_exclude_interfaces(struct vip_manager *t, char *const *patterns)
@@ -191,13 +191,13 @@ int vip_gate_exclude_interfaces(struct vip_manager *t, char *const *patterns)
         t->gate_exclude = copy;
         for (size_t i = 0; i < t->interfaces.link_count; i++) {
                 struct net_interface *link = &t->interfaces.links[i];
-                link->hook_tried &= link->hook_excluded == is_excluded(t, link);
+                link->hook_tried &= link->hook_excluded == is_interface_excluded(t, link);
         }
         vip_gate_attach_missing(t);
         return 0;
 }
 
-static void stop_thread(struct vip_manager *t)
+static void stop_attach_thread(struct vip_manager *t)
 {
         gate_worker_free(t->gate_worker);
         t->gate_worker = NULL;
@@ -205,10 +205,10 @@ static void stop_thread(struct vip_manager *t)
         t->bypassed_ifindex = 0;
 }
 
-static int for_each_leftover(struct vip_manager *t, uint32_t instance, lease_gate_address_fn *on_found,
-                             void *user)
+static int for_each_leftover_address(struct vip_manager *t, uint32_t instance,
+                                     lease_gate_address_fn *on_found, void *user)
 {
-        return lease_gate_for_each_leftover(instance, &t->requests, LOOPBACK_IFINDEX, on_found, user);
+        return lease_gate_for_each_leftover_ip(instance, &t->requests, LOOPBACK_IFINDEX, on_found, user);
 }
 
 struct carry_over_context {
@@ -216,7 +216,7 @@ struct carry_over_context {
         struct lease_gate *new_gate;
 };
 
-static void carry_over_address(void *user, const struct ip *ip, uint8_t prefix)
+static void mark_removed_in_new_filter(void *user, const struct ip *ip, uint8_t prefix)
 {
         const struct carry_over_context *l = user;
 
@@ -232,9 +232,9 @@ int vip_gate_load(struct vip_manager *t, uint32_t instance, char reason[static V
                 return r;
         /* Mark the addresses of the previous filter as removed in the new filter, so that queued packets with
          * those source addresses are still dropped. */
-        for_each_leftover(t, instance, carry_over_address,
-                          &(struct carry_over_context){.manager = t, .new_gate = fresh});
-        stop_thread(t);
+        for_each_leftover_address(t, instance, mark_removed_in_new_filter,
+                                  &(struct carry_over_context){.manager = t, .new_gate = fresh});
+        stop_attach_thread(t);
         lease_gate_free(t->gate);
         t->gate = fresh;
         t->instance = instance;
@@ -251,7 +251,7 @@ int vip_gate_add_address(struct vip_manager *t, const struct ip *ip, uint8_t pre
         return r == 0 && t->gate ? vmac_register_in_gate(t, ip, leased) : r;
 }
 
-static void start_thread(struct vip_manager *t)
+static void start_attach_thread(struct vip_manager *t)
 {
         int program[GATE_DIRECTIONS];
 
@@ -276,7 +276,7 @@ void vip_gate_attach_all(struct vip_manager *t)
         if (gate_hook_find_program(&t->requests, LOOPBACK_IFINDEX, lease_gate_instance_id(t->gate), true,
                                    &earlier) < 0)
                 earlier = 0;
-        start_thread(t);
+        start_attach_thread(t);
         for (size_t i = 0; i < t->interfaces.link_count; i++)
                 replaced &= attach_at_startup(t, &t->interfaces.links[i]);
         /* Make the earlier process's filter pass all packets. An interface that was moved to another network
@@ -284,16 +284,16 @@ void vip_gate_attach_all(struct vip_manager *t)
          * has already unloaded it and the call does nothing. */
         if (earlier && replaced)
                 tcx_clear_gate_maps(earlier);
-        update_gate_coverage(t);
+        update_gate_fully_attached(t);
         send_interfaces_to_worker(t);
 }
 
 static void unload_gate(struct vip_manager *t)
 {
-        stop_thread(t);
+        stop_attach_thread(t);
         lease_gate_free(t->gate);
         t->gate = NULL;
-        update_gate_coverage(t);
+        update_gate_fully_attached(t);
 }
 
 void vip_gate_close(struct vip_manager *t, uint32_t instance)
@@ -335,10 +335,10 @@ static void remove_leftover_address(void *user, const struct ip *ip, uint8_t pre
                         ip_format(ip, text), strerror(-r));
 }
 
-void vip_gate_remove_leftovers(struct vip_manager *t, uint32_t instance)
+void vip_gate_remove_leftover_addresses(struct vip_manager *t, uint32_t instance)
 {
         struct vip_remover removal = {0};
-        int r = for_each_leftover(t, instance, remove_leftover_address, &removal);
+        int r = for_each_leftover_address(t, instance, remove_leftover_address, &removal);
 
         vip_remover_close(&removal);
         if (r < 0)
@@ -353,7 +353,7 @@ void vip_set_lease_expiry(struct vip_manager *t, instant end)
         t->lease_end = end;
         if (t->gate)
                 lease_gate_set_expiry(t->gate, end);
-        collect_results(t);
+        collect_attach_results(t);
 }
 
 void vip_gate_set_required(struct vip_manager *t, bool required)
@@ -367,7 +367,7 @@ bool vip_gate_get_status(struct vip_manager *t, char text[static VIP_GATE_TEXT_S
 
         if (!t->gate)
                 return false;
-        collect_results(t);
+        collect_attach_results(t);
         if (t->bypassed_ifindex) {
                 const struct net_interface *link = interfaces_by_index(&t->interfaces, t->bypassed_ifindex);
                 snprintf(text, VIP_GATE_TEXT_SIZE, "can be bypassed on %s: %s",

@@ -89,14 +89,14 @@ int tcx_replace(unsigned ifindex, enum gate_direction direction, int old, int pr
         return sys_bpf(BPF_PROG_ATTACH, &attach, sizeof(attach));
 }
 
-static int open_by_id(int command, uint32_t id)
+static int open_bpf_object_by_id(int command, uint32_t id)
 {
         union bpf_attr attributes = {.prog_id = id}; /* map_id shares this field. */
 
         return sys_bpf(command, &attributes, sizeof(attributes));
 }
 
-static int get_info(int fd, void *info, uint32_t size)
+static int get_bpf_object_info(int fd, void *info, uint32_t size)
 {
         union bpf_attr attributes = {
                 .info = {.bpf_fd = (uint32_t)fd, .info_len = size, .info = (uintptr_t)info}};
@@ -110,13 +110,13 @@ static bool map_belongs_to_instance(uint32_t map_id, uint32_t instance)
         struct bpf_map_info info = {0};
         struct gate_shared shared = {0};
         const uint32_t key = 0;
-        int map = open_by_id(BPF_MAP_GET_FD_BY_ID, map_id);
+        int map = open_bpf_object_by_id(BPF_MAP_GET_FD_BY_ID, map_id);
 
         if (map < 0)
                 return false;
         union bpf_attr lookup = {
                 .map_fd = (uint32_t)map, .key = (uintptr_t)&key, .value = (uintptr_t)&shared};
-        int r = get_info(map, &info, sizeof(info));
+        int r = get_bpf_object_info(map, &info, sizeof(info));
         if (r == 0)
                 r = info.type == BPF_MAP_TYPE_ARRAY && info.value_size == sizeof(shared) ? 0 : -ENOENT;
         if (r == 0)
@@ -130,7 +130,8 @@ static bool is_lease_gate_program(int program, uint32_t instance)
         uint32_t maps[MAPS_MAX] = {0};
         struct bpf_prog_info info = {.nr_map_ids = MAPS_MAX, .map_ids = (uintptr_t)maps};
 
-        if (get_info(program, &info, sizeof(info)) < 0 || strncmp(info.name, "haven_gate", 10) != 0)
+        if (get_bpf_object_info(program, &info, sizeof(info)) < 0 ||
+            strncmp(info.name, "haven_gate", 10) != 0)
                 return false;
         for (uint32_t i = 0; i < info.nr_map_ids && i < MAPS_MAX; i++)
                 if (map_belongs_to_instance(maps[i], instance))
@@ -138,10 +139,10 @@ static bool is_lease_gate_program(int program, uint32_t instance)
         return false;
 }
 
-int tcx_find_gate(const struct tcx_list *list, uint32_t instance)
+int tcx_open_lease_filter(const struct tcx_list *list, uint32_t instance)
 {
         for (size_t i = 0; i < list->count; i++) {
-                int program = open_by_id(BPF_PROG_GET_FD_BY_ID, list->id[i]);
+                int program = open_bpf_object_by_id(BPF_PROG_GET_FD_BY_ID, list->id[i]);
                 if (program >= 0 && is_lease_gate_program(program, instance))
                         return program;
                 if (program >= 0)
@@ -155,7 +156,7 @@ bool tcx_is_usable(int program)
         struct tcx_list list;
         int again = tcx_list_programs(LOOPBACK_IFINDEX, GATE_INGRESS, &list) < 0
                             ? -1
-                            : open_by_id(BPF_PROG_GET_FD_BY_ID, tcx_program_id(program));
+                            : open_bpf_object_by_id(BPF_PROG_GET_FD_BY_ID, tcx_program_id(program));
 
         if (again >= 0)
                 close(again);
@@ -166,13 +167,13 @@ static int clear_map(uint32_t id)
 {
         struct bpf_map_info info = {0};
         struct gate_key key;
-        int map = open_by_id(BPF_MAP_GET_FD_BY_ID, id);
+        int map = open_bpf_object_by_id(BPF_MAP_GET_FD_BY_ID, id);
 
         if (map < 0)
                 return map;
         struct map_element_attr first = {.map = (uint32_t)map, .next_key = (uintptr_t)&key};
         struct map_element_attr entry = {.map = (uint32_t)map, .key = (uintptr_t)&key};
-        int r = get_info(map, &info, sizeof(info));
+        int r = get_bpf_object_info(map, &info, sizeof(info));
         while (r == 0 && info.type == BPF_MAP_TYPE_HASH && info.key_size <= sizeof(key) &&
                (r = sys_bpf(BPF_MAP_GET_NEXT_KEY, &first, sizeof(first))) == 0)
                 r = sys_bpf(BPF_MAP_DELETE_ELEM, &entry, sizeof(entry));
@@ -184,11 +185,11 @@ int tcx_clear_gate_maps(uint32_t program_id)
 {
         uint32_t maps[MAPS_MAX] = {0};
         struct bpf_prog_info info = {.nr_map_ids = MAPS_MAX, .map_ids = (uintptr_t)maps};
-        int program = open_by_id(BPF_PROG_GET_FD_BY_ID, program_id);
+        int program = open_bpf_object_by_id(BPF_PROG_GET_FD_BY_ID, program_id);
 
         if (program < 0)
                 return program;
-        int r = get_info(program, &info, sizeof(info));
+        int r = get_bpf_object_info(program, &info, sizeof(info));
         for (uint32_t i = 0; r == 0 && i < info.nr_map_ids && i < MAPS_MAX; i++)
                 r = clear_map(maps[i]);
         close(program);
@@ -199,15 +200,15 @@ uint32_t tcx_program_id(int program)
 {
         struct bpf_prog_info info = {0};
 
-        return get_info(program, &info, sizeof(info)) < 0 ? 0 : info.id;
+        return get_bpf_object_info(program, &info, sizeof(info)) < 0 ? 0 : info.id;
 }
 
 void tcx_program_name(uint32_t id, char name[static TCX_NAME_SIZE])
 {
         struct bpf_prog_info info = {0};
-        int program = open_by_id(BPF_PROG_GET_FD_BY_ID, id);
+        int program = open_bpf_object_by_id(BPF_PROG_GET_FD_BY_ID, id);
 
-        if (program >= 0 && get_info(program, &info, sizeof(info)) == 0)
+        if (program >= 0 && get_bpf_object_info(program, &info, sizeof(info)) == 0)
                 text_copy(name, TCX_NAME_SIZE, info.name);
         else
                 text_copy(name, TCX_NAME_SIZE, "unknown");

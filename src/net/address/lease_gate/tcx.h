@@ -33,7 +33,7 @@ int tcx_clear_gate_maps(uint32_t program_id);
 
 /* Returns a descriptor of the program in `list` that is this instance's lease filter, or -ENOENT. The caller
  * closes the descriptor. */
-int tcx_find_gate(const struct tcx_list *list, uint32_t instance);
+int tcx_open_lease_filter(const struct tcx_list *list, uint32_t instance);
 /* Returns the kernel's ID of a program, or 0 on error. */
 uint32_t tcx_program_id(int program);
 #define TCX_NAME_SIZE 16

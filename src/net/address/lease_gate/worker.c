@@ -21,7 +21,7 @@
 #define POLL_INTERVAL_MS 250
 /* The kernel holds its lock on the network configuration (RTNL) while it attaches or detaches a program. This
  * pause after each change lets the event loop's netlink requests through. */
-#define PAUSE_US 2000
+#define PAUSE_AFTER_CHANGE_US 2000
 
 /* The event loop and the thread pass data to each other by atomically exchanging pointers, so neither waits
  * for the other. */
@@ -29,8 +29,9 @@ struct gate_worker {
         pthread_t thread;
         int wake; /* An eventfd. */
         atomic_bool stop;
-        _Atomic(struct gate_worker_list *) next_list; /* A new list for the thread; NULL once it is taken. */
-        _Atomic(struct gate_worker_list *) results;   /* New results for the event loop. */
+        _Atomic(struct gate_interface_list *)
+                next_list;                             /* A new list for the thread; NULL once it is taken. */
+        _Atomic(struct gate_interface_list *) results; /* New results for the event loop. */
 
         uint32_t instance; /* The remaining fields belong to the thread. */
         int program[GATE_DIRECTIONS];
@@ -38,20 +39,20 @@ struct gate_worker {
         bool tcx_only;
         bool no_tcx; /* The kernel has no TCX. */
         struct netlink requests;
-        struct gate_worker_list *list;
+        struct gate_interface_list *list;
         bool unpublished; /* `list` has results that the event loop has not been given. */
         /* The thread has attached or detached a program, which is slow, in its current pass over `list`. */
         bool made_change;
 };
 
-struct gate_worker_list *gate_worker_list_new(size_t count)
+struct gate_interface_list *gate_interface_list_new(size_t count)
 {
-        return calloc(1, sizeof(struct gate_worker_list) + count * sizeof(struct gate_worker_link));
+        return calloc(1, sizeof(struct gate_interface_list) + count * sizeof(struct gate_worker_link));
 }
 
 static void publish_results(struct gate_worker *g)
 {
-        struct gate_worker_list *copy = g->unpublished ? gate_worker_list_new(g->list->count) : NULL;
+        struct gate_interface_list *copy = g->unpublished ? gate_interface_list_new(g->list->count) : NULL;
 
         if (!copy)
                 return;
@@ -63,7 +64,7 @@ static void publish_results(struct gate_worker *g)
 static void pause_after_change(struct gate_worker *g)
 {
         g->made_change = true;
-        usleep(PAUSE_US);
+        usleep(PAUSE_AFTER_CHANGE_US);
 }
 
 /* Attaches the lease filter at the front of the TCX list. If it is already further back, it is detached
@@ -72,7 +73,7 @@ static void pause_after_change(struct gate_worker *g)
 static int attach_at_front(struct gate_worker *g, struct gate_worker_link *link,
                            enum gate_direction direction, const struct tcx_list *list)
 {
-        int old = tcx_find_gate(list, g->instance), r = 0;
+        int old = tcx_open_lease_filter(list, g->instance), r = 0;
 
         if (old >= 0) {
                 if (g->tcx_only)
@@ -89,8 +90,8 @@ static int attach_at_front(struct gate_worker *g, struct gate_worker_link *link,
 
 /* Makes the lease filter the first TCX program on the ingress or egress of an interface. Returns 0 or a
  * negative errno. If another program stays in front, writes a message to `text`. */
-static int ensure_first_in_chain(struct gate_worker *g, struct gate_worker_link *link,
-                                 enum gate_direction direction, char text[static GATE_WORKER_TEXT_SIZE])
+static int ensure_filter_runs_first(struct gate_worker *g, struct gate_worker_link *link,
+                                    enum gate_direction direction, char text[static GATE_WORKER_TEXT_SIZE])
 {
         char name[TCX_NAME_SIZE];
         struct tcx_list list;
@@ -113,12 +114,12 @@ static int ensure_first_in_chain(struct gate_worker *g, struct gate_worker_link 
 static void attach_to_interface(struct gate_worker *g, struct gate_worker_link *link)
 {
         char text[GATE_WORKER_TEXT_SIZE] = "";
-        int r = ensure_first_in_chain(g, link, GATE_INGRESS, text),
-            out = ensure_first_in_chain(g, link, GATE_EGRESS, text);
+        int r = ensure_filter_runs_first(g, link, GATE_INGRESS, text),
+            out = ensure_filter_runs_first(g, link, GATE_EGRESS, text);
 
         r = r < 0 ? r : out;
         if (g->tcx_only && r < 0 && r != -ENODEV) {
-                /* Keep detach_unneeded() from removing the clsact filter, which is needed because TCX
+                /* Keep detach_unneeded_filters() from removing the clsact filter, which is needed because TCX
                  * failed. */
                 link->cleaned_up = true;
                 r = gate_hook_attach_clsact(&g->requests, link->ifindex, g->instance, g->program);
@@ -136,7 +137,7 @@ static void attach_to_interface(struct gate_worker *g, struct gate_worker_link *
 
 /* Detaches the lease filter's clsact copy once TCX has replaced it, or the whole filter if the interface
  * should not have one. Errors are ignored, because a surplus filter is harmless. */
-static void detach_unneeded(struct gate_worker *g, struct gate_worker_link *link)
+static void detach_unneeded_filters(struct gate_worker *g, struct gate_worker_link *link)
 {
         uint32_t id;
 
@@ -153,25 +154,26 @@ static void detach_unneeded(struct gate_worker *g, struct gate_worker_link *link
 
 /* Returns true if the thread should abandon its pass over the interfaces, because it must stop or a new list
  * has arrived. The new list may contain more urgent interfaces. */
-static bool is_interrupted(struct gate_worker *g)
+static bool should_abandon_pass(struct gate_worker *g)
 {
         return atomic_load(&g->stop) || (g->made_change && atomic_load(&g->next_list));
 }
 
-static void process_interfaces(struct gate_worker *g)
+static void update_filters_on_interfaces(struct gate_worker *g)
 {
         struct gate_worker_link *first = g->list->link, *end = first + g->list->count;
 
-        for (struct gate_worker_link *link = first; link < end && !g->no_tcx && !is_interrupted(g); link++) {
+        for (struct gate_worker_link *link = first; link < end && !g->no_tcx && !should_abandon_pass(g);
+             link++) {
                 if (link->wanted)
                         attach_to_interface(g, link);
                 if (g->made_change)
                         publish_results(g);
         }
         publish_results(g);
-        for (struct gate_worker_link *link = first; link < end && !is_interrupted(g); link++)
+        for (struct gate_worker_link *link = first; link < end && !should_abandon_pass(g); link++)
                 if (!link->cleaned_up && (!link->wanted || link->result == 0))
-                        detach_unneeded(g, link);
+                        detach_unneeded_filters(g, link);
 }
 
 static void *worker_thread_main(void *user)
@@ -181,14 +183,14 @@ static void *worker_thread_main(void *user)
         eventfd_t count;
 
         while (!atomic_load(&g->stop)) {
-                struct gate_worker_list *fresh = atomic_exchange(&g->next_list, NULL);
+                struct gate_interface_list *fresh = atomic_exchange(&g->next_list, NULL);
                 if (fresh) {
                         free(g->list);
                         g->list = fresh;
                 }
                 g->made_change = false;
                 if (g->list)
-                        process_interfaces(g);
+                        update_filters_on_interfaces(g);
                 if (poll(&wake, 1, g->no_tcx || g->program[GATE_INGRESS] < 0 ? -1 : POLL_INTERVAL_MS) > 0)
                         eventfd_read(g->wake, &count);
         }
@@ -250,7 +252,7 @@ void gate_worker_free(struct gate_worker *g)
         destroy_worker(g);
 }
 
-void gate_worker_set_interfaces(struct gate_worker *g, struct gate_worker_list *list)
+void gate_worker_set_interfaces(struct gate_worker *g, struct gate_interface_list *list)
 {
         for (size_t i = 0; i < list->count; i++)
                 list->link[i].result = GATE_WORKER_PENDING;
@@ -258,7 +260,7 @@ void gate_worker_set_interfaces(struct gate_worker *g, struct gate_worker_list *
         eventfd_write(g->wake, 1);
 }
 
-struct gate_worker_list *gate_worker_take_results(struct gate_worker *g)
+struct gate_interface_list *gate_worker_take_results(struct gate_worker *g)
 {
         return atomic_exchange(&g->results, NULL);
 }

@@ -22,7 +22,7 @@ void gate_worker_free(struct gate_worker *g);
 #define GATE_WORKER_PENDING   1
 #define GATE_WORKER_TEXT_SIZE 128
 
-struct gate_worker_list {
+struct gate_interface_list {
         /* An interface on which another eBPF program runs before the lease filter and could bypass it, or 0.
          * `text` describes the problem. */
         unsigned bypassed_ifindex;
@@ -39,10 +39,10 @@ struct gate_worker_list {
 };
 
 /* Returns an empty list with room for `count` interfaces, or NULL. */
-struct gate_worker_list *gate_worker_list_new(size_t count);
+struct gate_interface_list *gate_interface_list_new(size_t count);
 /* Sets the interfaces to work on, which should be all of them, the most urgent first. Takes ownership of
  * `list`. */
-void gate_worker_set_interfaces(struct gate_worker *g, struct gate_worker_list *list);
+void gate_worker_set_interfaces(struct gate_worker *g, struct gate_interface_list *list);
 /* Returns a copy of the list with the thread's results, or NULL if they have not changed since the last call.
  * The caller frees the copy. */
-struct gate_worker_list *gate_worker_take_results(struct gate_worker *g);
+struct gate_interface_list *gate_worker_take_results(struct gate_worker *g);

@@ -19,10 +19,10 @@
 
 struct neighbor_endpoint {
         struct neighbor_subscription subscription;
-        int sender;
+        int send_socket;
         unsigned ifindex;
         char device[IFNAMSIZ];
-        struct mac own;
+        struct mac own_mac;
         struct ip ip;
         bool is_router; /* This host forwards packets on the interface. */
         neighbor_event_fn *on_event;
@@ -47,8 +47,9 @@ static void on_packet(void *user, const struct neighbor_packet *packet)
         struct neighbor_endpoint *w = user;
         struct neighbor_event heard =
                 w->ip.family == AF_INET
-                        ? neighbor_classify_arp(&packet->arp, packet->to_us, &w->ip, w->own)
-                        : neighbor_classify_ndp(&packet->ndp, &packet->source, &packet->to, &w->ip, w->own);
+                        ? neighbor_classify_arp(&packet->arp, packet->to_us, &w->ip, w->own_mac)
+                        : neighbor_classify_ndp(&packet->ndp, &packet->source, &packet->to, &w->ip,
+                                                w->own_mac);
 
         if (heard.type != NEIGHBOR_EVENT_NONE)
                 w->on_event(w->user, &heard); /* The callback might free the endpoint. */
@@ -67,9 +68,9 @@ int neighbor_endpoint_new(uv_loop_t *loop, int sender, struct neighbor_listener 
 
         if (!w)
                 return -ENOMEM;
-        *w = (struct neighbor_endpoint){.sender = sender,
+        *w = (struct neighbor_endpoint){.send_socket = sender,
                                         .ifindex = place->ifindex,
-                                        .own = place->own,
+                                        .own_mac = place->own_mac,
                                         .ip = *ip,
                                         .on_event = on_heard,
                                         .user = user};
@@ -95,7 +96,7 @@ void neighbor_endpoint_free(struct neighbor_endpoint *w)
 
 void neighbor_endpoint_set_mac(struct neighbor_endpoint *w, struct mac own)
 {
-        w->own = own;
+        w->own_mac = own;
 }
 
 void neighbor_set_listen_mode(struct neighbor_endpoint *w, enum neighbor_listen_mode attention)
@@ -127,7 +128,7 @@ static int send_frame(struct neighbor_endpoint *w, struct mac to, const uint8_t 
                                       .sll_halen = sizeof(to.bytes)};
 
         memcpy(address.sll_addr, to.bytes, sizeof(to.bytes));
-        if (sendto(w->sender, packet, size, 0, (struct sockaddr *)&address, sizeof(address)) == -1)
+        if (sendto(w->send_socket, packet, size, 0, (struct sockaddr *)&address, sizeof(address)) == -1)
                 return -errno;
         return 0;
 }
@@ -151,20 +152,20 @@ int neighbor_send_announcement(struct neighbor_endpoint *w)
         uint8_t packet[NDP_PACKET_SIZE];
 
         if (w->ip.family == AF_INET6) {
-                struct ip all = ndp_build_announcement(&w->ip, w->own, w->is_router, packet);
+                struct ip all = ndp_build_announcement(&w->ip, w->own_mac, w->is_router, packet);
                 return send_ndp(w, all, packet);
         }
-        struct arp_packet request = arp_build_announcement(ARP_REQUEST, &w->ip, w->own);
-        struct arp_packet reply = arp_build_announcement(ARP_REPLY, &w->ip, w->own);
+        struct arp_packet request = arp_build_announcement(ARP_REQUEST, &w->ip, w->own_mac);
+        struct arp_packet reply = arp_build_announcement(ARP_REPLY, &w->ip, w->own_mac);
         int r = send_arp(w, &request);
         int second = send_arp(w, &reply);
         return r < 0 ? r : second;
 }
 
-int neighbor_send_request(int sender, unsigned ifindex, struct mac own, const struct ip *source,
-                          const struct ip *target)
+int neighbor_send_mac_request(int sender, unsigned ifindex, struct mac own, const struct ip *source,
+                              const struct ip *target)
 {
-        struct neighbor_endpoint w = {.sender = sender, .ifindex = ifindex, .ip = *target};
+        struct neighbor_endpoint w = {.send_socket = sender, .ifindex = ifindex, .ip = *target};
         uint8_t packet[NDP_PACKET_SIZE];
 
         if (target->family == AF_INET6) {
@@ -177,16 +178,16 @@ int neighbor_send_request(int sender, unsigned ifindex, struct mac own, const st
         return send_arp(&w, &arp);
 }
 
-int neighbor_send_probe(struct neighbor_endpoint *w, bool early)
+int neighbor_send_duplicate_probe(struct neighbor_endpoint *w, bool early)
 {
         if (w->ip.family == AF_INET6)
                 neighbor_listener_join_multicast(&w->subscription, early);
-        return neighbor_send_request(w->sender, w->ifindex, w->own, NULL, &w->ip);
+        return neighbor_send_mac_request(w->send_socket, w->ifindex, w->own_mac, NULL, &w->ip);
 }
 
 int neighbor_send_verify_request(struct neighbor_endpoint *w, const struct ip *neighbour)
 {
         if (neighbour->family != w->ip.family)
                 return -EAFNOSUPPORT;
-        return neighbor_send_request(w->sender, w->ifindex, w->own, &w->ip, neighbour);
+        return neighbor_send_mac_request(w->send_socket, w->ifindex, w->own_mac, &w->ip, neighbour);
 }

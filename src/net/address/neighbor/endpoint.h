@@ -25,7 +25,7 @@ typedef void neighbor_event_fn(void *user, const struct neighbor_event *heard);
 struct neighbor_interface {
         unsigned ifindex;
         const char *device;
-        struct mac own;
+        struct mac own_mac;
 };
 
 /* Opens the packet socket through which all endpoints send. Returns the descriptor or a negative errno. Close
@@ -54,11 +54,11 @@ void neighbor_refresh_router_flag(struct neighbor_endpoint *w);
 int neighbor_send_announcement(struct neighbor_endpoint *w);
 /* Sends one duplicate address probe. `early` means that the probe runs in advance, before address_acquire()
  * has been called. */
-int neighbor_send_probe(struct neighbor_endpoint *w, bool early);
+int neighbor_send_duplicate_probe(struct neighbor_endpoint *w, bool early);
 /* Processes the packets that have already arrived, without waiting for the event loop. */
 void neighbor_receive_pending(struct neighbor_endpoint *w);
 int neighbor_send_verify_request(struct neighbor_endpoint *w, const struct ip *neighbour);
 /* Requests the MAC address of `target`, with `source` as the source address, or with none if `source` is
  * NULL. */
-int neighbor_send_request(int sender, unsigned ifindex, struct mac own, const struct ip *source,
-                          const struct ip *target);
+int neighbor_send_mac_request(int sender, unsigned ifindex, struct mac own, const struct ip *source,
+                              const struct ip *target);

@@ -24,9 +24,9 @@
  * address_acquire(). These groups are left again just before the addresses are added. Many of them would slow
  * the adding down, because Linux compares every group with every group that was left in the last few
  * seconds. */
-#define EARLY_PROBE_MEMBERSHIPS_MAX 32
-#define BUCKET_BITS                 8
-#define BUCKET_COUNT                (1U << BUCKET_BITS)
+#define EARLY_PROBE_MULTICAST_GROUPS_MAX 32
+#define BUCKET_BITS                      8
+#define BUCKET_COUNT                     (1U << BUCKET_BITS)
 
 struct neighbor_listener {
         struct neighbor_listener *next, **all;
@@ -36,7 +36,7 @@ struct neighbor_listener {
         sa_family_t family;
         /* These sockets only hold multicast group memberships, and receive nothing. */
         int multicast_fd[MULTICAST_SOCKETS_MAX];
-        size_t multicast_fd_count, joined;
+        size_t multicast_fd_count, joined_group_count;
         /* The subscriptions, hashed by IP address. A packet concerns at most two addresses, so at most two
          * buckets are searched. */
         struct neighbor_subscription *bucket[BUCKET_COUNT];
@@ -146,7 +146,7 @@ static void close_listener(struct neighbor_listener *listener)
         listener->fd = -1;
         while (listener->multicast_fd_count > 0)
                 close(listener->multicast_fd[--listener->multicast_fd_count]);
-        uv_close((uv_handle_t *)&listener->poll, loop_free_data);
+        uv_close((uv_handle_t *)&listener->poll, loop_free_handle_data);
 }
 
 static int open_listener(uv_loop_t *loop, struct neighbor_listener **all, unsigned ifindex,
@@ -225,7 +225,7 @@ void neighbor_listener_join_multicast(struct neighbor_subscription *e, bool earl
 {
         struct neighbor_listener *listener = e->listener;
 
-        if (early && listener->joined >= EARLY_PROBE_MEMBERSHIPS_MAX)
+        if (early && listener->joined_group_count >= EARLY_PROBE_MULTICAST_GROUPS_MAX)
                 return;
         for (size_t i = 0; e->multicast_fd == -1 && i < MULTICAST_SOCKETS_MAX; i++) {
                 if (i == listener->multicast_fd_count) {
@@ -236,7 +236,7 @@ void neighbor_listener_join_multicast(struct neighbor_subscription *e, bool earl
                 }
                 if (set_multicast_membership(e, listener->multicast_fd[i], IPV6_JOIN_GROUP)) {
                         e->multicast_fd = listener->multicast_fd[i];
-                        listener->joined++;
+                        listener->joined_group_count++;
                 }
         }
 }
@@ -250,7 +250,7 @@ void neighbor_listener_set_mode(struct neighbor_subscription *e, enum neighbor_l
                 return;
         if (e->multicast_fd != -1) {
                 set_multicast_membership(e, e->multicast_fd, IPV6_LEAVE_GROUP);
-                listener->joined--;
+                listener->joined_group_count--;
                 e->multicast_fd = -1;
         }
         listener->active_count -= e->mode != NEIGHBOR_LISTEN_NONE;

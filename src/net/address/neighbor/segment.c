@@ -11,7 +11,7 @@
 
 /* The packet limit for one segment_receive_replies(). It is high because, while a thousand addresses are
  * being verified, the gateway's replies for them arrive here too. */
-#define RECEIVE_MAX 2048
+#define RECEIVE_PACKETS_MAX 2048
 
 struct network_segment *segment_find_or_add(struct network_segment **list, unsigned ifindex,
                                             sa_family_t family)
@@ -26,7 +26,7 @@ struct network_segment *segment_find_or_add(struct network_segment **list, unsig
                                       .ifindex = ifindex,
                                       .family = family,
                                       .fd = -1,
-                                      .gateway_due = INSTANT_LONG_AGO};
+                                      .gateway_refresh_at = INSTANT_LONG_AGO};
         *list = s;
         return s;
 }
@@ -61,7 +61,7 @@ bool segment_add_query(struct network_segment *s, const struct ip *ip, bool anon
                 return true;
         if (s->count == FILTER_ADDRESSES_MAX)
                 return false;
-        s->query[s->count++] = (struct neighbor_query){.ip = *ip, .anonymous = anonymous};
+        s->query[s->count++] = (struct neighbor_query){.ip = *ip, .may_omit_source = anonymous};
         return true;
 }
 
@@ -93,12 +93,12 @@ static void send_query(const struct network_segment *s, struct vip_manager *t, s
         const struct local_address *source = select_source_address(s, t, &q->ip);
 
         if (source)
-                neighbor_send_request(t->sender, s->ifindex, own, &source->ip, &q->ip);
+                neighbor_send_mac_request(t->sender, s->ifindex, own, &source->ip, &q->ip);
         /* If the node has no address in the target's network, also send the request without a source address.
          * Both forms are needed: some routers ignore a request from outside their network, and others ignore
          * one without a source. */
-        if (q->anonymous && (!source || !ip_same_network(&source->ip, &q->ip, source->prefix)))
-                neighbor_send_request(t->sender, s->ifindex, own, NULL, &q->ip);
+        if (q->may_omit_source && (!source || !ip_same_network(&source->ip, &q->ip, source->prefix)))
+                neighbor_send_mac_request(t->sender, s->ifindex, own, NULL, &q->ip);
 }
 
 static int listen_for_replies(struct network_segment *s)
@@ -143,7 +143,7 @@ static void record_reply(struct network_segment *s, const struct vip_manager *t,
         q->answered = true;
         for (size_t i = 0; has_mac && i < q->mac_count; i++)
                 has_mac = !mac_equal(q->mac[i], mac);
-        if (has_mac && q->mac_count < QUERY_MACS_MAX)
+        if (has_mac && q->mac_count < QUERY_REPLY_MACS_MAX)
                 q->mac[q->mac_count++] = mac;
 }
 
@@ -151,7 +151,7 @@ void segment_receive_replies(struct network_segment *s, const struct vip_manager
 {
         struct neighbor_packet packet;
 
-        for (int i = 0; s->listening && i < RECEIVE_MAX; i++) {
+        for (int i = 0; s->listening && i < RECEIVE_PACKETS_MAX; i++) {
                 int r = neighbor_socket_receive(s->fd, s->family, &packet);
                 if (r == -EAGAIN)
                         break;

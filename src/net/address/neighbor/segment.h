@@ -11,7 +11,7 @@
 #include "net/address/mac.h"
 #include "net/address/neighbor/socket_filter.h"
 
-#define QUERY_MACS_MAX 4
+#define QUERY_REPLY_MACS_MAX 4
 
 struct vip_manager;
 
@@ -19,10 +19,10 @@ struct neighbor_query {
         struct ip ip;
         /* The request may be sent without a source address. Other hosts interpret such a request as a
          * duplicate address probe. */
-        bool anonymous;
+        bool may_omit_source;
         bool answered;
         size_t mac_count;
-        struct mac mac[QUERY_MACS_MAX]; /* The MAC addresses of the hosts that replied. */
+        struct mac mac[QUERY_REPLY_MACS_MAX]; /* The MAC addresses of the hosts that replied. */
 };
 
 struct network_segment {
@@ -33,7 +33,7 @@ struct network_segment {
         int error; /* The error that kept the current batch of requests from being sent, or 0. */
         bool listening, used;
         struct ip gateway; /* The gateway of the default route; the family is 0 if there is none. */
-        instant gateway_due;
+        instant gateway_refresh_at;
         size_t count;
         struct neighbor_query query[FILTER_ADDRESSES_MAX];
 };

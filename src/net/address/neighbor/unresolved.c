@@ -7,15 +7,15 @@
 
 /* The most neighbor lookups that are restarted per interface, so that the event loop is not delayed. The
  * kernel retries any others on its own timer. */
-#define UNRESOLVED_MAX 128
+#define UNRESOLVED_NEIGHBORS_MAX 128
 
 struct unresolved_neighbors {
         unsigned ifindex;
         size_t count;
-        struct ip ip[UNRESOLVED_MAX];
+        struct ip ip[UNRESOLVED_NEIGHBORS_MAX];
 };
 
-static int collect_unresolved(const struct nlmsghdr *message, void *user)
+static int collect_unresolved_neighbor(const struct nlmsghdr *message, void *user)
 {
         struct unresolved_neighbors *u = user;
         const struct ndmsg *head = mnl_nlmsg_get_payload(message);
@@ -29,7 +29,8 @@ static int collect_unresolved(const struct nlmsghdr *message, void *user)
         {
                 struct ip ip = {.family = head->ndm_family};
                 if (mnl_attr_get_type(attribute) != NDA_DST ||
-                    mnl_attr_get_payload_len(attribute) != ip_size(&ip) || u->count == UNRESOLVED_MAX)
+                    mnl_attr_get_payload_len(attribute) != ip_size(&ip) ||
+                    u->count == UNRESOLVED_NEIGHBORS_MAX)
                         continue;
                 memcpy(ip.bytes, mnl_attr_get_payload(attribute), ip_size(&ip));
                 u->ip[u->count++] = ip;
@@ -53,7 +54,7 @@ static int update_neighbor_entry(struct netlink *n, unsigned ifindex, const stru
 
 /* Restarts the kernel's unanswered neighbor lookups on one interface. Errors are ignored, because the kernel
  * retries by itself a second later. */
-static void retry_on_interface(struct netlink *n, unsigned ifindex)
+static void retry_neighbor_lookups(struct netlink *n, unsigned ifindex)
 {
         char buffer[NETLINK_REQUEST_SIZE];
         struct nlmsghdr *request = netlink_begin_request(n, buffer, RTM_GETNEIGH, NLM_F_DUMP);
@@ -61,7 +62,7 @@ static void retry_on_interface(struct netlink *n, unsigned ifindex)
 
         mnl_nlmsg_put_extra_header(request, sizeof(struct ndmsg));
         mnl_attr_put_u32(request, NDA_IFINDEX, ifindex);
-        netlink_transact(n, request, collect_unresolved, &u);
+        netlink_transact(n, request, collect_unresolved_neighbor, &u);
         /* Reset each neighbor entry instead of deleting it, which would discard the packets queued for that
          * neighbor. NTF_USE then makes the kernel send a request at once. */
         for (size_t i = 0; i < u.count; i++)
@@ -74,7 +75,7 @@ void neighbor_retry_unresolved(struct netlink *n, struct interfaces *all)
         for (size_t i = 0; i < all->link_count; i++) {
                 struct net_interface *link = &all->links[i];
                 if (link->carrier && link->was_down && link->uses_arp)
-                        retry_on_interface(n, link->index);
+                        retry_neighbor_lookups(n, link->index);
                 link->was_down = !link->carrier;
         }
 }

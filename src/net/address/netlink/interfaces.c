@@ -62,7 +62,7 @@ static struct net_interface *link_find_or_add(struct interfaces *all, unsigned i
         return known;
 }
 
-static void address_drop(struct interfaces *all, struct local_address *a)
+static void remove_address_entry(struct interfaces *all, struct local_address *a)
 {
         all->changes++;
         all->own_changes += !a->is_vip;
@@ -70,7 +70,7 @@ static void address_drop(struct interfaces *all, struct local_address *a)
 }
 
 /* Removes an interface and its addresses, even if the kernel has not reported each address. */
-static void link_drop(struct interfaces *all, unsigned index)
+static void remove_link_entry(struct interfaces *all, unsigned index)
 {
         struct net_interface *known = link_find(all, index);
 
@@ -78,7 +78,7 @@ static void link_drop(struct interfaces *all, unsigned index)
                 *known = all->links[--all->link_count];
         for (size_t i = all->addresses.count; i > 0; i--)
                 if (all->addresses.list[i - 1].ifindex == index)
-                        address_drop(all, &all->addresses.list[i - 1]);
+                        remove_address_entry(all, &all->addresses.list[i - 1]);
         all->changes++;
 }
 
@@ -121,7 +121,7 @@ static void read_link_info(struct net_interface *link, const struct nlattr *info
 
 /* Applies a link message. Attributes that it lacks keep their values; for example, the message for a wireless
  * event has a name but no MAC address. */
-static int apply_link(struct interfaces *all, const struct nlmsghdr *message)
+static int apply_link_message(struct interfaces *all, const struct nlmsghdr *message)
 {
         const struct ifinfomsg *head = mnl_nlmsg_get_payload(message);
         const struct nlattr *attribute;
@@ -130,7 +130,7 @@ static int apply_link(struct interfaces *all, const struct nlmsghdr *message)
         if (mnl_nlmsg_get_payload_len(message) < sizeof(*head) || head->ifi_family != AF_UNSPEC)
                 return 0;
         if (message->nlmsg_type == RTM_DELLINK) {
-                link_drop(all, (unsigned)head->ifi_index);
+                remove_link_entry(all, (unsigned)head->ifi_index);
                 return 0;
         }
         struct net_interface *link = link_find_or_add(all, (unsigned)head->ifi_index);
@@ -206,7 +206,7 @@ int interfaces_record_address(struct interfaces *all, const struct local_address
 
         if (!there) {
                 if (known)
-                        address_drop(all, known);
+                        remove_address_entry(all, known);
                 return 0;
         }
         if (known) {
@@ -220,7 +220,7 @@ int interfaces_record_address(struct interfaces *all, const struct local_address
         return address_table_add(&all->addresses, a);
 }
 
-static int apply_address(struct interfaces *all, const struct nlmsghdr *message)
+static int apply_address_message(struct interfaces *all, const struct nlmsghdr *message)
 {
         const struct ifaddrmsg *head = mnl_nlmsg_get_payload(message);
         const struct nlattr *attribute;
@@ -269,9 +269,9 @@ int interfaces_apply_message(struct interfaces *all, const struct nlmsghdr *mess
 {
         switch (message->nlmsg_type) {
         case RTM_NEWLINK:
-        case RTM_DELLINK: return apply_link(all, message);
+        case RTM_DELLINK: return apply_link_message(all, message);
         case RTM_NEWADDR:
-        case RTM_DELADDR: return apply_address(all, message);
+        case RTM_DELADDR: return apply_address_message(all, message);
         case RTM_DELQDISC:
         case RTM_DELTFILTER: apply_tc_deletion(all, message); return 0;
         default: return 0;
@@ -349,8 +349,8 @@ bool interfaces_has_mac(const struct interfaces *all, struct mac mac)
         return false;
 }
 
-bool interfaces_shares_network(const struct interfaces *all, unsigned ifindex, const struct ip *ip,
-                               uint8_t prefix)
+bool interfaces_has_other_ip_in_subnet(const struct interfaces *all, unsigned ifindex, const struct ip *ip,
+                                       uint8_t prefix)
 {
         for (size_t i = 0; i < all->addresses.count; i++) {
                 const struct local_address *a = &all->addresses.list[i];

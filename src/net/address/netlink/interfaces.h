@@ -80,8 +80,8 @@ bool interfaces_has_address(const struct interfaces *all, unsigned ifindex, cons
 /* Returns true if any interface of this machine has this MAC address. */
 bool interfaces_has_mac(const struct interfaces *all, struct mac mac);
 /* Returns true if another address of the interface is in the same network, with the same prefix length. */
-bool interfaces_shares_network(const struct interfaces *all, unsigned ifindex, const struct ip *ip,
-                               uint8_t prefix);
+bool interfaces_has_other_ip_in_subnet(const struct interfaces *all, unsigned ifindex, const struct ip *ip,
+                                       uint8_t prefix);
 
 /* interfaces_by_subnet() returns the interface that has an address whose network contains `ip`. It prefers
  * the longest prefix, then an interface with a carrier, and then the lowest index. Addresses for which

@@ -35,7 +35,8 @@ struct netlink_monitor {
 /* Reads the kernel's interface or address table into `fresh`. If the table kept changing during the dump
  * (-EAGAIN), the result is used anyway, and `*ret_again` asks the caller to read again later. The queued
  * notifications will remove any stale entries. */
-static int read_table(struct netlink_monitor *w, uint16_t type, struct interfaces *fresh, bool *ret_again)
+static int dump_kernel_table(struct netlink_monitor *w, uint16_t type, struct interfaces *fresh,
+                             bool *ret_again)
 {
         int r = netlink_dump(w->requests, type, interfaces_on_message, fresh);
 
@@ -48,14 +49,14 @@ static int read_table(struct netlink_monitor *w, uint16_t type, struct interface
 static void on_retry_timer(uv_timer_t *timer);
 
 /* Reads all interfaces and addresses into new tables, which then replace the old ones. */
-static int read_all_tables(struct netlink_monitor *w)
+static int read_links_and_addresses(struct netlink_monitor *w)
 {
         struct interfaces fresh = {0};
         bool again = false;
-        int r = read_table(w, RTM_GETLINK, &fresh, &again);
+        int r = dump_kernel_table(w, RTM_GETLINK, &fresh, &again);
 
         if (r == 0)
-                r = read_table(w, RTM_GETADDR, &fresh, &again);
+                r = dump_kernel_table(w, RTM_GETADDR, &fresh, &again);
         if (again || r < 0)
                 uv_timer_start(&w->retry_timer, on_retry_timer, RESYNC_RETRY_MS, 0);
         if (r < 0) {
@@ -69,9 +70,9 @@ static int read_all_tables(struct netlink_monitor *w)
         return 0;
 }
 
-static void resync_tables(struct netlink_monitor *w)
+static void reread_links_and_addresses(struct netlink_monitor *w)
 {
-        int r = read_all_tables(w);
+        int r = read_links_and_addresses(w);
 
         if (r < 0)
                 log_warning(
@@ -83,7 +84,7 @@ static void on_retry_timer(uv_timer_t *timer)
 {
         struct netlink_monitor *w = timer->data;
 
-        resync_tables(w);
+        reread_links_and_addresses(w);
         w->on_change(w->user);
 }
 
@@ -115,7 +116,7 @@ static void on_readable(uv_poll_t *poll, int status, int events)
                                 break;
                 }
         if (lost)
-                resync_tables(w);
+                reread_links_and_addresses(w);
         /* Keep polling after a socket error, because a buffer overrun is reported as one. */
         poll_restart_after_error(poll, status, UV_READABLE, on_readable);
         /* Skip the callback if the tables are unchanged, as after a notification that only renews the
@@ -158,7 +159,7 @@ static int start_monitor(struct netlink_monitor *w, uv_loop_t *loop)
                 w->handles++;
                 r = uv_poll_start(&w->poll, UV_READABLE, on_readable);
         }
-        return r == 0 ? read_all_tables(w) : r;
+        return r == 0 ? read_links_and_addresses(w) : r;
 }
 
 int netlink_monitor_new(uv_loop_t *loop, struct netlink *requests, struct interfaces *tables,

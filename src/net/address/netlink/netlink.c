@@ -195,7 +195,7 @@ struct message_buffer {
         size_t size, capacity;
 };
 
-static int buffer_message(const struct nlmsghdr *message, void *user)
+static int append_message_to_buffer(const struct nlmsghdr *message, void *user)
 {
         struct message_buffer *kept = user;
         size_t size = NLMSG_ALIGN(message->nlmsg_len);
@@ -223,7 +223,7 @@ static int dump_once(struct netlink *n, uint16_t type, struct message_buffer *ke
                 mnl_nlmsg_put_extra_header(request, sizeof(struct ifinfomsg));
         else
                 mnl_nlmsg_put_extra_header(request, sizeof(struct ifaddrmsg));
-        return netlink_transact(n, request, buffer_message, kept);
+        return netlink_transact(n, request, append_message_to_buffer, kept);
 }
 
 int netlink_dump(struct netlink *n, uint16_t type, mnl_cb_t on_message, void *user)
@@ -257,7 +257,7 @@ struct next_hop {
         unsigned ifindex;
 };
 
-static int on_route(const struct nlmsghdr *message, void *user)
+static int parse_route_next_hop(const struct nlmsghdr *message, void *user)
 {
         struct next_hop *hop = user;
         const struct rtmsg *head = mnl_nlmsg_get_payload(message);
@@ -297,7 +297,7 @@ static int find_default_route(struct netlink *n, sa_family_t family, unsigned if
         put_ip(request, RTA_DST, &far);
         mnl_attr_put_u32(request, RTA_OIF, ifindex);
         *ret_hop = (struct next_hop){0};
-        return netlink_transact(n, request, on_route, ret_hop);
+        return netlink_transact(n, request, parse_route_next_hop, ret_hop);
 }
 
 int netlink_get_gateway(struct netlink *n, sa_family_t family, unsigned ifindex, struct ip *ret_gateway)

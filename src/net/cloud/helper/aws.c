@@ -16,11 +16,12 @@ static bool find_interface_id(struct cloud_job *j, const char *key, char to[stat
 
 static bool find_own_interface(struct cloud_job *j)
 {
-        return find_interface_id(j, "interface-id", j->cache->self);
+        return find_interface_id(j, "interface-id", j->cache->own_id);
 }
 
 /* Calls an EC2 API action and discards the response. Returns true on success. */
-static bool call_action(struct cloud_job *j, enum aws_mode mode, const char *action, const char *parameters)
+static bool call_ec2_action(struct cloud_job *j, enum aws_mode mode, const char *action,
+                            const char *parameters)
 {
         json_t *xml = aws_call(j, mode, action, parameters);
         bool ok = xml != NULL;
@@ -47,7 +48,7 @@ static json_t *describe_own_interface(struct cloud_job *j)
 {
         char query[QUERY_SIZE];
 
-        text_format(query, sizeof(query), "&NetworkInterfaceId.1=%s", j->cache->self);
+        text_format(query, sizeof(query), "&NetworkInterfaceId.1=%s", j->cache->own_id);
         return call_describe_action(j, "DescribeNetworkInterfaces", query, "networkInterfaceSet");
 }
 
@@ -55,7 +56,7 @@ static json_t *describe_own_interface(struct cloud_job *j)
 
 /* Reports the address as assigned to this node if the instance metadata lists it, and as pending otherwise.
  * AWS assigns addresses asynchronously, and only the metadata shows that it has finished. */
-static bool confirm_in_metadata(struct cloud_job *j)
+static bool confirm_assignment_in_metadata(struct cloud_job *j)
 {
         char list[4096], *rest = NULL;
 
@@ -63,11 +64,11 @@ static bool confirm_in_metadata(struct cloud_job *j)
                 return false;
         for (const char *line = strtok_r(list, "\r\n", &rest); line; line = strtok_r(NULL, "\r\n", &rest))
                 if (cloud_job_matches_address(j, line))
-                        return cloud_job_set_location(j, CLOUD_ASSIGNED_HERE, j->cache->self);
+                        return cloud_job_set_location(j, CLOUD_ASSIGNED_HERE, j->cache->own_id);
         return cloud_job_set_location(j, CLOUD_ASSIGNMENT_PENDING, "");
 }
 
-static bool private_ip_read(struct cloud_job *j)
+static bool private_ip_read_assignment(struct cloud_job *j)
 {
         char query[QUERY_SIZE];
 
@@ -86,15 +87,15 @@ static bool private_ip_read(struct cloud_job *j)
                           ? cloud_job_fail(j, CLOUD_REFUSED,
                                            "%s is the primary address of %s, and cannot be moved", j->ip,
                                            holder)
-                  : strcmp(holder, j->cache->self) == 0 ? confirm_in_metadata(j)
-                                                        : cloud_job_set_holder(j, holder);
+                  : strcmp(holder, j->cache->own_id) == 0 ? confirm_assignment_in_metadata(j)
+                                                          : cloud_job_set_assigned_machine(j, holder);
         json_decref(list);
         return ok;
 }
 
 /* Checks that the address is in the subnet of this node's interface. The IAM permission for
  * AssignPrivateIpAddresses cannot be tested, because that action has no dry run. */
-static bool private_ip_check(struct cloud_job *j)
+static bool private_ip_check_assignable(struct cloud_job *j)
 {
         char subnet[PROVIDER_ID_SIZE];
         struct ip ip;
@@ -115,16 +116,17 @@ static bool private_ip_assign(struct cloud_job *j)
         if (!find_own_interface(j))
                 return false;
         text_format(query, sizeof(query),
-                    "&NetworkInterfaceId=%s&PrivateIpAddress.1=%s&AllowReassignment=true", j->cache->self,
+                    "&NetworkInterfaceId=%s&PrivateIpAddress.1=%s&AllowReassignment=true", j->cache->own_id,
                     j->ip);
-        return call_action(j, AWS_WRITE, "AssignPrivateIpAddresses", query);
+        return call_ec2_action(j, AWS_WRITE, "AssignPrivateIpAddresses", query);
 }
 
-const struct cloud_provider_ops aws_private_ip_ops = {private_ip_read, private_ip_check, private_ip_assign};
+const struct cloud_provider_ops aws_private_ip_ops = {private_ip_read_assignment, private_ip_check_assignable,
+                                                      private_ip_assign};
 
 /* --- Elastic IPs --- */
 
-static bool elastic_ip_read(struct cloud_job *j)
+static bool elastic_ip_read_assignment(struct cloud_job *j)
 {
         char query[QUERY_SIZE];
 
@@ -134,9 +136,9 @@ static bool elastic_ip_read(struct cloud_job *j)
                                : NULL;
         const json_t *address = json_array_get(list, 0);
         bool ok = list &&
-                  cloud_job_store_id(j, j->cache->object, json_get_string(address, "allocationId"),
+                  cloud_job_store_id(j, j->cache->address_id, json_get_string(address, "allocationId"),
                                      "allocation ID") &&
-                  cloud_job_set_holder(j, json_get_string(address, "networkInterfaceId"));
+                  cloud_job_set_assigned_machine(j, json_get_string(address, "networkInterfaceId"));
 
         json_decref(list);
         return ok;
@@ -164,21 +166,22 @@ static bool associate_address(struct cloud_job *j, enum aws_mode mode)
         char query[QUERY_SIZE];
 
         text_format(query, sizeof(query), "&AllocationId=%s&NetworkInterfaceId=%s&AllowReassociation=true",
-                    j->cache->object, j->cache->self);
-        return has_no_other_elastic_ip(j) && call_action(j, mode, "AssociateAddress", query);
+                    j->cache->address_id, j->cache->own_id);
+        return has_no_other_elastic_ip(j) && call_ec2_action(j, mode, "AssociateAddress", query);
 }
 
-static bool elastic_ip_check(struct cloud_job *j)
+static bool elastic_ip_check_assignable(struct cloud_job *j)
 {
         return associate_address(j, AWS_DRY_RUN);
 }
 
 static bool elastic_ip_assign(struct cloud_job *j)
 {
-        return (j->cache->object[0] || elastic_ip_read(j)) && associate_address(j, AWS_WRITE);
+        return (j->cache->address_id[0] || elastic_ip_read_assignment(j)) && associate_address(j, AWS_WRITE);
 }
 
-const struct cloud_provider_ops aws_elastic_ip_ops = {elastic_ip_read, elastic_ip_check, elastic_ip_assign};
+const struct cloud_provider_ops aws_elastic_ip_ops = {elastic_ip_read_assignment, elastic_ip_check_assignable,
+                                                      elastic_ip_assign};
 
 /* --- Routes --- */
 
@@ -234,16 +237,16 @@ static bool get_route_targets(struct cloud_job *j, char target[static PROVIDER_T
         return ok;
 }
 
-static bool route_read(struct cloud_job *j)
+static bool route_read_assignment(struct cloud_job *j)
 {
         char target[PROVIDER_TABLES_MAX][PROVIDER_ID_SIZE];
 
         if (!get_route_targets(j, target))
                 return false;
         for (uint32_t i = 0; i < j->vip->route_table_count; i++)
-                if (strcmp(target[i], j->cache->self) != 0)
-                        return cloud_job_set_holder(j, target[i]);
-        return cloud_job_set_holder(j, j->cache->self);
+                if (strcmp(target[i], j->cache->own_id) != 0)
+                        return cloud_job_set_assigned_machine(j, target[i]);
+        return cloud_job_set_assigned_machine(j, j->cache->own_id);
 }
 
 static bool replace_route(struct cloud_job *j, enum aws_mode mode, const char *table)
@@ -252,11 +255,11 @@ static bool replace_route(struct cloud_job *j, enum aws_mode mode, const char *t
 
         text_format(query, sizeof(query), "&RouteTableId=%s&%s=%s%%2F%zu&NetworkInterfaceId=%s", table,
                     is_ipv6(j) ? "DestinationIpv6CidrBlock" : "DestinationCidrBlock", j->ip,
-                    8 * ip_size(&j->vip->ip), j->cache->self);
-        return call_action(j, mode, "ReplaceRoute", query);
+                    8 * ip_size(&j->vip->ip), j->cache->own_id);
+        return call_ec2_action(j, mode, "ReplaceRoute", query);
 }
 
-static bool route_check(struct cloud_job *j)
+static bool route_check_assignable(struct cloud_job *j)
 {
         json_t *list = describe_own_interface(j);
         bool ok = strcmp(json_get_string(json_array_get(list, 0), "sourceDestCheck"), "false") == 0;
@@ -266,7 +269,7 @@ static bool route_check(struct cloud_job *j)
                 return cloud_job_fail(
                         j, CLOUD_REFUSED,
                         "the source/destination check of %s (%s) would drop the traffic; disable that check",
-                        j->vip->device, j->cache->self);
+                        j->vip->device, j->cache->own_id);
         for (uint32_t i = 0; ok && i < j->vip->route_table_count; i++)
                 ok = replace_route(j, AWS_DRY_RUN, j->vip->route_table[i]);
         return ok;
@@ -278,9 +281,9 @@ static bool route_assign(struct cloud_job *j)
         bool ok = get_route_targets(j, target);
 
         for (uint32_t i = 0; ok && i < j->vip->route_table_count; i++)
-                if (strcmp(target[i], j->cache->self) != 0)
+                if (strcmp(target[i], j->cache->own_id) != 0)
                         ok = replace_route(j, AWS_WRITE, j->vip->route_table[i]);
         return ok;
 }
 
-const struct cloud_provider_ops aws_route_ops = {route_read, route_check, route_assign};
+const struct cloud_provider_ops aws_route_ops = {route_read_assignment, route_check_assignable, route_assign};

@@ -43,7 +43,7 @@ static bool get_metadata(struct cloud_job *j, const char *path, const char *what
 
 bool aws_interface_metadata(struct cloud_job *j, const char *key, char *text, size_t size)
 {
-        char mac[JOB_MAC_SIZE], path[128], what[64];
+        char mac[CLOUD_MAC_TEXT_SIZE], path[128], what[64];
 
         if (!cloud_job_get_mac(j, mac))
                 return false;

@@ -38,7 +38,7 @@ static const char *next_line(const char *line)
         return line + strspn(line, "\r\n");
 }
 
-static void register_secrets(const struct credentials *c)
+static void register_secrets_for_redaction(const struct credentials *c)
 {
         for (const char *line = first_line(c); *line; line = next_line(line)) {
                 size_t length;
@@ -66,7 +66,7 @@ static void load_secrets(struct credentials *c, const char *path)
                             "the credentials file %s is encoded in UTF-16; save it as UTF-8", path);
         c->size = n > 0 ? (size_t)n : 0;
         c->text[c->size] = '\0';
-        register_secrets(c);
+        register_secrets_for_redaction(c);
 }
 
 static void load_ca(struct credentials *c, const char *path)

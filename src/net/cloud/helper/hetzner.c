@@ -10,9 +10,9 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#define PATH_SIZE 160
-#define PAGE_SIZE 50
-#define PAGES_MAX 100
+#define PATH_SIZE        160
+#define ENTRIES_PER_PAGE 50
+#define PAGES_MAX        100
 /* How long haven waits for a background operation ("action") of the Hetzner API to finish. */
 #define ACTION_TIMEOUT span_s(60)
 
@@ -77,14 +77,14 @@ static bool find_own_server_id(struct cloud_job *j)
         char url[HTTP_URL_SIZE], id[PROVIDER_ID_SIZE];
 
         text_format(url, sizeof(url), "%s/instance-id", j->account->metadata_url);
-        return j->cache->self[0] || (cloud_http_get_metadata(j, &(struct http_request){.url = url},
-                                                             "the ID of this server", id, sizeof(id)) &&
-                                     cloud_job_store_id(j, j->cache->self, id, "server ID"));
+        return j->cache->own_id[0] || (cloud_http_get_metadata(j, &(struct http_request){.url = url},
+                                                               "the ID of this server", id, sizeof(id)) &&
+                                       cloud_job_store_id(j, j->cache->own_id, id, "server ID"));
 }
 
-static bool set_holder_server(struct cloud_job *j, const char *server)
+static bool record_assigned_server(struct cloud_job *j, const char *server)
 {
-        cloud_job_set_holder(j, server);
+        cloud_job_set_assigned_machine(j, server);
         if (server[0])
                 text_format(j->reply.holder, sizeof(j->reply.holder), "server %s", server);
         return true;
@@ -92,7 +92,7 @@ static bool set_holder_server(struct cloud_job *j, const char *server)
 
 /* Reads the status of the background operation ("action") in an API response. Caches the action's ID while it
  * is running, and fails the job if the action has failed. Releases `json`. */
-static bool track_action(struct cloud_job *j, json_t *json)
+static bool record_api_action_status(struct cloud_job *j, json_t *json)
 {
         const json_t *action = json_object_get(json, "action"), *error = json_object_get(action, "error");
         bool ok = json != NULL;
@@ -108,15 +108,15 @@ static bool track_action(struct cloud_job *j, json_t *json)
         return ok;
 }
 
-static bool begin_action(struct cloud_job *j, const char *path, json_t *body)
+static bool start_api_action(struct cloud_job *j, const char *path, json_t *body)
 {
         j->cache->action_began = instant_now();
-        return track_action(j, call_api(j, "POST", path, body));
+        return record_api_action_status(j, call_api(j, "POST", path, body));
 }
 
 /* Polls the background operation ("action") that this process has started at Hetzner, if any.
  * `j->cache->action` keeps its ID for as long as it is running. */
-static bool poll_action(struct cloud_job *j)
+static bool poll_running_api_action(struct cloud_job *j)
 {
         char path[PATH_SIZE];
 
@@ -126,7 +126,7 @@ static bool poll_action(struct cloud_job *j)
                 return true;
         text_format(path, sizeof(path), "/actions/%s", j->cache->action);
         json_t *json = call_api(j, NULL, path, NULL);
-        return json && track_action(j, json);
+        return json && record_api_action_status(j, json);
 }
 
 /* Returns true if this entry of a collection matches the search. */
@@ -142,7 +142,8 @@ static bool search_collection(struct cloud_job *j, const char *collection, match
 
         *ret_entry = NULL;
         for (int page = 1; page <= PAGES_MAX; page++) {
-                text_format(path, sizeof(path), "/%s?page=%d&per_page=%d", collection, page, PAGE_SIZE);
+                text_format(path, sizeof(path), "/%s?page=%d&per_page=%d", collection, page,
+                            ENTRIES_PER_PAGE);
                 json_t *json = call_api(j, NULL, path, NULL);
                 const json_t *list = json_object_get(json, collection);
                 const json_t *pagination = json_object_get(json_object_get(json, "meta"), "pagination");
@@ -160,14 +161,14 @@ static bool search_collection(struct cloud_job *j, const char *collection, match
         }
         return cloud_job_fail(j, CLOUD_REFUSED,
                               "cannot search the project: it exceeds haven's limit of %d %s",
-                              PAGES_MAX * PAGE_SIZE, collection);
+                              PAGES_MAX * ENTRIES_PER_PAGE, collection);
 }
 
 /* --- Floating IPs --- */
 
 /* Returns true if the floating IP `entry` covers the job's address. Prefixes are compared, because an IPv6
  * floating IP is a whole network. */
-static bool is_floating_ip(struct cloud_job *j, const json_t *entry)
+static bool floating_ip_covers_address(struct cloud_job *j, const json_t *entry)
 {
         struct ip ip;
         uint8_t bits;
@@ -182,26 +183,26 @@ static json_t *get_floating_ip(struct cloud_job *j)
         char path[PATH_SIZE], id[PROVIDER_ID_SIZE];
         json_t *entry = NULL;
 
-        if (j->cache->object[0]) {
-                text_format(path, sizeof(path), "/floating_ips/%s", j->cache->object);
+        if (j->cache->address_id[0]) {
+                text_format(path, sizeof(path), "/floating_ips/%s", j->cache->address_id);
                 json_t *json = call_api(j, NULL, path, NULL);
                 entry = json_incref(json_object_get(json, "floating_ip"));
                 json_decref(json);
-        } else if (search_collection(j, "floating_ips", is_floating_ip, &entry) && !entry) {
+        } else if (search_collection(j, "floating_ips", floating_ip_covers_address, &entry) && !entry) {
                 cloud_job_fail(j, CLOUD_REFUSED,
                                "%s is not a floating IP of the token's Hetzner Cloud project", j->ip);
         }
-        if (cloud_job_store_id(j, j->cache->object, format_id_member(entry, "id", id), "floating IP"))
+        if (cloud_job_store_id(j, j->cache->address_id, format_id_member(entry, "id", id), "floating IP"))
                 return entry;
         json_decref(entry);
         return NULL;
 }
 
-static bool floating_ip_read(struct cloud_job *j)
+static bool floating_ip_read_assignment(struct cloud_job *j)
 {
         char server[PROVIDER_ID_SIZE];
 
-        if (!find_own_server_id(j) || !poll_action(j))
+        if (!find_own_server_id(j) || !poll_running_api_action(j))
                 return false;
         if (j->cache->action[0])
                 return cloud_job_set_location(j, CLOUD_ASSIGNMENT_PENDING, "");
@@ -209,18 +210,18 @@ static bool floating_ip_read(struct cloud_job *j)
         if (!entry)
                 return false;
         bool blocked = json_is_true(json_object_get(entry, "blocked"));
-        set_holder_server(j, format_id_member(entry, "server", server));
+        record_assigned_server(j, format_id_member(entry, "server", server));
         json_decref(entry);
         return !blocked ||
                cloud_job_fail(j, CLOUD_REFUSED, "Hetzner Cloud has blocked the floating IP %s", j->ip);
 }
 
 /* Tests that the API token has write access, by sending an empty update of the floating IP. */
-static bool floating_ip_check(struct cloud_job *j)
+static bool floating_ip_check_assignable(struct cloud_job *j)
 {
         char path[PATH_SIZE];
 
-        text_format(path, sizeof(path), "/floating_ips/%s", j->cache->object);
+        text_format(path, sizeof(path), "/floating_ips/%s", j->cache->address_id);
         json_t *json = call_api(j, "PUT", path, json_object());
         bool ok = json != NULL;
         json_decref(json);
@@ -231,16 +232,16 @@ static bool floating_ip_assign(struct cloud_job *j)
 {
         char path[PATH_SIZE];
 
-        if (!j->cache->object[0])
+        if (!j->cache->address_id[0])
                 json_decref(get_floating_ip(j));
-        if (!j->cache->object[0] || !find_own_server_id(j))
+        if (!j->cache->address_id[0] || !find_own_server_id(j))
                 return false;
-        text_format(path, sizeof(path), "/floating_ips/%s/actions/assign", j->cache->object);
-        return begin_action(j, path, json_pack("{sI}", "server", parse_id(j->cache->self)));
+        text_format(path, sizeof(path), "/floating_ips/%s/actions/assign", j->cache->address_id);
+        return start_api_action(j, path, json_pack("{sI}", "server", parse_id(j->cache->own_id)));
 }
 
-const struct cloud_provider_ops hetzner_floating_ip_ops = {floating_ip_read, floating_ip_check,
-                                                           floating_ip_assign};
+const struct cloud_provider_ops hetzner_floating_ip_ops = {floating_ip_read_assignment,
+                                                           floating_ip_check_assignable, floating_ip_assign};
 
 /* --- Alias IPs --- */
 
@@ -256,7 +257,7 @@ static json_t *get_alias_ips(const struct cloud_job *j, const json_t *server)
         return NULL;
 }
 
-static bool has_alias(struct cloud_job *j, const json_t *server)
+static bool server_has_alias_ip(struct cloud_job *j, const json_t *server)
 {
         json_t *alias;
 
@@ -270,12 +271,12 @@ static bool has_alias(struct cloud_job *j, const json_t *server)
  * the address's interface belongs. */
 static json_t *get_own_server(struct cloud_job *j)
 {
-        char path[PATH_SIZE], mac[JOB_MAC_SIZE];
+        char path[PATH_SIZE], mac[CLOUD_MAC_TEXT_SIZE];
         json_t *attachment;
 
         if (!find_own_server_id(j) || !cloud_job_get_mac(j, mac))
                 return NULL;
-        text_format(path, sizeof(path), "/servers/%s", j->cache->self);
+        text_format(path, sizeof(path), "/servers/%s", j->cache->own_id);
         json_t *json = call_api(j, NULL, path, NULL), *server = json_incref(json_object_get(json, "server"));
         json_decref(json);
         for (size_t i = 0; (attachment = json_array_get(json_object_get(server, "private_net"), i)); i++)
@@ -290,28 +291,29 @@ static json_t *get_own_server(struct cloud_job *j)
 }
 
 /* Returns the server that has the alias IP, or this server if none has it; NULL after a failure. */
-static json_t *get_alias_holder(struct cloud_job *j)
+static json_t *get_alias_server_or_self(struct cloud_job *j)
 {
         json_t *own = get_own_server(j), *other = NULL;
 
-        if (!own || has_alias(j, own) || (search_collection(j, "servers", has_alias, &other) && !other))
+        if (!own || server_has_alias_ip(j, own) ||
+            (search_collection(j, "servers", server_has_alias_ip, &other) && !other))
                 return own;
         json_decref(own);
         return other;
 }
 
-static bool alias_read(struct cloud_job *j)
+static bool alias_read_assignment(struct cloud_job *j)
 {
         char id[PROVIDER_ID_SIZE];
 
-        if (!poll_action(j))
+        if (!poll_running_api_action(j))
                 return false;
         if (j->cache->action[0])
                 return cloud_job_set_location(j, CLOUD_ASSIGNMENT_PENDING, "");
-        json_t *server = get_alias_holder(j);
+        json_t *server = get_alias_server_or_self(j);
         if (!server)
                 return false;
-        set_holder_server(j, has_alias(j, server) ? format_id_member(server, "id", id) : "");
+        record_assigned_server(j, server_has_alias_ip(j, server) ? format_id_member(server, "id", id) : "");
         json_decref(server);
         return true;
 }
@@ -331,7 +333,7 @@ static bool is_in_subnet(const struct cloud_job *j, const json_t *network)
 
 /* Tests that the API token has write access, by sending an empty update of the network. Then checks that the
  * address is in one of the subnets that the response lists. */
-static bool alias_check(struct cloud_job *j)
+static bool alias_check_assignable(struct cloud_job *j)
 {
         char path[PATH_SIZE];
 
@@ -345,7 +347,7 @@ static bool alias_check(struct cloud_job *j)
 
 /* Removes the alias IP from the server if it has it, and otherwise adds it. The server's other alias IPs are
  * sent too, because the API replaces the whole list. */
-static bool toggle_alias(struct cloud_job *j, const json_t *server)
+static bool add_or_remove_alias_ip(struct cloud_job *j, const json_t *server)
 {
         char path[PATH_SIZE], id[PROVIDER_ID_SIZE];
         json_t *list = json_array(), *alias;
@@ -353,26 +355,27 @@ static bool toggle_alias(struct cloud_job *j, const json_t *server)
         for (size_t i = 0; (alias = json_array_get(get_alias_ips(j, server), i)); i++)
                 if (!cloud_job_matches_address(j, json_string_value(alias)))
                         json_array_append(list, alias);
-        if (!has_alias(j, server))
+        if (!server_has_alias_ip(j, server))
                 json_array_append_new(list, json_string(j->ip));
         text_format(path, sizeof(path), "/servers/%s/actions/change_alias_ips",
                     format_id_member(server, "id", id));
-        return begin_action(j, path,
-                            json_pack("{sIso}", "network", parse_id(j->cache->network), "alias_ips", list));
+        return start_api_action(
+                j, path, json_pack("{sIso}", "network", parse_id(j->cache->network), "alias_ips", list));
 }
 
 static bool alias_assign(struct cloud_job *j)
 {
         char id[PROVIDER_ID_SIZE];
-        json_t *server = get_alias_holder(j);
+        json_t *server = get_alias_server_or_self(j);
 
         if (!server)
                 return false;
-        bool is_here =
-                has_alias(j, server) && strcmp(format_id_member(server, "id", id), j->cache->self) == 0;
-        bool ok = is_here || toggle_alias(j, server);
+        bool is_here = server_has_alias_ip(j, server) &&
+                       strcmp(format_id_member(server, "id", id), j->cache->own_id) == 0;
+        bool ok = is_here || add_or_remove_alias_ip(j, server);
         json_decref(server);
         return ok;
 }
 
-const struct cloud_provider_ops hetzner_alias_ip_ops = {alias_read, alias_check, alias_assign};
+const struct cloud_provider_ops hetzner_alias_ip_ops = {alias_read_assignment, alias_check_assignable,
+                                                        alias_assign};

@@ -79,7 +79,8 @@ static bool add_header(struct cloud_job *j, struct curl_slist **headers, const c
         return true;
 }
 
-static void set_options(const struct cloud_job *j, const struct http_request *r, struct curl_slist *headers)
+static void set_curl_options(const struct cloud_job *j, const struct http_request *r,
+                             struct curl_slist *headers)
 {
         span limit = span_min(r->is_metadata ? METADATA_TIMEOUT : CALL_TIMEOUT,
                               span_between(instant_now(), j->deadline));
@@ -145,11 +146,11 @@ bool cloud_http_call(struct cloud_job *j, const struct http_request *request,
         struct curl_slist *headers = NULL;
         bool ok = add_header(j, &headers, "Content-Type", request->content_type) &&
                   add_header(j, &headers, request->header, request->header_value) &&
-                  (!request->assigns || cloud_job_request_permission(j));
+                  (!request->assigns || cloud_job_ask_permission_to_assign(j));
 
         *ret_response = (struct http_response){.body = "", .subject_token = ""};
         if (ok) {
-                set_options(j, request, headers);
+                set_curl_options(j, request, headers);
                 ok = perform_request(j, request, ret_response);
         }
         curl_slist_free_all(headers);

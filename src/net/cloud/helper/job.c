@@ -35,16 +35,16 @@ bool cloud_job_set_location(struct cloud_job *j, enum cloud_location place, cons
         return true;
 }
 
-bool cloud_job_set_holder(struct cloud_job *j, const char *holder)
+bool cloud_job_set_assigned_machine(struct cloud_job *j, const char *holder)
 {
         return cloud_job_set_location(j,
-                                      !holder[0]                            ? CLOUD_UNASSIGNED
-                                      : strcmp(holder, j->cache->self) == 0 ? CLOUD_ASSIGNED_HERE
-                                                                            : CLOUD_ASSIGNED_ELSEWHERE,
+                                      !holder[0]                              ? CLOUD_UNASSIGNED
+                                      : strcmp(holder, j->cache->own_id) == 0 ? CLOUD_ASSIGNED_HERE
+                                                                              : CLOUD_ASSIGNED_ELSEWHERE,
                                       holder);
 }
 
-bool cloud_job_request_permission(struct cloud_job *j)
+bool cloud_job_ask_permission_to_assign(struct cloud_job *j)
 {
         struct cloud_reply question = {.result = CLOUD_NEEDS_PERMISSION};
         struct cloud_permission permission;
@@ -66,7 +66,7 @@ bool cloud_job_store_id(struct cloud_job *j, char to[static PROVIDER_ID_SIZE], c
         return text_copy(to, PROVIDER_ID_SIZE, id);
 }
 
-bool cloud_job_get_mac(struct cloud_job *j, char mac[static JOB_MAC_SIZE])
+bool cloud_job_get_mac(struct cloud_job *j, char mac[static CLOUD_MAC_TEXT_SIZE])
 {
         struct ifreq request = {0};
         const char *device = j->vip->device;
@@ -88,7 +88,8 @@ bool cloud_job_get_mac(struct cloud_job *j, char mac[static JOB_MAC_SIZE])
                         "interface on which the traffic arrives",
                         device);
         const unsigned char *b = (const unsigned char *)request.ifr_hwaddr.sa_data;
-        text_format(mac, JOB_MAC_SIZE, "%02x:%02x:%02x:%02x:%02x:%02x", b[0], b[1], b[2], b[3], b[4], b[5]);
+        text_format(mac, CLOUD_MAC_TEXT_SIZE, "%02x:%02x:%02x:%02x:%02x:%02x", b[0], b[1], b[2], b[3], b[4],
+                    b[5]);
         return true;
 }
 

@@ -6,15 +6,15 @@
 #include "net/cloud/helper/credentials.h"
 #include "net/cloud/ipc.h"
 
-#define JOB_MAC_SIZE 18
+#define CLOUD_MAC_TEXT_SIZE 18
 
 /* The provider's IDs for one virtual IP, which haven-cloud caches between requests. */
 struct cloud_id_cache {
-        char self[PROVIDER_ID_SIZE]; /* The provider's ID of this machine or of its interface. */
+        char own_id[PROVIDER_ID_SIZE]; /* The provider's ID of this machine or of its interface. */
         /* The ID of the interface's network. For OpenStack, the port's fixed IP address instead. */
         char network[PROVIDER_ID_SIZE];
-        char object[PROVIDER_ID_SIZE]; /* The provider's ID of the floating or Elastic IP. */
-        char action[PROVIDER_ID_SIZE]; /* The ID of an assignment that has not finished. */
+        char address_id[PROVIDER_ID_SIZE]; /* The provider's ID of the floating or Elastic IP. */
+        char action[PROVIDER_ID_SIZE];     /* The ID of an assignment that has not finished. */
         instant action_began;
 };
 
@@ -51,14 +51,14 @@ bool cloud_job_fail(struct cloud_job *j, enum cloud_result result, const char *f
  * "". Always returns true. */
 bool cloud_job_set_location(struct cloud_job *j, enum cloud_location place, const char *holder);
 /* Records that the machine `holder` has the address, or none if `holder` is "". Returns true. */
-bool cloud_job_set_holder(struct cloud_job *j, const char *holder);
+bool cloud_job_set_assigned_machine(struct cloud_job *j, const char *holder);
 /* Asks haven-core whether this node may still assign the address. */
-bool cloud_job_request_permission(struct cloud_job *j);
+bool cloud_job_ask_permission_to_assign(struct cloud_job *j);
 /* Stores an ID that the provider has sent, after checking that it is safe to use in a request. `what` names
  * the ID in the error. */
 bool cloud_job_store_id(struct cloud_job *j, char to[static PROVIDER_ID_SIZE], const char *id,
                         const char *what);
 /* Returns the MAC address of the address's interface, by which the provider knows that interface. */
-bool cloud_job_get_mac(struct cloud_job *j, char mac[static JOB_MAC_SIZE]);
+bool cloud_job_get_mac(struct cloud_job *j, char mac[static CLOUD_MAC_TEXT_SIZE]);
 /* Returns true if `text` is the job's address. */
 bool cloud_job_matches_address(const struct cloud_job *j, const char *text);

@@ -59,7 +59,7 @@ static void run_operation(struct cloud_job *j, enum cloud_operation operation)
                 j->reply.location = CLOUD_LOCATION_UNKNOWN;
         } else if (!p->read(j)) {
                 j->reply.location = CLOUD_LOCATION_UNKNOWN;
-        } else if (operation == CLOUD_CHECK) {
+        } else if (operation == CLOUD_CHECK_ASSIGNABLE) {
                 p->check(j);
         }
 }

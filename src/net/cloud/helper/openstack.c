@@ -166,16 +166,17 @@ static const char *first_ipv4(const json_t *port)
  * address, to which OpenStack translates the floating IP. */
 static bool find_own_port(struct cloud_job *j)
 {
-        char mac[JOB_MAC_SIZE];
+        char mac[CLOUD_MAC_TEXT_SIZE];
 
-        if (j->cache->self[0])
+        if (j->cache->own_id[0])
                 return true;
         json_t *ports = cloud_job_get_mac(j, mac) ? list_collection(j, "ports", "mac_address", mac) : NULL;
         const json_t *port = json_array_size(ports) == 1 ? json_array_get(ports, 0) : NULL;
         const char *fixed = first_ipv4(port);
         bool ok =
                 fixed ? cloud_job_store_id(j, j->cache->network, fixed, "address") &&
-                                cloud_job_store_id(j, j->cache->self, json_get_string(port, "id"), "port ID")
+                                cloud_job_store_id(j, j->cache->own_id, json_get_string(port, "id"),
+                                                   "port ID")
                       : cloud_job_fail(
                                 j, CLOUD_REFUSED,
                                 "the project does not have exactly one IPv4 port with the MAC address of %s",
@@ -184,15 +185,15 @@ static bool find_own_port(struct cloud_job *j)
         return ok;
 }
 
-static bool floating_ip_read(struct cloud_job *j)
+static bool floating_ip_read_assignment(struct cloud_job *j)
 {
         json_t *entries =
                 find_own_port(j) ? list_collection(j, "floatingips", "floating_ip_address", j->ip) : NULL;
         const json_t *entry = json_array_get(entries, 0);
         bool ok = cloud_job_matches_address(j, json_get_string(entry, "floating_ip_address"))
-                          ? cloud_job_store_id(j, j->cache->object, json_get_string(entry, "id"),
+                          ? cloud_job_store_id(j, j->cache->address_id, json_get_string(entry, "id"),
                                                "floating IP") &&
-                                    cloud_job_set_holder(j, json_get_string(entry, "port_id"))
+                                    cloud_job_set_assigned_machine(j, json_get_string(entry, "port_id"))
                           : cloud_job_fail(j, CLOUD_REFUSED,
                                            "%s is not a floating IP of the OpenStack project", j->ip);
 
@@ -205,9 +206,9 @@ static bool floating_ip_read(struct cloud_job *j)
 
 /* Checks that the port has no other floating IP and that the credential is not read-only. Write access is not
  * tested directly, because no update of a floating IP is known to be free of side effects. */
-static bool floating_ip_check(struct cloud_job *j)
+static bool floating_ip_check_assignable(struct cloud_job *j)
 {
-        json_t *entries = list_collection(j, "floatingips", "port_id", j->cache->self), *entry;
+        json_t *entries = list_collection(j, "floatingips", "port_id", j->cache->own_id), *entry;
 
         for (size_t i = 0; (entry = json_array_get(entries, i)); i++)
                 if (strcmp(json_get_string(entry, "fixed_ip_address"), j->cache->network) == 0 &&
@@ -227,10 +228,10 @@ static bool floating_ip_assign(struct cloud_job *j)
 {
         char path[PATH_SIZE];
 
-        if (!j->cache->object[0] && !floating_ip_read(j))
+        if (!j->cache->address_id[0] && !floating_ip_read_assignment(j))
                 return false;
-        text_format(path, sizeof(path), "/floatingips/%s", j->cache->object);
-        json_t *body = json_pack("{s{ssss}}", "floatingip", "port_id", j->cache->self, "fixed_ip_address",
+        text_format(path, sizeof(path), "/floatingips/%s", j->cache->address_id);
+        json_t *body = json_pack("{s{ssss}}", "floatingip", "port_id", j->cache->own_id, "fixed_ip_address",
                                  j->cache->network);
         json_t *json = body ? call_network_api(j, path, body) : NULL;
         bool ok = json || cloud_job_fail(j, CLOUD_FAILED, "out of memory");
@@ -239,5 +240,5 @@ static bool floating_ip_assign(struct cloud_job *j)
         return ok;
 }
 
-const struct cloud_provider_ops openstack_floating_ip_ops = {floating_ip_read, floating_ip_check,
-                                                             floating_ip_assign};
+const struct cloud_provider_ops openstack_floating_ip_ops = {
+        floating_ip_read_assignment, floating_ip_check_assignable, floating_ip_assign};

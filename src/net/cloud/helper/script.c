@@ -77,7 +77,7 @@ static bool await_exit(struct cloud_job *j, const char *action, bool assigns, st
                         ok = cloud_job_fail(j, CLOUD_FAILED, "'%s %s' timed out", j->account->command,
                                             action);
                 else if (assigns)
-                        ok = cloud_job_request_permission(j);
+                        ok = cloud_job_ask_permission_to_assign(j);
         }
         if (events[1].fd >= 0)
                 close(events[1].fd);
@@ -111,12 +111,12 @@ static bool check_exit_status(struct cloud_job *j, const char *action, const str
                                            action, code, error[0] ? ": " : "", error);
 }
 
-static bool run_action(struct cloud_job *j, const char *action, char output[static OUTPUT_SIZE])
+static bool run_script_action(struct cloud_job *j, const char *action, char output[static OUTPUT_SIZE])
 {
         struct script_process run = {.fd = {-1, -1, -1}};
         bool assigns = strcmp(action, "assign") == 0;
 
-        if (assigns && !cloud_job_request_permission(j))
+        if (assigns && !cloud_job_ask_permission_to_assign(j))
                 return false;
         int error = spawn_script(j, action, &run);
         bool ok = error ? cloud_job_fail(j, error == EAGAIN || error == ENOMEM ? CLOUD_FAILED : CLOUD_REFUSED,
@@ -130,7 +130,7 @@ static bool run_action(struct cloud_job *j, const char *action, char output[stat
         return ok;
 }
 
-static bool script_read(struct cloud_job *j)
+static bool script_read_assignment(struct cloud_job *j)
 {
         static const char *const words[] = {[CLOUD_ASSIGNED_HERE] = "here",
                                             [CLOUD_ASSIGNED_ELSEWHERE] = "elsewhere",
@@ -138,7 +138,7 @@ static bool script_read(struct cloud_job *j)
                                             [CLOUD_ASSIGNMENT_PENDING] = "moving"};
         char output[OUTPUT_SIZE];
 
-        if (!run_action(j, "status", output))
+        if (!run_script_action(j, "status", output))
                 return false;
         output[strcspn(output, "\r\n")] = '\0';
         size_t n = strcspn(output, " ");
@@ -150,11 +150,11 @@ static bool script_read(struct cloud_job *j)
                               j->account->command, output);
 }
 
-static bool script_check(struct cloud_job *j)
+static bool script_check_assignable(struct cloud_job *j)
 {
         char output[OUTPUT_SIZE];
 
-        return run_action(j, "check", output);
+        return run_script_action(j, "check", output);
 }
 
 static bool script_assign(struct cloud_job *j)
@@ -162,7 +162,8 @@ static bool script_assign(struct cloud_job *j)
         char output[OUTPUT_SIZE];
 
         j->deadline = instant_add(instant_now(), j->vip->timeout);
-        return run_action(j, "assign", output);
+        return run_script_action(j, "assign", output);
 }
 
-const struct cloud_provider_ops script_provider_ops = {script_read, script_check, script_assign};
+const struct cloud_provider_ops script_provider_ops = {script_read_assignment, script_check_assignable,
+                                                       script_assign};

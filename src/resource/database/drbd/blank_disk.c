@@ -8,12 +8,12 @@
 #include <string.h>
 #include <unistd.h>
 
-#define SAMPLE_SIZE         (1024 * 1024)
+#define BLANK_CHECK_BYTES   (1024 * 1024)
 #define DIRECT_IO_ALIGNMENT 4096
 
 static int is_region_zeroed(int fd, off_t at, char *bytes)
 {
-        ssize_t n = pread(fd, bytes, SAMPLE_SIZE, at);
+        ssize_t n = pread(fd, bytes, BLANK_CHECK_BYTES, at);
 
         if (n < 0)
                 return -errno;
@@ -29,14 +29,14 @@ int drbd_disk_is_blank(const char *path, bool whole)
 
         if (fd == -1)
                 return -errno;
-        char *bytes = aligned_alloc(DIRECT_IO_ALIGNMENT, SAMPLE_SIZE);
+        char *bytes = aligned_alloc(DIRECT_IO_ALIGNMENT, BLANK_CHECK_BYTES);
         if (bytes == NULL)
                 abort();
         off_t size = lseek(fd, 0, SEEK_END);
         int blank = is_region_zeroed(fd, 0, bytes);
-        if (blank == 1 && whole && size > SAMPLE_SIZE)
-                blank = is_region_zeroed(fd, (size - SAMPLE_SIZE) / DIRECT_IO_ALIGNMENT * DIRECT_IO_ALIGNMENT,
-                                         bytes);
+        if (blank == 1 && whole && size > BLANK_CHECK_BYTES)
+                blank = is_region_zeroed(
+                        fd, (size - BLANK_CHECK_BYTES) / DIRECT_IO_ALIGNMENT * DIRECT_IO_ALIGNMENT, bytes);
         free(bytes);
         close(fd);
         return blank;

@@ -26,7 +26,7 @@ static const struct {
          "check that both nodes have the same cluster key"},
 };
 
-void drbd_refusal_open_log(struct drbd_refusal *r)
+void drbd_refusal_open_kernel_log(struct drbd_refusal *r)
 {
         *r = (struct drbd_refusal){.kmsg_fd = open("/dev/kmsg", O_RDONLY | O_NONBLOCK | O_CLOEXEC)};
         if (r->kmsg_fd != -1)
@@ -83,5 +83,5 @@ void drbd_refusal_update(struct data_context *d, struct drbd_refusal *r, unsigne
                             peer, refusal_reasons[r->reason].cause, refusal_reasons[r->reason].remedy);
         if (is_new && r->text[0] != '\0')
                 data_log_event(d, "%s", r->text);
-        data_set_warning(d, DATA_WARN_REFUSED, r->text);
+        data_set_warning(d, DATA_WARN_REPLICATION_REFUSED, r->text);
 }

@@ -14,8 +14,9 @@
 #define CONNECT_RETRY_MS   2000  /* Interval between connection attempts. */
 #define REFUSED_RETRY_MS   10000 /* Interval between attempts after DRBD has refused the replica. */
 #define DEVICE_UP_RETRY_MS 5000
-#define PROBE_INTERVAL_MS  3000 /* Interval between attempts to read the DRBD metadata of an unusable disk. */
-#define ATTEMPTS_MAX       5    /* Failures in a row before haven gives up on an action. */
+#define METADATA_PROBE_INTERVAL_MS                                                                           \
+        3000                   /* Interval between attempts to read the DRBD metadata of an unusable disk. */
+#define COMMAND_ATTEMPTS_MAX 5 /* Failures in a row before haven gives up on an action. */
 
 struct drbd_engine *drbd_get_engine(struct data_context *d)
 {
@@ -45,7 +46,7 @@ static int engine_init(struct data_context *d)
                 return -1;
         }
         d->wakeup_fd = m->handler.listen_fd;
-        drbd_refusal_open_log(&m->refusal);
+        drbd_refusal_open_kernel_log(&m->refusal);
         /* If the state file shows that this node was primary when haven-data restarted, report that role
          * until the device has been inspected. */
         if (!epoch_is_none(d->persistent.led) && !d->persistent.left)
@@ -135,8 +136,8 @@ static bool detect_existing_data(struct data_context *d, struct drbd_engine *m)
         return blank >= 0;
 }
 
-static void record_generation(struct data_context *d, struct drbd_engine *m,
-                              const uint64_t generation[static DRBD_GENERATION_COUNT])
+static void check_and_save_data_generation(struct data_context *d, struct drbd_engine *m,
+                                           const uint64_t generation[static DRBD_GENERATION_COUNT])
 {
         bool whole =
                 m->state.exists &&
@@ -156,16 +157,16 @@ static void record_generation(struct data_context *d, struct drbd_engine *m,
 }
 
 /* Processes the output of `get-gi`: the generation identifiers, or nothing if there is no metadata. */
-static bool handle_probe_result(struct data_context *d, struct drbd_engine *m)
+static bool handle_metadata_probe_result(struct data_context *d, struct drbd_engine *m)
 {
         uint64_t generation[DRBD_GENERATION_COUNT];
 
         m->probed_state = m->state;
         m->resize_checked = false;
-        m->probe_next = data_now_ms() + PROBE_INTERVAL_MS;
+        m->probe_next = data_now_ms() + METADATA_PROBE_INTERVAL_MS;
         for (const char *at = d->job.output_tail; *at; at += strcspn(at, "\n"), at += *at == '\n')
                 if (drbd_generations_parse(at, generation)) {
-                        record_generation(d, m, generation);
+                        check_and_save_data_generation(d, m, generation);
                         m->has_metadata = true;
                         return m->probed = detect_existing_data(d, m);
                 }
@@ -189,7 +190,7 @@ static bool handle_job_result(struct data_context *d, struct drbd_engine *m)
 
         m->state_valid = false; /* The command may have changed the state. */
         if (strcmp(name, "get-gi") == 0)
-                return handle_probe_result(d, m);
+                return handle_metadata_probe_result(d, m);
         /* The next `drbdadm get-gi` shows whether check-resize has found the metadata. */
         if (strcmp(name, "check-resize") == 0) {
                 m->resize_checked = true;
@@ -197,7 +198,7 @@ static bool handle_job_result(struct data_context *d, struct drbd_engine *m)
                 return true;
         }
         if (strncmp(name, "lv", 2) == 0) {
-                drbd_snapshot_handle_result(d, &m->snapshot, m->state.out_of_sync_bytes);
+                drbd_snapshot_handle_job_result(d, &m->snapshot, m->state.out_of_sync_bytes);
                 return true;
         }
         if (!good) {
@@ -241,7 +242,7 @@ static enum data_step_result create_metadata(struct data_context *d, struct drbd
         m->probed = false; /* Probe again: an operator may create the metadata manually. */
         if (blank < 0)
                 data_set_status(d, "cannot read %s: %s", d->settings.disk, data_error_text(-blank));
-        else if (data_state_has_history(&d->persistent))
+        else if (data_state_node_ever_had_data(&d->persistent))
                 data_set_status(
                         d,
                         "%s contains data but no DRBD metadata at its end. If the disk was "
@@ -281,7 +282,7 @@ static enum data_step_result promote_device(struct data_context *d, struct drbd_
 {
         /* Give up the promotion. The cluster must then assign the group again, in a new epoch (replication
          * rule K5). */
-        if (m->failed_promotions >= ATTEMPTS_MAX) {
+        if (m->failed_promotions >= COMMAND_ATTEMPTS_MAX) {
                 m->failed_promotions = 0;
                 data_end_primary_epoch(d);
                 return DATA_STEP_FAILED;
@@ -363,8 +364,8 @@ static enum data_step_result resolve_split_brain(struct data_context *d, struct 
                              action_commands[DRBD_ACTION_DISCARD_MY_DATA].option);
 }
 
-static enum data_step_result execute_plan(struct data_context *d, struct drbd_engine *m,
-                                          const struct drbd_plan *plan)
+static enum data_step_result execute_planned_action(struct data_context *d, struct drbd_engine *m,
+                                                    const struct drbd_plan *plan)
 {
         switch (plan->action) {
         case DRBD_ACTION_NONE: return handle_steady_state(d, m);
@@ -430,7 +431,7 @@ static enum data_step_result step_toward_goal(struct data_context *d, enum data_
         if (d->job.name != NULL) {
                 bool good = handle_job_result(d, m);
                 data_job_clear(d);
-                return good || m->failure_count < ATTEMPTS_MAX ? DATA_STEP_PENDING : DATA_STEP_FAILED;
+                return good || m->failure_count < COMMAND_ATTEMPTS_MAX ? DATA_STEP_PENDING : DATA_STEP_FAILED;
         }
         if (!m->state_valid) {
                 data_set_status(d, "cannot read the state of the DRBD device; retrying");
@@ -457,7 +458,7 @@ static enum data_step_result step_toward_goal(struct data_context *d, enum data_
             epoch_compare(d->desired.epoch, d->persistent.led) > 0)
                 return enter_new_epoch(d, m, &desired);
         struct drbd_plan plan = drbd_plan_next_action(&m->state, &desired);
-        return execute_plan(d, m, &plan);
+        return execute_planned_action(d, m, &plan);
 }
 
 static enum data_step_result step_as_replica(struct data_context *d)

@@ -188,7 +188,7 @@ struct drbd_refusal {
         uint64_t expires_at;
         char text[DATA_WARNING_SIZE]; /* Description; "" if no connection was refused recently. */
 };
-void drbd_refusal_open_log(struct drbd_refusal *r);
+void drbd_refusal_open_kernel_log(struct drbd_refusal *r);
 /* Updates r->text and reports it as a warning. Called in every loop iteration. */
 void drbd_refusal_update(struct data_context *d, struct drbd_refusal *r, unsigned minor, const char *peer,
                          bool linked);
@@ -227,7 +227,7 @@ struct drbd_snapshot {
 enum data_step_result drbd_snapshot_create(struct data_context *d, struct drbd_snapshot *k, bool invalidated);
 /* Processes the result of a job that drbd_snapshot_create() started; the names of these jobs begin with "lv".
  * `differs` is the number of bytes that DRBD knows to be out of sync. */
-void drbd_snapshot_handle_result(struct data_context *d, struct drbd_snapshot *k, uint64_t differs);
+void drbd_snapshot_handle_job_result(struct data_context *d, struct drbd_snapshot *k, uint64_t differs);
 /* Returns true if a snapshot of this node's current data exists. */
 bool drbd_snapshot_exists(const struct data_persistent_state *m);
 /* Removes the snapshot's name from the state file, so that the next split brain gets a new snapshot. The

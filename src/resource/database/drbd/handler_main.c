@@ -14,9 +14,9 @@
 #define RETRY_DELAY_NS 200000000L
 /* Number of attempts to get a reply to fence-peer, which take ten minutes in total. If this program then
  * gives up, I/O stays suspended until haven-data finds it safe to run `drbdadm resume-io`. */
-#define FENCE_PEER_ATTEMPTS     3000
-#define NOTIFY_ATTEMPTS         10 /* Attempts for a notification, which needs no reply. */
-#define EXIT_PEER_STATE_UNKNOWN 1
+#define FENCE_PEER_ATTEMPTS         3000
+#define SPLIT_BRAIN_NOTIFY_ATTEMPTS 10 /* Attempts for a notification, which needs no reply. */
+#define EXIT_PEER_STATE_UNKNOWN     1
 
 static int send_request(const char *word, const struct sockaddr_un *address)
 {
@@ -42,7 +42,7 @@ int main(int argc, char **argv)
                 fprintf(stderr, "haven-drbd is a handler that DRBD runs; see haven-databases(5)\n");
                 return EXIT_PEER_STATE_UNKNOWN;
         }
-        int tries = strcmp(argv[1], "fence-peer") == 0 ? FENCE_PEER_ATTEMPTS : NOTIFY_ATTEMPTS;
+        int tries = strcmp(argv[1], "fence-peer") == 0 ? FENCE_PEER_ATTEMPTS : SPLIT_BRAIN_NOTIFY_ATTEMPTS;
         for (int i = 0; i < tries; i++) {
                 int answer = send_request(argv[1], &address);
                 if (answer >= 0)

@@ -97,7 +97,7 @@ static void reply_to_fence_requests(struct data_context *d, struct drbd_engine *
 static enum data_replica_state classify_unsynced_disk(const struct data_context *d,
                                                       const struct drbd_engine *m)
 {
-        bool begun = data_state_has_history(&d->persistent) && d->persistent.note[0] == '\0';
+        bool begun = data_state_node_ever_had_data(&d->persistent) && d->persistent.note[0] == '\0';
 
         return m->has_existing_data || begun ? DATA_REPLICA_UNVERIFIED : DATA_REPLICA_EMPTY;
 }
@@ -158,7 +158,7 @@ static void report_peer_state(struct data_context *d, const struct drbd_engine *
  * the only remaining copy, from the synchronous set. */
 static void handle_disk_failure(struct data_context *d, const struct drbd_engine *m)
 {
-        if (!d->persistent.unproven && data_state_has_history(&d->persistent))
+        if (!d->persistent.unproven && data_state_node_ever_had_data(&d->persistent))
                 data_invalidate_replica(d);
         if (!m->state.primary || d->persistent.left)
                 return;

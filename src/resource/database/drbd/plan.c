@@ -61,7 +61,8 @@ static struct drbd_plan plan_promotion(const struct drbd_state *s, const struct 
  *
  * A forced detach completes in the background. Until then, resuming I/O starts a new data generation on the
  * disk, which DRBD reports as a split brain when the nodes reconnect. */
-static struct drbd_plan plan_failing_writes(const struct drbd_state *s, const struct drbd_desired_state *w)
+static struct drbd_plan plan_to_fail_suspended_writes(const struct drbd_state *s,
+                                                      const struct drbd_desired_state *w)
 {
         if (s->detaching && !w->detach_overdue)
                 return plan_wait("waiting for DRBD to detach the backing disk");
@@ -75,7 +76,7 @@ static struct drbd_plan plan_for_primary(const struct drbd_state *s, const struc
 {
         if (s->io_suspended && s->connection != DRBD_CONNECTED) {
                 if (w->may_fail_writes)
-                        return plan_failing_writes(s, w);
+                        return plan_to_fail_suspended_writes(s, w);
                 if (w->peer_removed && w->no_fence_request)
                         return plan_action(DRBD_ACTION_RESUME_IO);
                 return plan_wait(
@@ -90,7 +91,7 @@ static struct drbd_plan plan_for_primary(const struct drbd_state *s, const struc
  * are still suspended. */
 static struct drbd_plan plan_demotion(const struct drbd_state *s, const struct drbd_desired_state *w)
 {
-        return s->io_suspended && s->connection != DRBD_CONNECTED ? plan_failing_writes(s, w)
+        return s->io_suspended && s->connection != DRBD_CONNECTED ? plan_to_fail_suspended_writes(s, w)
                                                                   : plan_action(DRBD_ACTION_DEMOTE);
 }
 

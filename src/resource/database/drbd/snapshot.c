@@ -139,7 +139,7 @@ static void report_snapshot_failure(struct data_context *d, struct drbd_snapshot
 
 /* Processes the result of query_snapshot(): a line such as "files.haven-7.1-20261224-040000/files", possibly
  * among warnings. A snapshot without an origin is incomplete. */
-static void handle_snapshot_query(struct data_context *d, struct drbd_snapshot *k)
+static void handle_snapshot_query_result(struct data_context *d, struct drbd_snapshot *k)
 {
         if (!WIFEXITED(d->job.status) || WEXITSTATUS(d->job.status) != 0) {
                 k->retry_at = data_now_ms() + RETRY_DELAY_MS;
@@ -205,7 +205,7 @@ static enum data_step_result start_lvcreate(struct data_context *d, char *lvm, s
         return start_lvm_job(d, "lvcreate", argv);
 }
 
-static enum data_step_result wait_for_operator(struct data_context *d, struct drbd_snapshot *k)
+static enum data_step_result report_snapshot_needs_lvm(struct data_context *d, struct drbd_snapshot *k)
 {
         char why[DATA_TEXT_SIZE];
 
@@ -226,7 +226,7 @@ enum data_step_result drbd_snapshot_create(struct data_context *d, struct drbd_s
                 return DATA_STEP_DONE;
         if (!drbd_disk_is_lvm_volume(d->settings.disk, &at)) {
                 k->failure_logged &= !invalidated;
-                return invalidated ? DATA_STEP_DONE : wait_for_operator(d, k);
+                return invalidated ? DATA_STEP_DONE : report_snapshot_needs_lvm(d, k);
         }
         char *begun = strchr(d->persistent.note, SEPARATOR_SNAPSHOT_STARTED);
         if (begun == NULL && k->size != 0)
@@ -239,7 +239,7 @@ enum data_step_result drbd_snapshot_create(struct data_context *d, struct drbd_s
         return query_volume(d, lvm, &at);
 }
 
-static void handle_volume_query(struct data_context *d, struct drbd_snapshot *k, uint64_t differs)
+static void handle_volume_query_result(struct data_context *d, struct drbd_snapshot *k, uint64_t differs)
 {
         char why[DATA_TEXT_SIZE];
 
@@ -263,14 +263,14 @@ static void handle_volume_query(struct data_context *d, struct drbd_snapshot *k,
         report_snapshot_failure(d, k, why);
 }
 
-void drbd_snapshot_handle_result(struct data_context *d, struct drbd_snapshot *k, uint64_t differs)
+void drbd_snapshot_handle_job_result(struct data_context *d, struct drbd_snapshot *k, uint64_t differs)
 {
         if (strcmp(d->job.name, "lvs") == 0) {
-                handle_volume_query(d, k, differs);
+                handle_volume_query_result(d, k, differs);
                 return;
         }
         if (strcmp(d->job.name, "lvs of it") == 0) {
-                handle_snapshot_query(d, k);
+                handle_snapshot_query_result(d, k);
                 return;
         }
         k->size = 0;

@@ -20,7 +20,7 @@
  * because such a refusal ends sooner. */
 #define HOST_NAME_ADMIT_DELAY_MS 5000
 #define UNBLOCK_INTERVAL_MS      20000
-#define HOSTS_MAX                2
+#define HOSTS_PER_ACCOUNT_MAX    2
 
 #define ERROR_ACCESS_DENIED       1045
 #define ERROR_HOST_BLOCKED        1129
@@ -31,16 +31,24 @@
 #define PRIV_REPLICATION_SLAVE (UINT64_C(1) << 19)
 #define PRIV_SLAVE_MONITOR     (UINT64_C(1) << 38)
 
-enum { COLUMN_USER, COLUMN_HOST, COLUMN_HASH, COLUMN_UNLOCKED, COLUMN_ACCESS, COLUMN_TLS, COLUMN_TABLES };
+enum {
+        COLUMN_USER,
+        COLUMN_HOST,
+        COLUMN_HASH,
+        COLUMN_UNLOCKED,
+        COLUMN_ACCESS,
+        COLUMN_TLS,
+        COLUMN_TABLE_GRANT_COUNT
+};
 
 struct account {
         char user[64];
         bool is_semisync;
         size_t host_count;
-        char host[HOSTS_MAX][MARIA_HOST_SIZE];
+        char host[HOSTS_PER_ACCOUNT_MAX][MARIA_HOST_SIZE];
 };
 
-struct repair_context {
+struct account_repair_context {
         struct data_context *d;
         MYSQL_RES *existing;
         char hash[MARIA_HASH_SIZE];
@@ -90,7 +98,7 @@ static MYSQL_ROW find_account_row(MYSQL_RES *existing, const char *user, const c
         return row;
 }
 
-static bool is_account_intact(const struct repair_context *p, const struct account *a, MYSQL_ROW row)
+static bool is_account_intact(const struct account_repair_context *p, const struct account *a, MYSQL_ROW row)
 {
         const struct maria_engine *m = p->d->engine_state;
         uint64_t needed = PRIV_REPLICATION_SLAVE | (a->is_semisync ? 0 : PRIV_SLAVE_MONITOR);
@@ -99,13 +107,13 @@ static bool is_account_intact(const struct repair_context *p, const struct accou
                (strtoull(row[COLUMN_ACCESS], NULL, 10) & needed) == needed &&
                (row[COLUMN_TLS][0] == '1') == (p->d->settings.tls != DATA_TLS_PREFER) &&
                (a->is_semisync || (row[COLUMN_UNLOCKED][0] == '1' &&
-                                   atoi(row[COLUMN_TABLES]) >= 1 + (m->recovery_id[0] != '\0')));
+                                   atoi(row[COLUMN_TABLE_GRANT_COUNT]) >= 1 + (m->recovery_id[0] != '\0')));
 }
 
 /* Must be called before an account is changed. Returns false if no change may be made because the account
  * table is empty, as it is while a dump is being restored. A dump creates the table first and fills it
  * afterwards, and a row that is added in between can make the restore fail. */
-static bool begin_account_changes(struct repair_context *p)
+static bool begin_account_changes(struct account_repair_context *p)
 {
         struct maria_engine *m = maria_get_engine(p->d);
         char count[32];
@@ -125,7 +133,8 @@ static bool begin_account_changes(struct repair_context *p)
 /* Creates an account. A server with a password validation plugin refuses hashes in CREATE USER, so the
  * fallback writes the grant table directly. The password cannot be adapted to the policy of one server,
  * because all nodes derive the same password from the cluster key. */
-static bool create_user(const struct repair_context *p, const char *user, const char *host, bool locked)
+static bool create_user(const struct account_repair_context *p, const char *user, const char *host,
+                        bool locked)
 {
         struct maria_engine *m = maria_get_engine(p->d);
         bool tls = p->d->settings.tls != DATA_TLS_PREFER;
@@ -143,7 +152,7 @@ static bool create_user(const struct repair_context *p, const char *user, const 
                maria_execute(m, "flush local privileges");
 }
 
-static bool create_account(struct repair_context *p, const struct account *a, const char *host)
+static bool create_account(struct account_repair_context *p, const struct account *a, const char *host)
 {
         struct maria_engine *m = maria_get_engine(p->d);
         bool locked = a->is_semisync && find_account_row(p->existing, a->user, NULL) == NULL;
@@ -182,7 +191,7 @@ static bool is_account_needed(const struct data_context *d, MYSQL_ROW row)
 /* Drops the accounts of nodes that have left the group, and accounts for a host from which the node is not
  * expected to connect. Once the accounts are restricted to the nodes' addresses, this also drops those with
  * the wildcard host '%'. */
-static bool drop_unneeded_accounts(struct repair_context *p)
+static bool drop_unneeded_accounts(struct account_repair_context *p)
 {
         char user[3 * MARIA_HOST_SIZE], host[3 * MARIA_HOST_SIZE];
 
@@ -198,7 +207,7 @@ static bool drop_unneeded_accounts(struct repair_context *p)
 
 /* Recreates haven-data's own account if it was dropped. The open session keeps its privileges, but without
  * the account the next connection would require a restart of the server. */
-static bool restore_own_account(struct repair_context *p)
+static bool restore_own_account(struct account_repair_context *p)
 {
         struct maria_engine *m = maria_get_engine(p->d);
         const char *user = p->d->settings.user;
@@ -250,7 +259,7 @@ static bool announce_host_restriction(struct maria_engine *m)
 static bool reconcile_accounts(struct data_context *d, bool any_host, bool *ret_created)
 {
         struct maria_engine *m = maria_get_engine(d);
-        struct repair_context p = {.d = d, .existing = read_accounts(d)};
+        struct account_repair_context p = {.d = d, .existing = read_accounts(d)};
         bool good = p.existing != NULL && restore_own_account(&p);
         struct account a;
 
@@ -281,7 +290,7 @@ bool maria_accounts_create(struct data_context *d)
 }
 
 /* The user locks (GET_LOCK) that `node` holds on this server show which haven release it runs. The current
- * release holds a MARIA_RESTRICT_HOSTS_LOCK lock; an earlier release holds only a MARIA_CLONE_LOCK_PREFIX
+ * release holds a MARIA_RESTRICT_HOSTS_LOCK lock; an earlier release holds only a MARIA_CLONE_REQUEST_LOCK_PREFIX
  * lock. A node that holds neither has just disconnected, and must not be mistaken for an earlier release. */
 bool maria_accounts_prepare_clone(struct data_context *d, uint8_t node)
 {
@@ -291,7 +300,7 @@ bool maria_accounts_prepare_clone(struct data_context *d, uint8_t node)
 
         if (is_user_lock_held(m, MARIA_RESTRICT_HOSTS_LOCK, name))
                 return true;
-        if (is_user_lock_held(m, MARIA_CLONE_LOCK_PREFIX, name))
+        if (is_user_lock_held(m, MARIA_CLONE_REQUEST_LOCK_PREFIX, name))
                 return reconcile_accounts(d, true, &created);
         if (m->sql != NULL)
                 text_format(m->sql_error, sizeof(m->sql_error), "%s has disconnected", name);
@@ -321,7 +330,7 @@ static bool repair_accounts_now(struct data_context *d)
 
 /* Returns true if a node that should be polling this server has no active session. A node polls twice per
  * second. An idle session does not count, because it can be left over from before the node lost power. */
-static bool expected_node_is_missing(struct data_context *d)
+static bool is_any_node_not_polling(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
         char question[256], id[24];
@@ -344,13 +353,13 @@ static bool expected_node_is_missing(struct data_context *d)
 /* Unblocks all hosts if a node may have been blocked. With a low max_connect_errors, a few interrupted
  * handshakes lock a node out permanently. The server can neither list the blocked hosts nor unblock a single
  * one. */
-static void unblock_nodes(struct data_context *d)
+static void unblock_hosts_if_needed(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
         char aborted[sizeof(m->accounts.aborted_connects)];
 
         if (m->config.skip_name_resolve || data_now_ms() < m->accounts.unblock_next ||
-            !expected_node_is_missing(d) ||
+            !is_any_node_not_polling(d) ||
             !maria_query_string(
                     m,
                     "select variable_value from information_schema.global_status where variable_name = 'aborted_connects'",
@@ -367,7 +376,7 @@ void maria_accounts_repair(struct data_context *d)
         const struct maria_engine *m = maria_get_engine(d);
 
         if (m->lock_conn == NULL && data_now_ms() >= m->accounts.next_check && repair_accounts_now(d))
-                unblock_nodes(d);
+                unblock_hosts_if_needed(d);
 }
 
 static bool set_account_lock(struct data_context *d, uint8_t node, const char *state)
@@ -382,7 +391,7 @@ static bool set_account_lock(struct data_context *d, uint8_t node, const char *s
         return true;
 }
 
-bool maria_accounts_unlock_only(struct data_context *d, uint8_t node)
+bool maria_accounts_allow_acks_only_from(struct data_context *d, uint8_t node)
 {
         if (!repair_accounts_now(d))
                 return false;
@@ -394,7 +403,7 @@ bool maria_accounts_unlock_only(struct data_context *d, uint8_t node)
 
 /* Extracts the client's host from a replica's connection error. The replica adds a prefix that ends with
  * "message: ". The text after that contains 'USER'@'HOST' or 'HOST', whatever the server's language is. */
-static bool parse_host(unsigned code, const char *message, char host[static MARIA_HOST_SIZE])
+static bool parse_host_from_error(unsigned code, const char *message, char host[static MARIA_HOST_SIZE])
 {
         const char *at = strstr(message, "message: "), *before = code == ERROR_ACCESS_DENIED ? "'@'" : "'";
 
@@ -421,8 +430,9 @@ void maria_accounts_handle_refusal(struct data_context *d, uint8_t node, unsigne
         if (code == ERROR_HOST_BLOCKED)
                 maria_execute(m, "flush local hosts");
         if ((code != ERROR_ACCESS_DENIED && code != ERROR_HOST_NOT_ALLOWED) ||
-            !parse_host(code, message, host) || strcmp(host, d->settings.node[node].address) == 0 ||
-            strcmp(host, source->host) == 0 || strcmp(host, "localhost") == 0) {
+            !parse_host_from_error(code, message, host) ||
+            strcmp(host, d->settings.node[node].address) == 0 || strcmp(host, source->host) == 0 ||
+            strcmp(host, "localhost") == 0) {
                 source->refused_since = 0;
                 return;
         }

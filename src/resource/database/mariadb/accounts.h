@@ -36,7 +36,7 @@ bool maria_accounts_create(struct data_context *d);
 void maria_accounts_repair(struct data_context *d);
 /* Unlocks the account with which `node` acknowledges commits, and locks those of the other nodes. Returns
  * false and sets `sql_error` on failure. */
-bool maria_accounts_unlock_only(struct data_context *d, uint8_t node);
+bool maria_accounts_allow_acks_only_from(struct data_context *d, uint8_t node);
 /* Adapts the accounts to the haven release that `node` runs: an earlier release needs accounts that can log
  * in from any host. Must be called before `node` gets a copy of the data, which includes the accounts.
  * Returns false and sets `sql_error` on failure. */

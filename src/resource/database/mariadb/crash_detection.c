@@ -30,13 +30,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define RUNNING_MARKER_PREFIX "running-"
-#define STOPPED_MARKER        "stopped"
-#define CRASHED_MARKER        "crashed"
-#define RESTORED_MARKER       "restored"
-#define SCAN_INTERVAL_MS      2000
+#define RUNNING_MARKER_PREFIX  "running-"
+#define STOPPED_MARKER         "stopped"
+#define CRASHED_MARKER         "crashed"
+#define RESTORED_MARKER        "restored"
+#define TABLE_SCAN_INTERVAL_MS 2000
 
-static int create_marker(const struct data_settings *s, const char *name)
+static int create_marker_file(const struct data_settings *s, const char *name)
 {
         char directory[MARIA_PATH_SIZE], path[MARIA_PATH_SIZE];
 
@@ -107,7 +107,7 @@ void maria_read_on_disk_state(struct data_context *d)
                 end.unclean = r != -ENOENT || may_have_crashed(&d->settings);
         m->on_disk_known = r == 0;
         m->on_disk_position = end.position;
-        m->unclean = end.unclean || find_previous_boot_markers(&d->settings, false);
+        m->unclean_shutdown = end.unclean || find_previous_boot_markers(&d->settings, false);
 }
 
 /* Flushes the file system to disk and records a clean shutdown. The flush is needed because the server does
@@ -116,7 +116,7 @@ void maria_record_clean_stop(struct data_context *d)
 {
         char path[MARIA_PATH_SIZE], stopped[MARIA_PATH_SIZE], name[32];
 
-        if (maria_get_engine(d)->unclean)
+        if (maria_get_engine(d)->unclean_shutdown)
                 return;
         int fd = open(maria_private_path(&d->settings, format_running_marker(name), path),
                       O_RDONLY | O_CLOEXEC);
@@ -127,19 +127,19 @@ void maria_record_clean_stop(struct data_context *d)
         close(fd);
 }
 
-void maria_scan_tables(struct data_context *d, bool now)
+void maria_scan_nontransactional_tables(struct data_context *d, bool now)
 {
         struct maria_engine *m = maria_get_engine(d);
         uint64_t begin = data_now_ms();
 
         if (!now && begin < m->scan_next)
                 return;
-        int r = maria_find_nontransactional(d->settings.data, &m->tables, m->table_names,
-                                            sizeof(m->table_names));
+        int r = maria_find_nontransactional_tables(d->settings.data, &m->tables, m->table_names,
+                                                   sizeof(m->table_names));
         /* A permission error does not make the result incomplete. The server runs as the same user, so it
          * cannot use those files either. */
         m->tables_unknown = r != 0 && r != -EACCES;
-        m->scan_next = begin + SCAN_INTERVAL_MS + 100 * (data_now_ms() - begin);
+        m->scan_next = begin + TABLE_SCAN_INTERVAL_MS + 100 * (data_now_ms() - begin);
 }
 
 int maria_record_server_start(struct data_context *d)
@@ -148,16 +148,16 @@ int maria_record_server_start(struct data_context *d)
         char path[MARIA_PATH_SIZE], name[32];
         int r = 0;
 
-        maria_scan_tables(d, true);
-        if (m->unclean && (m->tables.on_disk > 0 || m->tables_unknown)) {
-                r = create_marker(&d->settings, CRASHED_MARKER);
+        maria_scan_nontransactional_tables(d, true);
+        if (m->unclean_shutdown && (m->tables.on_disk > 0 || m->tables_unknown)) {
+                r = create_marker_file(&d->settings, CRASHED_MARKER);
                 /* Reset the count that limits repeated full copies. The next copy is needed because of the
                  * crash, not because the earlier copies were faulty. */
                 m->recent_clones = 0;
         }
         unlink(maria_private_path(&d->settings, STOPPED_MARKER, path));
         if (r == 0)
-                r = create_marker(&d->settings, format_running_marker(name));
+                r = create_marker_file(&d->settings, format_running_marker(name));
         if (r == 0)
                 find_previous_boot_markers(&d->settings, true);
         return r;
@@ -182,7 +182,7 @@ void maria_clear_crash_markers(const struct data_settings *s)
 
 int maria_mark_restored(const struct data_settings *s)
 {
-        return create_marker(s, RESTORED_MARKER);
+        return create_marker_file(s, RESTORED_MARKER);
 }
 
 bool maria_update_recovery_id(struct data_context *d)

@@ -18,7 +18,7 @@ void maria_count_disk_full_threads(struct data_context *d)
         MYSQL_RES *result = maria_query(m, "select count(*) from information_schema.processlist"
                                            " where state = 'Waiting for someone to free space'");
         MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
-        bool room = !data_disk_is_full(d->settings.data, NULL, false);
+        bool room = !data_disk_is_nearly_full(d->settings.data, NULL, false);
         if (row != NULL && row[0] != NULL) {
                 m->state.disk_full_threads = (uint32_t)atoi(row[0]);
                 m->disk_was_full = !room || m->state.disk_full_threads > 0;
@@ -29,11 +29,11 @@ void maria_count_disk_full_threads(struct data_context *d)
 
 /* A starting server waits for disk space before it accepts connections, so it cannot be asked whether it is
  * waiting. The free space on the disk is checked instead. */
-bool maria_handle_disk_full_start(struct data_context *d)
+bool maria_handle_disk_full_at_start(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
 
-        if (data_disk_is_full(d->settings.data, NULL, false)) {
+        if (data_disk_is_nearly_full(d->settings.data, NULL, false)) {
                 m->disk_full_at_start = true;
                 data_set_status(
                         d,

@@ -17,14 +17,14 @@
 #include <unistd.h>
 
 /* A replica that keeps a commit waiting for this long counts as unresponsive. */
-#define ACK_TIMEOUT_MS      1000
-#define RESPONSE_MAX_AGE_MS 3000
+#define ACK_TIMEOUT_MS              1000
+#define REPLICA_RESPONSE_MAX_AGE_MS 3000
 /* Time limit for a replica that is becoming synchronous to reconnect with the account that may acknowledge
  * commits (haven:confirm:NODE). */
-#define JOIN_TIMEOUT_MS 5000
-/* A replica that exceeds JOIN_TIMEOUT_MS gets no new attempt to become synchronous for this long, so that
+#define SYNC_JOIN_TIMEOUT_MS 5000
+/* A replica that exceeds SYNC_JOIN_TIMEOUT_MS gets no new attempt to become synchronous for this long, so that
  * another replica can try. */
-#define JOIN_BACKOFF_MS 15000
+#define SYNC_JOIN_BACKOFF_MS 15000
 
 /* Returns the process that holds the server's exclusive lock on its data files, or 0. Sets *ret_hidden if
  * that process is in another PID namespace. */
@@ -183,8 +183,9 @@ static bool query_replicas(struct data_context *d, uint32_t *ret_confirm_threads
         for (node = 0; result != NULL && node < DATA_NODES_MAX; node++) {
                 if (d->settings.node[node].name[0] == '\0' || node == d->settings.self)
                         continue;
-                MYSQL_RES *asks = maria_query(m, "select is_used_lock('" MARIA_CLONE_LOCK_PREFIX "%s')",
-                                              d->settings.node[node].name);
+                MYSQL_RES *asks =
+                        maria_query(m, "select is_used_lock('" MARIA_CLONE_REQUEST_LOCK_PREFIX "%s')",
+                                    d->settings.node[node].name);
                 MYSQL_ROW row = asks == NULL ? NULL : mysql_fetch_row(asks);
                 if (row != NULL && row[0] != NULL)
                         m->state.clone_requests |= UINT64_C(1) << node;
@@ -284,18 +285,19 @@ static void record_sync_start_position(struct maria_engine *m, uint64_t waits)
 /* Returns true if a replica was invited to acknowledge commits but has not done so in time. Only one replica
  * can be invited at a time. A replica that is paused, or asynchronous according to its own configuration
  * file, keeps replicating without acknowledging, and would keep all others from becoming synchronous. */
-static bool has_join_timed_out(struct data_context *d, uint8_t node)
+static bool has_sync_join_timed_out(struct data_context *d, uint8_t node)
 {
         struct maria_engine *m = maria_get_engine(d);
         uint64_t bit = UINT64_C(1) << node, now = data_now_ms(), *since = &m->invited_at[node];
         bool invited = (d->desired.may_join & m->state.unlocked_nodes & m->state.async_nodes & bit) != 0;
 
-        if ((m->state.semisync_nodes & bit) != 0 || now >= *since + JOIN_TIMEOUT_MS + JOIN_BACKOFF_MS ||
-            (!invited && now < *since + JOIN_TIMEOUT_MS))
+        if ((m->state.semisync_nodes & bit) != 0 ||
+            now >= *since + SYNC_JOIN_TIMEOUT_MS + SYNC_JOIN_BACKOFF_MS ||
+            (!invited && now < *since + SYNC_JOIN_TIMEOUT_MS))
                 *since = 0;
         if (invited && *since == 0 && (m->state.semisync_nodes & bit) == 0)
                 *since = now;
-        return *since != 0 && now >= *since + JOIN_TIMEOUT_MS;
+        return *since != 0 && now >= *since + SYNC_JOIN_TIMEOUT_MS;
 }
 
 static void report_replica_state(struct data_context *d, uint8_t node)
@@ -305,10 +307,10 @@ static void report_replica_state(struct data_context *d, uint8_t node)
         uint64_t bit = UINT64_C(1) << node;
         bool connected = ((m->state.semisync_nodes | m->state.async_nodes) & bit) != 0;
         bool heard = p->last_response != 0 && p->started_at >= p->connected_at &&
-                     data_now_ms() < p->last_response + RESPONSE_MAX_AGE_MS;
+                     data_now_ms() < p->last_response + REPLICA_RESPONSE_MAX_AGE_MS;
         bool stuck = (m->sync_nodes & bit) != 0 && m->state.waiting_commits > 0 &&
                      data_now_ms() >= m->last_ack_at + ACK_TIMEOUT_MS;
-        bool declines = has_join_timed_out(d, node);
+        bool declines = has_sync_join_timed_out(d, node);
 
         d->observed.reported_replicas |= bit;
         if (!connected)
@@ -369,7 +371,7 @@ static void inspect_stopped_server(struct data_context *d)
 /* Returns the role to report for a running server that cannot be queried. This is normally the previous role.
  * If the role is not known yet and the server was already running when haven-data started, the server may be
  * accepting writes, so it can count as a primary. */
-static enum data_role infer_unresponsive_role(struct data_context *d)
+static enum data_role infer_role_of_unresponsive_server(struct data_context *d)
 {
         const struct maria_engine *m = maria_get_engine(d);
 
@@ -450,7 +452,7 @@ static void inspect_running_server(struct data_context *d)
         m->state.responsive = query_server_state(d);
         m->disk_full_at_start = m->disk_full_at_start && !m->state.responsive;
         if (!m->state.responsive)
-                d->observed.role = infer_unresponsive_role(d);
+                d->observed.role = infer_role_of_unresponsive_server(d);
         else
                 d->observed.role = m->state.is_primary ? DATA_ROLE_PRIMARY : DATA_ROLE_REPLICA;
         if (d->observed.role != DATA_ROLE_PRIMARY)
@@ -539,7 +541,7 @@ void maria_inspect(struct data_context *d)
         maria_report_inspection(d);
         maria_maintain_spare_connection(d);
         inspect_data_directory(d);
-        maria_strict_update_lockout(d);
+        maria_strict_unlock_writes_if_done(d);
         maria_update_saved_state(d);
         if (d->observed.role == DATA_ROLE_PRIMARY)
                 peers = ~UINT64_C(0);

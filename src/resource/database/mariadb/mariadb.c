@@ -79,7 +79,7 @@ static int engine_init(struct data_context *d)
         text_copy(engine_state.log_path + at, sizeof(engine_state.log_path) - at, "mariadb.log");
         text_format(engine_state.options_path, sizeof(engine_state.options_path), "%.*smariadb.cnf", (int)at,
                     engine_state.log_path);
-        int r = maria_clone_resume(d);
+        int r = maria_clone_resume_install(d);
         maria_read_on_disk_state(d);
         maria_invalidate_if_crashed(d);
         return r;

@@ -23,12 +23,12 @@
 #include <mysql.h>
 
 /* haven's subdirectory of the data directory, which the server ignores. */
-#define MARIA_PRIVATE_DIR       ".haven"
-#define MARIA_SYNC_USER_PREFIX  "haven:confirm:"
-#define MARIA_ASYNC_USER_PREFIX "haven:follow:"
-#define MARIA_CLONE_LOCK_PREFIX "haven:clone:"
-#define MARIA_RELAY_LOG_NAME    "haven-relay" /* Base name of the relay log. */
-#define MARIA_PATH_SIZE         (DATA_PATH_SIZE + 300)
+#define MARIA_PRIVATE_DIR               ".haven"
+#define MARIA_SYNC_USER_PREFIX          "haven:confirm:"
+#define MARIA_ASYNC_USER_PREFIX         "haven:follow:"
+#define MARIA_CLONE_REQUEST_LOCK_PREFIX "haven:clone:"
+#define MARIA_RELAY_LOG_NAME            "haven-relay" /* Base name of the relay log. */
+#define MARIA_PATH_SIZE                 (DATA_PATH_SIZE + 300)
 
 /* Buffer size for a recovery ID. A server gets a new recovery ID when it is promoted with crashed or restored
  * data, and a replica with a different ID must take a new copy (crash_detection.c). The ID is "" if the data
@@ -148,7 +148,7 @@ struct maria_engine {
         MYSQL *sql;        /* Connection to the local server. */
         /* Spare connection to the local primary. Replaces `sql` if the server refuses a new connection. */
         MYSQL *spare_conn;
-        uint64_t spare_due;
+        uint64_t next_spare_check;
         char sql_error[DATA_TEXT_SIZE]; /* Error message of the last failed statement. */
         unsigned sql_code;
         struct maria_server_state state;
@@ -219,7 +219,7 @@ struct maria_engine {
         char recovery_id[MARIA_RECOVERY_ID_SIZE]; /* Recovery ID of the local data. */
         /* The primary's recovery ID that last caused a full copy. */
         char cloned_recovery_id[MARIA_RECOVERY_ID_SIZE];
-        bool primary_recovered;            /* The primary's recovery ID differs from the local one. */
+        bool recovery_id_differs;          /* The primary's recovery ID differs from the local one. */
         char clone_reason[DATA_TEXT_SIZE]; /* Why the data must be replaced; "" if no reason is known. */
         /* The local tables differ from the primary's in a way that the binary log does not show. */
         bool tables_differ;
@@ -232,10 +232,10 @@ struct maria_engine {
         bool divergence_saved;
         /* The local data that a full copy is replacing also exists on the primary, so deleting it loses
          * nothing. */
-        bool redundant;
+        bool old_data_redundant;
         /* If the next full copy needs the disk space, an operator allows it to delete the old data, even data
          * that exists nowhere else. */
-        bool may_discard;
+        bool may_discard_old_data;
         bool needs_clone;
         /* The binary log position at which a received copy of the data ends. clone/clone.c has the primary
          * translate it to GTIDs, and replication/peer.c stores the response. */
@@ -260,7 +260,7 @@ struct maria_engine {
         uint64_t sql_restarted_at;
 
         struct gtid_set on_disk_position; /* End position of the binary log while the server is stopped. */
-        bool on_disk_read, on_disk_known, unclean;
+        bool on_disk_read, on_disk_known, unclean_shutdown;
         /* The GTID position that saved_state.c writes to the state file at its next update. */
         struct gtid_set next_recorded_position;
         uint64_t recorded_at;
@@ -329,7 +329,7 @@ void maria_count_disk_full_threads(struct data_context *d);
 bool maria_kill_after_disk_full(struct data_context *d);
 /* Handles a full disk while the server is starting. Returns true if the disk is full, or if it was full and
  * the server has been killed so that it is restarted. */
-bool maria_handle_disk_full_start(struct data_context *d);
+bool maria_handle_disk_full_at_start(struct data_context *d);
 /* Explains why the server that haven started has exited, using the first error in its log, and suggests a
  * fix. Also updates `damaged` and `keep_unacked` (exit_reason.c). */
 void maria_explain_exit(struct data_context *d, char why[static DATA_TEXT_SIZE]);
@@ -395,11 +395,11 @@ enum data_step_result maria_apply_relay_log(struct data_context *d);
 
 /* Crash detection (crash_detection.c). */
 /* Reads the binary log and the crash markers of the stopped server. Stores its last position in
- * `on_disk_position` and `on_disk_known`, and sets `unclean` if the server crashed. */
+ * `on_disk_position` and `on_disk_known`, and sets `unclean_shutdown` if the server crashed. */
 void maria_read_on_disk_state(struct data_context *d);
 /* Scans the data directory for non-transactional tables and updates `tables`. Scans are rate-limited; the
  * limit is ignored if `now` is set. */
-void maria_scan_tables(struct data_context *d, bool now);
+void maria_scan_nontransactional_tables(struct data_context *d, bool now);
 /* Updates the marker files from which a crash is detected. Called before the server is started. Returns 0, or
  * a negative errno, in which case the server must not be started. */
 int maria_record_server_start(struct data_context *d);
@@ -488,12 +488,12 @@ enum data_step_result maria_create_database(struct data_context *d);
 /* Full copies of the primary's data (clone/clone.c). */
 /* Takes one step toward replacing the data with a copy of the primary's. The previous data is kept in
  * MARIA_PRIVATE_DIR/before, or in MARIA_PRIVATE_DIR/found-TIME if it never belonged to this group. If the
- * disk cannot hold both, previous data that is `redundant` or covered by `may_discard` is deleted instead.
+ * disk cannot hold both, previous data that is `old_data_redundant` or covered by `may_discard_old_data` is deleted instead.
  * `why` is the reason to log, and may be NULL. */
 enum data_step_result maria_clone_from_primary(struct data_context *d, const char *why);
 /* Completes a replacement of the data that was interrupted. Called at startup. Returns 0 or a negative
  * errno. */
-int maria_clone_resume(struct data_context *d);
+int maria_clone_resume_install(struct data_context *d);
 /* Moves the contents of MARIA_PRIVATE_DIR/new into the data directory, and the previous data to
  * MARIA_PRIVATE_DIR/`name`. Returns 0, or a negative errno with the status text set. */
 int maria_install_new_data(struct data_context *d, const char *name);

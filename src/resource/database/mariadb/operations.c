@@ -36,7 +36,7 @@ static enum data_replay_state get_replay_state(struct data_context *d)
                 return s->io_error == 0 ? DATA_REPLAY_STOPPED : DATA_REPLAY_OTHER;
         if (!s->sql_running)
                 return DATA_REPLAY_PAUSED;
-        return s->io_connected && data_has_primary(d) &&
+        return s->io_connected && data_should_replicate_from_peer(d) &&
                                strcmp(s->host, d->settings.node[d->desired.owner].address) == 0
                        ? DATA_REPLAY_RUNNING
                        : DATA_REPLAY_OTHER;
@@ -94,7 +94,7 @@ static bool rebuild_begin(struct data_context *d, bool accept_loss)
                 return false;
         }
         m->recent_clones = 0;
-        m->may_discard = accept_loss;
+        m->may_discard_old_data = accept_loss;
         rebuild_has_begun = m->needs_clone;
         return true;
 }
@@ -143,7 +143,7 @@ static bool rebuild_cancel(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
 
-        m->may_discard = false;
+        m->may_discard_old_data = false;
         if (!rebuild_has_begun && m->clone_reason[0] == '\0')
                 return true;
         if (d->job.name != NULL || !maria_data_belongs_to_group(&d->settings) ||

@@ -6,8 +6,8 @@
 
 #include <string.h>
 
-#define DIGEST_SIZE 20
-#define MESSAGE_MAX 55 /* The longest message that fits into one block. */
+#define DIGEST_SIZE      20
+#define SHA1_MESSAGE_MAX 55 /* The longest message that fits into one block. */
 
 static uint32_t rotate_left(uint32_t value, unsigned bits)
 {
@@ -42,7 +42,7 @@ const char *maria_password_hash(const char *password, char hash[static MARIA_HAS
 {
         uint8_t once[DIGEST_SIZE], twice[DIGEST_SIZE];
 
-        sha1((const uint8_t *)password, strnlen(password, MESSAGE_MAX), once);
+        sha1((const uint8_t *)password, strnlen(password, SHA1_MESSAGE_MAX), once);
         sha1(once, sizeof(once), twice);
         hash[0] = '*';
         for (size_t i = 0; i < DIGEST_SIZE; i++)

@@ -64,7 +64,7 @@ static void open_memory_tables(struct maria_engine *m)
 
 /* Restores the variables that haven requires, because SET GLOBAL or an init_file can undo what the command
  * line has set. */
-static enum data_step_result restore_variables(struct data_context *d)
+static enum data_step_result restore_required_variables(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
 
@@ -95,7 +95,7 @@ enum data_step_result maria_prepare_server(struct data_context *d)
         m->transition_start = 0;
         if (m->prepared_pid == m->state.pid) {
                 maria_accounts_repair(d);
-                return restore_variables(d);
+                return restore_required_variables(d);
         }
         m->failed_starts = 0;
         m->damaged = false;
@@ -108,7 +108,7 @@ enum data_step_result maria_prepare_server(struct data_context *d)
                 data_set_status(d, "cannot prepare the server for replication: %s", m->sql_error);
                 return DATA_STEP_FAILED;
         }
-        maria_scan_tables(d, false);
+        maria_scan_nontransactional_tables(d, false);
         if (m->state.read_only && m->tables.in_memory > 0 &&
             (s->configured || d->desired.goal != DATA_GOAL_PRIMARY))
                 open_memory_tables(m);

@@ -89,7 +89,7 @@ static void save_shutdown_position(struct data_context *d, struct saved_state *n
 {
         const struct maria_engine *m = maria_get_engine(d);
 
-        if (!m->on_disk_known || m->unclean || n->position.count == 0)
+        if (!m->on_disk_known || m->unclean_shutdown || n->position.count == 0)
                 return;
         n->position = m->on_disk_position;
         write_saved_state(d, n);
@@ -173,8 +173,8 @@ void maria_invalidate_if_crashed(struct data_context *d)
 
         maria_read_boot_id(boot);
         bool may_have_replicated =
-                n.role == 'f' || (n.role == '\0' && data_state_has_history(&d->persistent));
-        if (!may_have_replicated || !m->unclean ||
+                n.role == 'f' || (n.role == '\0' && data_state_node_ever_had_data(&d->persistent));
+        if (!may_have_replicated || !m->unclean_shutdown ||
             (strcmp(n.boot_id, boot) == 0 && strcmp(boot, UNKNOWN_BOOT_ID) != 0))
                 return;
         log_warning(

@@ -173,7 +173,7 @@ enum data_step_result maria_wait_for_server(struct data_context *d)
                         d->settings.user);
                 return maria_stop_server(d);
         }
-        if (maria_handle_disk_full_start(d))
+        if (maria_handle_disk_full_at_start(d))
                 return DATA_STEP_PENDING;
         /* Never kill a primary here. haven-core decides about a hung primary, because it knows whether a
          * replica can take over. */

@@ -61,7 +61,7 @@ static bool are_writes_locked(struct maria_engine *m)
 
 /* Returns true if a replication thread is waiting for a lock. Parallel workers also wait for each other's row
  * locks, so row locks count only if a client holds them. */
-static bool is_apply_blocked(struct maria_engine *m)
+static bool is_replication_waiting_for_lock(struct maria_engine *m)
 {
         static const char question[] =
                 "select 1 from information_schema.processlist where user = 'system user' and state like 'Waiting for %lock'"
@@ -85,5 +85,7 @@ unsigned maria_kill_blocking_sessions(struct data_context *d)
 
         if (!m->state.managed || m->lock_conn != NULL || (m->sql == NULL && !maria_connect(d)))
                 return 0;
-        return (backlog && is_apply_blocked(m)) || are_writes_locked(m) ? maria_disconnect_clients(m) : 0;
+        return (backlog && is_replication_waiting_for_lock(m)) || are_writes_locked(m)
+                       ? maria_disconnect_clients(m)
+                       : 0;
 }

@@ -8,8 +8,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#define QUERY_SIZE_MAX          4096
-#define SPARE_CHECK_INTERVAL_MS 10000
+#define QUERY_SIZE_MAX               4096
+#define SPARE_CONN_CHECK_INTERVAL_MS 10000
 
 void maria_disconnect(struct maria_engine *m)
 {
@@ -81,12 +81,12 @@ void maria_maintain_spare_connection(struct data_context *d)
                 m->spare_conn = NULL;
                 /* Do not open the spare connection directly after a promotion, so that the first clients can
                  * connect sooner. */
-                m->spare_due = now + DATA_TIMEOUT_MS;
+                m->next_spare_check = now + DATA_TIMEOUT_MS;
                 return;
         }
-        if (!m->state.responsive || d->desired.goal != DATA_GOAL_PRIMARY || now < m->spare_due)
+        if (!m->state.responsive || d->desired.goal != DATA_GOAL_PRIMARY || now < m->next_spare_check)
                 return;
-        m->spare_due = now + SPARE_CHECK_INTERVAL_MS;
+        m->next_spare_check = now + SPARE_CONN_CHECK_INTERVAL_MS;
         if (m->spare_conn == NULL)
                 m->spare_conn = maria_open_connection(d);
         if (m->spare_conn != NULL && mysql_query(m->spare_conn, "set session wait_timeout = 86400") != 0) {

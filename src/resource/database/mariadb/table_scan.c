@@ -29,7 +29,7 @@ struct table_scan {
 
 /* Returns the name of a non-transactional engine, or NULL for an engine that has transactions or stores no
  * rows of its own. */
-static const char *engine_name(uint8_t number)
+static const char *nontransactional_engine_name(uint8_t number)
 {
         switch (number) {
         case ENGINE_MEMORY: return "MEMORY";
@@ -101,13 +101,13 @@ static void scan_table(struct table_scan *s, int directory, const char *database
                 close(fd);
         uint8_t number =
                 head[head[ENGINE_OFFSET] == ENGINE_PARTITIONED ? PARTITION_ENGINE_OFFSET : ENGINE_OFFSET];
-        if (head[0] != 0xfe || head[1] != 0x01 || engine_name(number) == NULL)
+        if (head[0] != 0xfe || head[1] != 0x01 || nontransactional_engine_name(number) == NULL)
                 return;
         if (number == ENGINE_MEMORY)
                 s->tables->in_memory++;
         else
                 s->tables->on_disk++;
-        append_table_name(s, database, file, engine_name(number));
+        append_table_name(s, database, file, nontransactional_engine_name(number));
 }
 
 static void scan_database(struct table_scan *s, int data, const char *database)
@@ -136,8 +136,8 @@ static bool is_user_database(const char *name)
                strcmp(name, "performance_schema") != 0 && strcmp(name, "lost+found") != 0;
 }
 
-int maria_find_nontransactional(const char *data, struct maria_table_counts *ret_tables, char *names,
-                                size_t size)
+int maria_find_nontransactional_tables(const char *data, struct maria_table_counts *ret_tables, char *names,
+                                       size_t size)
 {
         struct table_scan s = {.tables = ret_tables, .names = names, .size = size};
         DIR *dir = opendir(data);

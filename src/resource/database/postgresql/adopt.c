@@ -71,12 +71,12 @@ static bool forget_previous_data(struct data_context *d)
 {
         struct pg_engine *pg = pg_get_engine(d);
 
-        pg->replacing = pg->needs_clone = pg->diverged = pg->redundant = pg->swapping = pg->was_marked =
-                false;
+        pg->replacing = pg->needs_clone = pg->diverged = pg->redundant = pg->installing_copy =
+                pg->verified_before_rewind = false;
         pg->control.valid = false;
         pg->position = pg->position_next = pg->last_position = 0;
         pg_save_engine_state(d);
-        int r = pg_create_marker(d, PG_MARKER_UNIQUE_DATA);
+        int r = pg_create_marker(d, PG_MARKER_UNREPLICATED_DATA);
         if (r == 0)
                 r = data_invalidate_replica(d);
         if (r != 0)

@@ -33,7 +33,7 @@ static enum data_replay_state get_replay_state(struct data_context *d)
                                                                     : DATA_REPLAY_PAUSED_DISCONNECTED;
         if (!pg->state.streaming && pg_is_replay_delayed(d))
                 return DATA_REPLAY_LOCAL;
-        return pg->state.streaming && data_has_primary(d) &&
+        return pg->state.streaming && data_should_replicate_from_peer(d) &&
                                strcmp(pg->state.sender_host, d->settings.node[d->desired.owner].address) == 0
                        ? DATA_REPLAY_RUNNING
                        : DATA_REPLAY_OTHER;
@@ -66,13 +66,13 @@ static void resume_replay(struct data_context *d)
         (void)pg_execute(pg_get_engine(d)->conn, DATA_TIMEOUT_MS, "select pg_wal_replay_resume()");
 }
 
-static bool config_lowers_limits(struct data_context *d)
+static bool config_lowers_max_settings(struct data_context *d)
 {
         const struct pg_control_data *control = &pg_get_engine(d)->control;
 
         pg_control_read(d);
         for (int i = 0; i < PG_LIMIT_COUNT && control->valid; i++)
-                if (pg_limit_configured(d, i) < pg_limit_in_control_file(control, i))
+                if (pg_limit_configured_value(d, i) < pg_limit_in_control_file(control, i))
                         return true;
         return false;
 }
@@ -89,7 +89,7 @@ static bool check_restart(struct data_context *d, bool *ret_lowers_limits)
                 return false;
         }
         /* A restart would discard the unfinished copy or rewind that resynchronizes this replica. */
-        if (pg->needs_clone || pg->diverged || pg->swapping) {
+        if (pg->needs_clone || pg->diverged || pg->installing_copy) {
                 data_set_status(d, DATA_RESYNC_MESSAGE);
                 return false;
         }
@@ -103,7 +103,7 @@ static bool check_restart(struct data_context *d, bool *ret_lowers_limits)
                         why);
                 return false;
         }
-        *ret_lowers_limits = d->observed.role == DATA_ROLE_PRIMARY && config_lowers_limits(d);
+        *ret_lowers_limits = d->observed.role == DATA_ROLE_PRIMARY && config_lowers_max_settings(d);
         return true;
 }
 

@@ -243,7 +243,7 @@ static enum data_replica_state classify_data_while_running(struct data_context *
 {
         struct pg_engine *pg = pg_get_engine(d);
 
-        if (!pg->state.managed && !data_state_has_history(&d->persistent) && pg_has_no_user_objects(d))
+        if (!pg->state.managed && !data_state_node_ever_had_data(&d->persistent) && pg_has_no_user_objects(d))
                 return DATA_REPLICA_EMPTY;
         if (!pg->state.in_recovery || pg->position == 0 || pg->position_verified ||
             pg->state.replayed + LSN_TOLERANCE >= pg->position) {
@@ -263,7 +263,7 @@ static enum data_replica_state classify_data_while_stopped(struct data_context *
                 return DATA_REPLICA_EMPTY;
         if (pg->replacing)
                 return DATA_REPLICA_STALE;
-        if (!data_state_has_history(&d->persistent)) {
+        if (!data_state_node_ever_had_data(&d->persistent)) {
                 if (!pg->control.valid)
                         pg_control_read(d);
                 if (pg_is_unused_database(d))
@@ -351,7 +351,7 @@ static void run_housekeeping(struct data_context *d)
         } else {
                 pg_unlogged_reindex(d, thorough);
                 if (thorough)
-                        pg_unlogged_report(d);
+                        pg_unlogged_update_warning(d);
         }
         if (data_now_ms() > pg->wal_init_zero_due && (pg->state.streaming || !pg->state.in_recovery) &&
             pg_set_parameter(d, "wal_init_zero", NULL))
@@ -375,7 +375,7 @@ static void inspect_stopping_server(struct data_context *d)
 }
 
 /* Returns true if the previous haven-data process left this server running as the primary. */
-static bool is_adopted_primary(const struct data_context *d)
+static bool was_left_running_as_primary(const struct data_context *d)
 {
         return d->desired.goal == DATA_GOAL_PRIMARY && epoch_equal(d->desired.epoch, d->persistent.led) &&
                !d->persistent.left && !d->promoting;
@@ -405,7 +405,8 @@ static void inspect_server(struct data_context *d)
                 d->observed = was ? d->previous : d->observed;
                 d->observed.answers = 0;
                 if (!was)
-                        d->observed.role = is_adopted_primary(d) ? DATA_ROLE_PRIMARY : DATA_ROLE_STARTING;
+                        d->observed.role =
+                                was_left_running_as_primary(d) ? DATA_ROLE_PRIMARY : DATA_ROLE_STARTING;
                 d->inspection.unresponsive = true;
                 pg->state.responsive = false;
                 return;
@@ -430,10 +431,10 @@ static void inspect_server(struct data_context *d)
                 run_housekeeping(d);
 }
 
-/* Creates the flag file PG_MARKER_UNIQUE_DATA for data that did not come from haven's replication, such as a
+/* Creates the flag file PG_MARKER_UNREPLICATED_DATA for data that did not come from haven's replication, such as a
  * restored backup, so that haven never deletes that data. This must happen before the state file records the
  * data as invalid (`unproven`). After that, such data cannot be told apart from a new copy or a rewind. */
-static void mark_unreplicated_data(struct data_context *d)
+static void protect_data_of_unknown_origin(struct data_context *d)
 {
         enum data_replica_state copy = d->observed.data;
 
@@ -443,7 +444,7 @@ static void mark_unreplicated_data(struct data_context *d)
         if (copy == DATA_REPLICA_STALE ||
             (copy == DATA_REPLICA_UNVERIFIED &&
              data_marker_validate(&d->settings, &d->persistent) != DATA_REPLICA_VERIFIED))
-                (void)pg_create_marker(d, PG_MARKER_UNIQUE_DATA);
+                (void)pg_create_marker(d, PG_MARKER_UNREPLICATED_DATA);
 }
 
 static void engine_inspect(struct data_context *d)
@@ -452,7 +453,7 @@ static void engine_inspect(struct data_context *d)
         if (!pg_limits_is_restarting(d))
                 inspect_server(d);
         pg_limits_after_inspect(d);
-        mark_unreplicated_data(d);
+        protect_data_of_unknown_origin(d);
         pg_warnings_report(d);
 }
 

@@ -85,12 +85,12 @@ struct pg_server_state {
 
 /* Warnings, in the order in which the status shows them. */
 enum pg_warning {
-        PG_WARN_PROMOTION,
-        PG_WARN_CONFIG,
-        PG_WARN_RESTART, /* A setting needs a restart. Not included in the status text. */
+        PG_WARN_CANNOT_PROMOTE,
+        PG_WARN_CONFIG_INVALID,
+        PG_WARN_RESTART_NEEDED, /* A setting needs a restart. Not included in the status text. */
         /* The configuration differs from the primary's. Not included in the status text. */
         PG_WARN_CONFIG_MISMATCH,
-        PG_WARN_COMMIT,
+        PG_WARN_UNSAFE_COMMITS,
         PG_WARN_ARCHIVE,
         PG_WARN_ARCHIVE_GAP,
         PG_WARN_UNLOGGED,
@@ -238,21 +238,21 @@ struct pg_engine {
         uint64_t wal_init_zero_due;
         /* When the server last ran, haven's marker file proved that the data was a valid copy
          * (DATA_REPLICA_VERIFIED). */
-        bool marked;
+        bool data_verified;
         /* The data was a valid copy before pg_rewind ran, so it is marked as valid again once the server is
          * consistent. */
-        bool was_marked;
+        bool verified_before_rewind;
         bool diverged; /* The data must be rewound before it can replicate. */
         /* The data may be deleted: the primary has all of it, except the WAL after `divergence_lsn`. */
         bool redundant;
-        bool needs_clone; /* The data can neither replicate nor be rewound, and needs a new copy. */
-        bool swapping;    /* The new copy is complete, and is being moved into place. */
+        bool needs_clone;     /* The data can neither replicate nor be rewound, and needs a new copy. */
+        bool installing_copy; /* The new copy is complete, and is being moved into place. */
         uint8_t copied_from;
         struct {
                 dev_t device;
                 uint64_t bytes;
-        } shortage[32];         /* The space that was missing on each disk in the last attempt at a copy. */
-        size_t shortage_count;  /* Number of disks that lacked space; may exceed the size of `shortage`. */
+        } space_shortage[32]; /* The space that was missing on each disk in the last attempt at a copy. */
+        size_t space_shortage_count; /* Number of disks that lacked space; may exceed the size of `space_shortage`. */
         uint64_t last_position; /* Position of the server when it last ran. */
         /* Position at which the local WAL diverges from the primary's; UINT64_MAX if it does not, 0 if
          * unknown. */
@@ -360,11 +360,11 @@ bool pg_is_shutdown_complete(const struct data_context *d);
  * max_connections. Call this immediately before the promotion. */
 void pg_limits_plan_restart(struct data_context *d);
 /* Returns true while the new primary is being restarted to lower max_connections or a similar limit. The
- * engine then does not query the server, and must call pg_limits_restart() instead of its normal step. */
+ * engine then does not query the server, and must call pg_limits_continue_restart() instead of its normal step. */
 bool pg_limits_is_restarting(const struct data_context *d);
 void pg_limits_before_inspect(struct data_context *d);
 void pg_limits_after_inspect(struct data_context *d);
-enum data_step_result pg_limits_restart(struct data_context *d);
+enum data_step_result pg_limits_continue_restart(struct data_context *d);
 
 /* Applies changes in the user's configuration files to the running server. With `thorough`, also warns about
  * anything that would fail at the next restart or promotion (config/readiness.c). */
@@ -460,7 +460,7 @@ void pg_clear_warning(struct data_context *d, enum pg_warning kind);
  * iteration. */
 void pg_warnings_report(struct data_context *d);
 /* Sets the status text to `state`, followed by all warnings. */
-void pg_set_status(struct data_context *d, const char *state);
+void pg_set_status_with_warnings(struct data_context *d, const char *state);
 /* A list of names for a warning, such as "a, b and 3 more". */
 struct pg_name_list {
         char text[200];
@@ -515,7 +515,7 @@ enum pg_marker {
         PG_MARKER_RAN_UNMANAGED,
         /* The data may exist on no other node: it predates haven, was restored from a backup, or has commits
          * that no replica has confirmed. */
-        PG_MARKER_UNIQUE_DATA,
+        PG_MARKER_UNREPLICATED_DATA,
         /* The server has been promoted, and other nodes may not know its timeline. Before it replicates
          * again, its history must be compared with the primary's. */
         PG_MARKER_PROMOTED,
@@ -530,7 +530,7 @@ void pg_remove_marker(const struct data_context *d, enum pg_marker mark);
 bool pg_has_run_unmanaged(const struct data_context *d);
 /* Returns true if the data may exist on no other node. If such data cannot replicate as it is, the whole data
  * directory is kept instead of being rewound or deleted. */
-bool pg_may_have_unique_data(const struct data_context *d);
+bool pg_may_have_unreplicated_data(const struct data_context *d);
 /* Returns true if pg_wal still has all the WAL after `fork`, the position at which the local WAL diverges
  * from the primary's. pg_save_config_and_wal() can then save everything that only this node has. */
 bool pg_can_save_diverged_wal(const struct data_context *d, uint64_t fork);
@@ -559,7 +559,7 @@ int pg_for_each_database(const struct data_context *d, pg_database_visitor *visi
 int pg_unlogged_list(const char *directory, unsigned long **ret_numbers, size_t *ret_count);
 
 /* Updates the warning that lists the UNLOGGED tables (storage/unlogged_tables.c). */
-void pg_unlogged_report(struct data_context *d);
+void pg_unlogged_update_warning(struct data_context *d);
 /* Continues the background REINDEX of the GiST indexes of UNLOGGED tables. With `search`, also looks for a
  * database that needs such a REINDEX. */
 void pg_unlogged_reindex(struct data_context *d, bool search);
@@ -569,13 +569,13 @@ void pg_unlogged_reindex(struct data_context *d, bool search);
  * value from global/pg_control. Sets *ret_any if the spool has files. These can be hard links to WAL
  * segments, so the server must then not recycle segments. Returns false and sets the status text on
  * failure. */
-bool pg_archive_spool_pending(struct data_context *d, uint32_t state, bool *ret_any);
+bool pg_archive_spool_unarchived_wal(struct data_context *d, uint32_t state, bool *ret_any);
 /* Hands the unarchived WAL files in the spool directory back to the server's own archiver. Call this before
  * the promotion. */
 void pg_archive_requeue_spooled(const struct data_context *d);
 /* Takes one step toward moving the spool directory, which holds unarchived WAL files, out of the data
  * directory. Call this before pg_wal is overwritten or replaced. */
-enum data_step_result pg_archive_move_spool_out(struct data_context *d);
+enum data_step_result pg_archive_move_spool_out_of_datadir(struct data_context *d);
 /* Clears the .ready files that a rewind has copied from its source, which archives those segments itself.
  * Does nothing with archive_mode = always. */
 void pg_archive_after_rewind(const struct data_context *d);

@@ -28,11 +28,11 @@
 #define CHECKPOINT_TIMEOUT_MS    10000
 /* During a shutdown, replication clients outside the cluster have this long to confirm the last WAL before
  * haven disconnects them. */
-#define EXTERNAL_SENDER_GRACE_MS 2000
-#define STALE_LOCK_AGE_S         2
-#define LOG_SIZE_MAX             (64 * 1024 * 1024)
-#define LOG_TAIL_BYTES           16384
-#define FREEBIND_LIBRARY         "haven-freebind.so"
+#define EXTERNAL_WAL_SENDER_GRACE_MS 2000
+#define STALE_LOCK_AGE_S             2
+#define LOG_SIZE_MAX                 (64 * 1024 * 1024)
+#define LOG_TAIL_BYTES               16384
+#define FREEBIND_LIBRARY             "haven-freebind.so"
 
 static off_t get_file_size(const char *path)
 {
@@ -100,7 +100,7 @@ static bool is_port_in_use(uint16_t port)
 
 /* Removes an empty lock file unless it is new. A starting server has an empty lock file too, but only for a
  * moment. */
-static bool remove_lock_if_empty(struct data_context *d, const char *lock)
+static bool remove_lock_file_if_empty(struct data_context *d, const char *lock)
 {
         struct stat st;
 
@@ -113,10 +113,10 @@ static bool remove_lock_if_empty(struct data_context *d, const char *lock)
 
 /* Returns true if it has removed any empty lock file. A power failure can leave one behind, and PostgreSQL
  * then refuses to start. */
-static bool remove_empty_locks(struct data_context *d)
+static bool remove_empty_lock_files(struct data_context *d)
 {
         char path[PG_PATH_SIZE], directories[2048], directory[DATA_PATH_SIZE];
-        bool any = remove_lock_if_empty(d, pg_data_path(d, "postmaster.pid", path));
+        bool any = remove_lock_file_if_empty(d, pg_data_path(d, "postmaster.pid", path));
         const char *at = directories;
 
         if (!pg_read_startup_parameter(d, "unix_socket_directories", directories, sizeof(directories)))
@@ -125,7 +125,7 @@ static bool remove_empty_locks(struct data_context *d)
                 at = d->settings.data;
         while (pg_conf_next_item(&at, directory, sizeof(directory))) {
                 text_format(path, sizeof(path), "%s/.s.PGSQL.%u.lock", directory, pg_port(d));
-                any |= directory[0] == '/' && remove_lock_if_empty(d, path);
+                any |= directory[0] == '/' && remove_lock_file_if_empty(d, path);
         }
         return any;
 }
@@ -136,7 +136,7 @@ static enum data_step_result handle_start_failure(struct data_context *d)
         char why[DATA_TEXT_SIZE];
 
         pg->started_at = 0;
-        if (remove_empty_locks(d))
+        if (remove_empty_lock_files(d))
                 return DATA_STEP_PENDING;
         pg->starts_failed++;
         read_startup_error(d, why, sizeof(why));
@@ -180,12 +180,12 @@ static bool prepare_data_directory(struct data_context *d, bool *ret_spooled)
                 data_set_status(d, "cannot create a file in %s: %s", d->settings.data, data_error_text(-r));
                 return false;
         }
-        pg_history_reset(d);
+        pg_history_reset_check_state(d);
         return pg_unlogged_stash(d, state, checkpoint) && pg_settings_write(d) &&
-               pg_archive_spool_pending(d, state, ret_spooled);
+               pg_archive_spool_unarchived_wal(d, state, ret_spooled);
 }
 
-static bool read_settings(struct data_context *d)
+static bool read_and_check_server_config(struct data_context *d)
 {
         const struct pg_engine *pg = pg_get_engine(d);
         char why[DATA_TEXT_SIZE];
@@ -314,7 +314,7 @@ static enum data_step_result prepare_and_launch(struct data_context *d)
         if (!pg_check_program_version(d))
                 return DATA_STEP_FAILED;
         pg_control_read(d);
-        if (!pg_layout_move_into_place(d) || !read_settings(d) || !raise_wal_level(d) ||
+        if (!pg_layout_move_into_place(d) || !read_and_check_server_config(d) || !raise_wal_level(d) ||
             !prepare_data_directory(d, &spooled))
                 return DATA_STEP_FAILED;
         if (is_port_in_use(pg_port(d))) {
@@ -468,7 +468,7 @@ enum data_step_result pg_stop_server(struct data_context *d)
                 data_set_status(
                         d,
                         "the shutdown is taking too long; forcing an immediate shutdown, which requires crash recovery at the next start");
-        } else if (now > pg->stop_started_at + EXTERNAL_SENDER_GRACE_MS) {
+        } else if (now > pg->stop_started_at + EXTERNAL_WAL_SENDER_GRACE_MS) {
                 pg_kill_external_wal_senders(d);
         }
         return DATA_STEP_PENDING;

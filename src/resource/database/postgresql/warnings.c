@@ -31,12 +31,12 @@ void pg_warnings_report(struct data_context *d)
 {
         const struct pg_engine *pg = pg_get_engine(d);
 
-        data_set_warning(d, DATA_WARN_PROMOTION, pg->warning[PG_WARN_PROMOTION]);
-        data_set_warning(d, DATA_WARN_CONFIG, pg->warning[PG_WARN_CONFIG]);
-        data_set_warning(d, DATA_WARN_RESTART, pg->warning[PG_WARN_RESTART]);
+        data_set_warning(d, DATA_WARN_CANNOT_BE_PRIMARY, pg->warning[PG_WARN_CANNOT_PROMOTE]);
+        data_set_warning(d, DATA_WARN_CONFIG, pg->warning[PG_WARN_CONFIG_INVALID]);
+        data_set_warning(d, DATA_WARN_RESTART_NEEDED, pg->warning[PG_WARN_RESTART_NEEDED]);
         data_set_warning(d, DATA_WARN_CONFIG_MISMATCH, pg->warning[PG_WARN_CONFIG_MISMATCH]);
-        data_set_warning(d, DATA_WARN_UNSAFE_COMMITS, pg->warning[PG_WARN_COMMIT]);
-        data_set_warning(d, DATA_WARN_ARCHIVE, pg->warning[PG_WARN_ARCHIVE]);
+        data_set_warning(d, DATA_WARN_UNSAFE_COMMITS, pg->warning[PG_WARN_UNSAFE_COMMITS]);
+        data_set_warning(d, DATA_WARN_LOG_NOT_ARCHIVED, pg->warning[PG_WARN_ARCHIVE]);
         data_set_warning(d, DATA_WARN_SLOTS_STALE, pg->warning[PG_WARN_SLOTS_STALE]);
         data_set_warning(d, DATA_WARN_SLOTS_MISSING, pg->warning[PG_WARN_SLOTS_MISSING]);
         data_set_warning(d, DATA_WARN_UNSAFE_TABLES, pg->warning[PG_WARN_UNLOGGED]);
@@ -45,13 +45,13 @@ void pg_warnings_report(struct data_context *d)
                 pg->warning[pg->warning[PG_WARN_COLLATION][0] != '\0' ? PG_WARN_COLLATION : PG_WARN_REINDEX]);
 }
 
-void pg_set_status(struct data_context *d, const char *state)
+void pg_set_status_with_warnings(struct data_context *d, const char *state)
 {
         char text[DATA_TEXT_SIZE];
         size_t n = text_format(text, sizeof(text), "%s", state);
 
         for (int i = 0; i < PG_WARNING_COUNT; i++)
-                if (pg_get_engine(d)->warning[i][0] != '\0' && i != PG_WARN_RESTART &&
+                if (pg_get_engine(d)->warning[i][0] != '\0' && i != PG_WARN_RESTART_NEEDED &&
                     i != PG_WARN_CONFIG_MISMATCH)
                         n += text_format(text + n, sizeof(text) - n, "; %s", pg_get_engine(d)->warning[i]);
         data_set_status(d, "%s", text);

@@ -34,7 +34,7 @@ static void on_change_rejected(void *user, const struct lb_change *c, int error)
 /* Adds the configured virtual services to the saved list of services that this director owns and may
  * therefore remove from the kernel. Services that the director set up earlier stay on the list until they are
  * removed. */
-static int claim_planned_services(struct director *d)
+static int record_planned_services_as_owned(struct director *d)
 {
         const struct virtual_service *twin;
         struct lb_table fresh = {0};
@@ -55,7 +55,7 @@ static int claim_planned_services(struct director *d)
         return error;
 }
 
-static void release_all_services(struct director *d)
+static void forget_all_owned_services(struct director *d)
 {
         char path[DIRECTOR_PATH_SIZE];
 
@@ -66,13 +66,13 @@ static void release_all_services(struct director *d)
 /* Drops the virtual services that are no longer configured from the list of services that this director owns.
  * Drops all of them if the director is neither active nor eligible to take over. Called once the kernel's
  * table is up to date. */
-static void release_unused_services(struct director *d)
+static void forget_unused_owned_services(struct director *d)
 {
         if (!d->active && !d->eligible) {
-                release_all_services(d);
+                forget_all_owned_services(d);
         } else if (d->ipvs.owned.count != d->plan->service_count) {
                 lb_table_free(&d->ipvs.owned);
-                claim_planned_services(d);
+                record_planned_services_as_owned(d);
         }
 }
 
@@ -115,7 +115,7 @@ static void update_cached_table(struct director *d)
         }
         d->actual = d->desired;
         d->desired = (struct lb_table){0};
-        release_unused_services(d);
+        forget_unused_owned_services(d);
         bool stands = !d->active && d->actual.count > 0;
         if (stands && !d->preloaded)
                 log_info(
@@ -164,7 +164,7 @@ static void complete_task(struct director *d)
         }
 }
 
-static void exclude_retained_services(struct director *d)
+static void skip_keep_on_stop_services(struct director *d)
 {
         size_t kept = 0;
 
@@ -179,15 +179,15 @@ static void exclude_retained_services(struct director *d)
 
 static void compute_changes(struct director *d)
 {
-        bool sweep = d->setup.sweep && (d->active || d->task != TASK_VERIFY);
+        bool sweep = d->setup.remove_foreign_services && (d->active || d->task != TASK_VERIFY);
         int error = director_build_desired_table(d);
 
         if (!error && d->ipvs.uses_cache)
-                error = claim_planned_services(d);
+                error = record_planned_services_as_owned(d);
         if (!error)
                 error = lb_table_diff(&d->desired, &d->actual, &d->ipvs.owned, sweep, &d->ipvs.changes);
         if (d->task == TASK_STOP && d->setup.allow_keep_on_stop)
-                exclude_retained_services(d);
+                skip_keep_on_stop_services(d);
         d->ipvs.phase = PHASE_APPLY;
         if (error)
                 fail_with_errno(d, "cannot compare the kernel's IPVS table with the configuration", error);
@@ -209,14 +209,14 @@ static void finish_probe(struct director *d)
 {
         if (!are_all_services_in_kernel(d)) {
                 director_finish_task(
-                        d, DIRECTOR_EV_ABSENT,
+                        d, DIRECTOR_EV_TABLE_ABSENT,
                         "the load balancer is not running on this node (the virtual services are not in the kernel's IPVS table)");
                 return;
         }
         d->active = d->plan_changed = true;
         d->preloaded = false;
         d->task = TASK_VERIFY;
-        d->setup.on_event(d->setup.user, DIRECTOR_EV_PRESENT, "");
+        d->setup.on_event(d->setup.user, DIRECTOR_EV_TABLE_PRESENT, "");
 }
 
 /* Loads the list of services that a previous process set up. */
@@ -235,7 +235,7 @@ static int open_ipvs(struct director *d)
         if (error)
                 return error;
         load_owned_services(d);
-        return claim_planned_services(d);
+        return record_planned_services_as_owned(d);
 }
 
 static void read_services(struct director *d)
@@ -357,7 +357,7 @@ static int add_service_to_batch(struct director *d, size_t i, struct update_batc
         struct virtual_service *actual = lb_table_find_service(&d->actual, &d->plan->service[i].service.key);
         struct virtual_service *wanted = &to->service[to->count].wanted;
 
-        if (!actual && !d->active && director_standby_scope(d, i) == STANDBY_OMITTED)
+        if (!actual && !d->active && director_standby_scope(d, i) == STANDBY_SERVICE_OMITTED)
                 return 0;
         int error = actual ? director_build_service(d, i, d->now, wanted) : -ENOENT;
         if (error)
@@ -511,7 +511,7 @@ static void remove_standby_table(struct director *d)
                         "director: cannot remove the virtual services from the IPVS table: %s; list them with 'ipvsadm -Ln', and remove them with 'ipvsadm -D'",
                         strerror(-error));
         else
-                release_all_services(d);
+                forget_all_owned_services(d);
         lb_change_list_free(&c);
         director_set_sync_daemon(d, SYNC_BACKUP, false);
 }

@@ -332,7 +332,7 @@ static int on_sync_daemon_reply(const struct nlmsghdr *message, void *user)
         return MNL_CB_OK;
 }
 
-int ipvs_sync_read(struct ipvs_client *k, struct sync_daemon ret_daemon[static 2])
+int ipvs_read_sync_daemons(struct ipvs_client *k, struct sync_daemon ret_daemon[static 2])
 {
         char buffer[REQUEST_SIZE];
 
@@ -346,8 +346,8 @@ static void store_error(void *user, size_t i, int error)
         *(int *)user = error;
 }
 
-static int send_sync_command(struct ipvs_client *k, uint8_t command, enum sync_role role,
-                             const struct sync_daemon *d)
+static int send_sync_daemon_command(struct ipvs_client *k, uint8_t command, enum sync_role role,
+                                    const struct sync_daemon *d)
 {
         char requests[2 * REQUEST_SIZE];
         struct mnl_nlmsg_batch *batch = mnl_nlmsg_batch_start(requests, sizeof(requests));
@@ -365,14 +365,14 @@ static int send_sync_command(struct ipvs_client *k, uint8_t command, enum sync_r
         return error ? error : refused;
 }
 
-int ipvs_sync_start(struct ipvs_client *k, enum sync_role role, const struct sync_daemon *d)
+int ipvs_start_sync_daemon(struct ipvs_client *k, enum sync_role role, const struct sync_daemon *d)
 {
-        return send_sync_command(k, IPVS_CMD_NEW_DAEMON, role, d);
+        return send_sync_daemon_command(k, IPVS_CMD_NEW_DAEMON, role, d);
 }
 
-int ipvs_sync_stop(struct ipvs_client *k, enum sync_role role)
+int ipvs_stop_sync_daemon(struct ipvs_client *k, enum sync_role role)
 {
-        return send_sync_command(k, IPVS_CMD_DEL_DAEMON, role, NULL);
+        return send_sync_daemon_command(k, IPVS_CMD_DEL_DAEMON, role, NULL);
 }
 
 static int on_info_reply(const struct nlmsghdr *message, void *user)

@@ -58,11 +58,11 @@ struct sync_daemon {
 };
 
 /* Reads the state of both sync daemons into `ret_daemon`, which is indexed by enum sync_role. */
-int ipvs_sync_read(struct ipvs_client *k, struct sync_daemon ret_daemon[static 2]);
+int ipvs_read_sync_daemons(struct ipvs_client *k, struct sync_daemon ret_daemon[static 2]);
 /* Starts a sync daemon. Returns -EEXIST if it is already running. */
-int ipvs_sync_start(struct ipvs_client *k, enum sync_role role, const struct sync_daemon *d);
+int ipvs_start_sync_daemon(struct ipvs_client *k, enum sync_role role, const struct sync_daemon *d);
 /* Stops a sync daemon. Returns -ESRCH if it is not running. */
-int ipvs_sync_stop(struct ipvs_client *k, enum sync_role role);
+int ipvs_stop_sync_daemon(struct ipvs_client *k, enum sync_role role);
 
 struct ipvs_info {
         unsigned version; /* IPVS version; 0x010201 means 1.2.1. */

@@ -30,12 +30,12 @@ void director_set_sync_daemon(struct director *d, enum sync_role role, bool run)
 
         if (!d->setup.sync.interface[0] || !d->ipvs.kernel.socket || d->setup.never_active)
                 return;
-        error = ipvs_sync_read(&d->ipvs.kernel, there);
+        error = ipvs_read_sync_daemons(&d->ipvs.kernel, there);
         if (!error && run != there[role].running) {
                 if (run)
                         set_sync_sysctls();
-                error = run ? ipvs_sync_start(&d->ipvs.kernel, role, &d->setup.sync)
-                            : ipvs_sync_stop(&d->ipvs.kernel, role);
+                error = run ? ipvs_start_sync_daemon(&d->ipvs.kernel, role, &d->setup.sync)
+                            : ipvs_stop_sync_daemon(&d->ipvs.kernel, role);
         }
         if (error && error != d->ipvs.sync_error[role])
                 log_warning(

@@ -104,7 +104,8 @@ static int replace_string(char **field, const char *text)
  * `frame`. If the result has no special characters, it means the same in Perl and in regex(7), and is stored
  * as is. Otherwise it is validated, and stored with the prefix that marks a Perl expression. Returns 0,
  * -EINVAL or -ENOMEM. */
-static int set_pattern(const struct check_builder *m, char **field, const char *frame, const char *perl)
+static int set_expected_response_regex(const struct check_builder *m, char **field, const char *frame,
+                                       const char *perl)
 {
         bool plain = strcmp(frame, "%s") == 0 && perl[strcspn(perl, "\\^$.[]|()?*+{}")] == '\0';
         char why[160], text[200], *framed = malloc(strlen(frame) + strlen(perl) + 1);
@@ -176,7 +177,7 @@ static int build_http_check(const struct check_builder *m, struct config_check *
         if (!error)
                 error = replace_string(&c->http.host, m->service->virtualhost);
         if (!error && get_expected_response(m)[0])
-                error = set_pattern(m, &c->http.expect, "%s", get_expected_response(m));
+                error = set_expected_response_regex(m, &c->http.expect, "%s", get_expected_response(m));
         return error;
 }
 
@@ -195,7 +196,8 @@ static int build_proxy_check(const struct check_builder *m, struct config_check 
         free(url);
         if (n == -1)
                 return -ENOMEM;
-        return set_pattern(m, &c->tcp.expect, "\\AHTTP/1\\.[01] 2(?s:.*)(?m:%s)", get_expected_response(m));
+        return set_expected_response_regex(m, &c->tcp.expect, "\\AHTTP/1\\.[01] 2(?s:.*)(?m:%s)",
+                                           get_expected_response(m));
 }
 
 static int set_login(const struct check_builder *m, struct config_check *c)
@@ -221,7 +223,7 @@ static int build_ftp_check(const struct check_builder *m, struct config_check *c
         if (!error)
                 error = replace_string(&c->login.path, get_request(m) + 1);
         if (!error && c->login.path && get_expected_response(m)[0])
-                error = set_pattern(m, &c->login.expect, "%s", get_expected_response(m));
+                error = set_expected_response_regex(m, &c->login.expect, "%s", get_expected_response(m));
         return error;
 }
 
@@ -246,7 +248,7 @@ static int build_simpletcp_check(const struct check_builder *m, struct config_ch
                 return error ? error : replace_string(&c->tcp.expect, "^");
         /* Use multi-line mode (?m), because ldirectord matches the expression against each line of the
          * response separately. */
-        return set_pattern(m, &c->tcp.expect, "(?m:%s)", get_expected_response(m));
+        return set_expected_response_regex(m, &c->tcp.expect, "(?m:%s)", get_expected_response(m));
 }
 
 static int build_dns_check(const struct check_builder *m, struct config_check *c)
@@ -422,7 +424,7 @@ static size_t find_service_type(const struct ldirectord_service *f)
 }
 
 /* Sets the check's target address, port and name, and verifies that haven-checker would accept the check. */
-static int finalize_check(const struct check_builder *m, size_t i, struct config_check *c)
+static int complete_and_validate_check(const struct check_builder *m, size_t i, struct config_check *c)
 {
         bool alike = !m->server->request && !m->server->receive && c->type != CHECK_COMMAND;
         size_t rhythm, url = c->type == CHECK_HTTP ? strlen(c->http.url) : 1;
@@ -483,21 +485,21 @@ int ldirectord_build_checks(const struct ldirectord_service *f, const struct ldi
                 break;
         /* A numeric `checktype` N: a connect check at every interval, and a full request and response check
          * ("negotiate") at every (N+1)th. */
-        case LD_CHECK_COMBINED:
+        case LD_CHECK_CONNECT_AND_NEGOTIATE:
                 build_connect_check(&m, interval, &to[(*ret_count)++]);
                 if (known)
                         error = build_negotiate_check(&m, interval * rounds, &to[(*ret_count)++]);
                 break;
         }
         for (size_t i = 0; i < *ret_count && !error; i++)
-                error = finalize_check(&m, i, &to[i]);
+                error = complete_and_validate_check(&m, i, &to[i]);
         return error;
 }
 
-const char *ldirectord_check_limitation(const struct ldirectord_service *f)
+const char *ldirectord_describe_check_limitation(const struct ldirectord_service *f)
 {
         size_t row = find_service_type(f);
-        bool asks = f->checktype == LD_CHECK_NEGOTIATE || f->checktype == LD_CHECK_COMBINED;
+        bool asks = f->checktype == LD_CHECK_NEGOTIATE || f->checktype == LD_CHECK_CONNECT_AND_NEGOTIATE;
 
         if (!asks || row == ARRAY_SIZE(service_types))
                 return "";

@@ -27,4 +27,4 @@ int ldirectord_build_checks(const struct ldirectord_service *f, const struct ldi
                             struct ldirectord_error *ret_error);
 /* If haven can only partly perform the health check that ldirectord.cf specifies for the service, returns a
  * message that explains the limitation. Otherwise returns "". */
-const char *ldirectord_check_limitation(const struct ldirectord_service *f);
+const char *ldirectord_describe_check_limitation(const struct ldirectord_service *f);

@@ -166,7 +166,7 @@ static int duplicate_string(char **field, const char *text)
 
 /* Sets the features that only ldirectord files use: the fallback command, `cleanstop` and the maintenance
  * directory. */
-static int convert_compat_settings(const struct plan_builder *m)
+static int convert_ldirectord_only_settings(const struct plan_builder *m)
 {
         const struct ldirectord_service *f = m->from;
         struct plan_service *s = m->service;
@@ -202,16 +202,16 @@ static int convert_service(struct plan_builder *m)
 
         *m->validated = (struct ldirectord_validation_cache){0};
         m->service = &m->to->service[m->to->service_count++];
-        *m->service =
-                (struct plan_service){.failed = f->common.quiescent ? ON_FAILURE_QUIESCE : ON_FAILURE_REMOVE,
-                                      .quorum = 1,
-                                      .quorum_down = 1,
-                                      .file = SIZE_MAX,
-                                      .line = f->line,
-                                      .index_in_file = (size_t)(f - m->file->service)};
+        *m->service = (struct plan_service){.on_server_failure = f->common.quiescent ? ON_FAILURE_QUIESCE
+                                                                                     : ON_FAILURE_REMOVE,
+                                            .quorum = 1,
+                                            .quorum_down = 1,
+                                            .file = SIZE_MAX,
+                                            .line = f->line,
+                                            .index_in_file = (size_t)(f - m->file->service)};
         error = build_virtual_service(m, &m->service->service);
         if (!error)
-                error = convert_compat_settings(m);
+                error = convert_ldirectord_only_settings(m);
         if (error)
                 return error;
         convert_fallback(m);
@@ -220,8 +220,9 @@ static int convert_service(struct plan_builder *m)
                 return -ENOMEM;
         for (size_t i = 0; i < f->server_count && !error; i++)
                 error = convert_server(m, &f->server[i]);
-        if (!error && ldirectord_check_limitation(f)[0]) {
-                snprintf(text, sizeof(text), "service %s: %s", f->service, ldirectord_check_limitation(f));
+        if (!error && ldirectord_describe_check_limitation(f)[0]) {
+                snprintf(text, sizeof(text), "service %s: %s", f->service,
+                         ldirectord_describe_check_limitation(f));
                 report_warning(m, f->line, text);
         }
         return error;

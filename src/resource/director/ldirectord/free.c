@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-static void free_common(struct ldirectord_common *c)
+static void free_common(struct ldirectord_common_settings *c)
 {
         free(c->fallbackcommand);
         free(c->emailalert);

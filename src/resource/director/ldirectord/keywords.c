@@ -283,7 +283,7 @@ int ldirectord_resolve_fallback(struct ldirectord_parser *r)
 {
         char why[LDIRECTORD_ERROR_SIZE] = "";
         struct ldirectord_address_context at = ldirectord_get_address_context(r, why);
-        struct ldirectord_common *c = &r->service->common;
+        struct ldirectord_common_settings *c = &r->service->common;
 
         if (!r->fallback)
                 return 0;
@@ -361,7 +361,7 @@ int ldirectord_parse_value(struct ldirectord_parser *r, const struct ldirectord_
 {
         void *field =
                 r->service ? (char *)r->service + w->service_offset : (char *)r->file + w->global_offset;
-        struct ldirectord_common *c = r->service ? &r->service->common : &r->file->common;
+        struct ldirectord_common_settings *c = r->service ? &r->service->common : &r->file->common;
 
         if ((size_t)(w - ldirectord_keywords) < 32)
                 c->given |= 1U << (w - ldirectord_keywords);

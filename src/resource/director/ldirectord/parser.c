@@ -285,7 +285,8 @@ static int inherit_global_settings(struct ldirectord_file *f, struct ldirectord_
  * set: the service's `negotiatetimeout`, the global `checktimeout`, and the global `negotiatetimeout`.
  * `negotiatetimeout` is filled in the same way, with the two names exchanged. The defaults are 5 s and 30
  * s. */
-static void apply_default_timeouts(const struct ldirectord_common *f, struct ldirectord_common *s)
+static void apply_default_timeouts(const struct ldirectord_common_settings *f,
+                                   struct ldirectord_common_settings *s)
 {
         unsigned check = s->checktimeout, negotiate = s->negotiatetimeout;
         unsigned or_check = f->checktimeout ? f->checktimeout : f->negotiatetimeout;
@@ -298,7 +299,7 @@ static void apply_default_timeouts(const struct ldirectord_common *f, struct ldi
 /* Index of "checkinterval" in ldirectord_keywords. */
 #define CHECKINTERVAL_INDEX 2
 
-static int finalize_services(struct ldirectord_parser *r)
+static int apply_defaults_to_services(struct ldirectord_parser *r)
 {
         struct ldirectord_file *f = r->file;
         int error = 0;
@@ -340,7 +341,7 @@ int ldirectord_parse(const char *text, const struct ldirectord_callbacks *lookup
         struct ldirectord_parser r = {.file = ret_file, .lookup = lookup, .error = ret_mistake};
         int error = 0;
 
-        static_assert(offsetof(struct ldirectord_common, given) == 0, "bits enough");
+        static_assert(offsetof(struct ldirectord_common_settings, given) == 0, "bits enough");
         *ret_file = (struct ldirectord_file){
                 .common = {.checkinterval = 10, .checkcount = 1, .failurecount = 1, .cleanstop = true}};
         *ret_mistake = (struct ldirectord_error){0};
@@ -359,7 +360,7 @@ int ldirectord_parse(const char *text, const struct ldirectord_callbacks *lookup
         if (!error)
                 error = close_service_section(&r);
         if (!error)
-                error = finalize_services(&r);
+                error = apply_defaults_to_services(&r);
         free(r.slot);
         free(r.fallback);
         return error;

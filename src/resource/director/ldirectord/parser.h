@@ -30,11 +30,11 @@ enum ldirectord_checktype {
         LD_CHECK_OFF,
         /* `checktype` is a number N (ldirectord_service.connects): N checks that only connect are followed by
          * one that sends a request. */
-        LD_CHECK_COMBINED
+        LD_CHECK_CONNECT_AND_NEGOTIATE
 };
 
 /* Settings that can appear both globally and in a service's section. */
-struct ldirectord_common {
+struct ldirectord_common_settings {
         /* Bit mask of the keywords that are set explicitly in this section (or globally). Bit N stands for
          * ldirectord_keywords[N]. */
         unsigned given;
@@ -71,14 +71,14 @@ struct ldirectord_service {
         uint8_t mask_bits;   /* 0 if no netmask was given */
         bool ops;
         enum ldirectord_checktype checktype;
-        unsigned connects; /* number of connect checks, for LD_CHECK_COMBINED */
+        unsigned connects; /* number of connect checks, for LD_CHECK_CONNECT_AND_NEGOTIATE */
         char service[16];  /* service type, such as "http" or "none" */
         char *checkcommand, *request, *receive, *virtualhost, *login, *passwd, *database, *secret;
         int request_line, receive_line;
         bool head; /* httpmethod = HEAD */
         uint16_t checkport;
         char *monitorfile, *servicename, *comment;
-        struct ldirectord_common common; /* unset values are inherited from the global settings */
+        struct ldirectord_common_settings common; /* unset values are inherited from the global settings */
         size_t server_count;
         struct ldirectord_server *server; /* an address range is expanded to one entry per address */
 };
@@ -90,7 +90,7 @@ struct ldirectord_file {
         char *callback, *logfile, *maintenancedir, *emailalertfrom;
         size_t execute_count;
         char **execute; /* The values of the `execute` lines, without duplicates. */
-        struct ldirectord_common common;
+        struct ldirectord_common_settings common;
         /* `fallback6` is set. It is the global fallback server for IPv6 services (`virtual6`); the one for
          * IPv4 is in `common`. */
         bool has_fallback6;

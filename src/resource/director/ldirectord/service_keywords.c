@@ -52,7 +52,8 @@ static int parse_checktype(struct ldirectord_parser *r, const char *value)
 
         if (digits) {
                 r->service->connects = (unsigned)strtoul(digits, NULL, 10);
-                r->service->checktype = r->service->connects ? LD_CHECK_COMBINED : LD_CHECK_NEGOTIATE;
+                r->service->checktype =
+                        r->service->connects ? LD_CHECK_CONNECT_AND_NEGOTIATE : LD_CHECK_NEGOTIATE;
                 return 0;
         }
         const char *word;
@@ -136,7 +137,7 @@ static struct ldirectord_server *append_server(struct ldirectord_service *s)
 }
 
 /* Maximum number of servers per service. A larger address range is probably a typing error. */
-#define ADDRESS_RANGE_MAX 4096
+#define RANGE_EXPANDED_SERVERS_MAX 4096
 
 static int parse_real_server(struct ldirectord_parser *r, const struct ldirectord_keyword *w,
                              const char *value)
@@ -155,10 +156,10 @@ static int parse_real_server(struct ldirectord_parser *r, const struct ldirector
                 return error == -ENOMEM ? error : ldirectord_set_error(r, "%s", why);
         /* Expand the rest of the address range into separate servers. */
         while (memcmp(s->ip.bytes, s->last.bytes, 4) < 0 && s->ip.family == AF_INET) {
-                if (r->service->server_count >= ADDRESS_RANGE_MAX)
+                if (r->service->server_count >= RANGE_EXPANDED_SERVERS_MAX)
                         return ldirectord_set_error(
                                 r, "too many real servers; the maximum is %d per virtual service",
-                                ADDRESS_RANGE_MAX);
+                                RANGE_EXPANDED_SERVERS_MAX);
                 struct ldirectord_server next = *s;
                 for (size_t i = 4; i-- > 0 && ++next.ip.bytes[i] == 0;)
                         ;

@@ -214,7 +214,7 @@ static void update_cached_table(struct director *d)
         d->nft.cache_valid = true;
 }
 
-static void on_notification(void *user)
+static void on_nftables_changed(void *user)
 {
         struct director *d = user;
 
@@ -227,7 +227,7 @@ static void on_notification(void *user)
 static void listen_for_changes(struct director *d)
 {
         if (!d->nft.events &&
-            nft_events_new(d->setup.loop, d->nft.table, on_notification, d, &d->nft.events) == 0)
+            nft_events_new(d->setup.loop, d->nft.table, on_nftables_changed, d, &d->nft.events) == 0)
                 /* Act as if notified, because the table might have changed before the notification socket was
                  * open. */
                 d->nft.notified = true;
@@ -300,14 +300,14 @@ static void handle_probe_result(struct director *d, const char *digest)
 
         if (d->task == TASK_PROBE && !digest[0]) {
                 director_finish_task(
-                        d, DIRECTOR_EV_ABSENT,
+                        d, DIRECTOR_EV_TABLE_ABSENT,
                         "the load balancer is not running on this node (its nftables table does not exist)");
                 return;
         }
         if (d->task == TASK_PROBE) {
                 d->active = d->plan_changed = true;
                 d->task = TASK_VERIFY;
-                d->setup.on_event(d->setup.user, DIRECTOR_EV_PRESENT, "");
+                d->setup.on_event(d->setup.user, DIRECTOR_EV_TABLE_PRESENT, "");
         }
         if (!build_desired_table(d))
                 return;
@@ -434,11 +434,11 @@ static void on_job_finished(void *user, int error, const char *text)
         } else if (late) {
                 /* The director began another task while haven-nft was running, so the result of this call is
                  * discarded. If the call might have changed the table, the cached copy is invalid. */
-                d->nft.cache_valid = d->nft.cache_valid && d->nft.job_type == NFT_JOB_PROBE;
+                d->nft.cache_valid = d->nft.cache_valid && d->nft.job_type == NFT_JOB_READ_DIGEST;
         } else if (error) {
                 d->nft.cache_valid = false;
                 director_fail_task(d, text);
-        } else if (d->nft.job_type == NFT_JOB_PROBE) {
+        } else if (d->nft.job_type == NFT_JOB_READ_DIGEST) {
                 handle_probe_result(d, parse_digest_output(text, digest, &d->nft.generation));
         } else {
                 parse_digest_output(text, d->nft.digest, &d->nft.generation);
@@ -456,10 +456,10 @@ static void step_task(struct director *d)
                         start_apply_job(d, "whole");
                 break;
         case TASK_STOP: start_apply_job(d, "nothing"); break;
-        case TASK_PROBE: start_helper_job(d, NFT_JOB_PROBE, NULL, 0); break;
+        case TASK_PROBE: start_helper_job(d, NFT_JOB_READ_DIGEST, NULL, 0); break;
         case TASK_VERIFY:
                 if (!is_ruleset_unchanged(d))
-                        start_helper_job(d, NFT_JOB_PROBE, NULL, 0);
+                        start_helper_job(d, NFT_JOB_READ_DIGEST, NULL, 0);
                 else if (build_desired_table(d))
                         apply_changes(d);
                 break;
@@ -482,14 +482,14 @@ static instant counter_refresh_deadline(const struct director *d)
         return due;
 }
 
-static instant notification_deadline(const struct director *d)
+static instant verify_after_change_deadline(const struct director *d)
 {
         return d->nft.notified ? d->nft.verify_not_before : INSTANT_NEVER;
 }
 
 static instant next_deadline(const struct director *d)
 {
-        return instant_min(counter_refresh_deadline(d), notification_deadline(d));
+        return instant_min(counter_refresh_deadline(d), verify_after_change_deadline(d));
 }
 
 /* Schedules a verification of the nftables table after the kernel has reported a change, unless the director
@@ -511,7 +511,7 @@ static void maintain_table(struct director *d)
 
         while (farm_pop_changed_service(d->farm) != SIZE_MAX)
                 changed = true;
-        if (instant_reached(now, notification_deadline(d)))
+        if (instant_reached(now, verify_after_change_deadline(d)))
                 handle_change_notification(d, now);
         if (instant_reached(now, d->verify_due) || (changed && !d->nft.cache_valid)) {
                 director_begin_task(d, TASK_VERIFY);

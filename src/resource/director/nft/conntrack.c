@@ -117,7 +117,7 @@ static void delete_connection(struct conntrack_scan *w, sa_family_t family, cons
         (void)mnl_socket_sendto(w->delete_socket, request, request->nlmsg_len);
 }
 
-static int on_connection(const struct nlmsghdr *message, void *user)
+static int on_conntrack_entry(const struct nlmsghdr *message, void *user)
 {
         struct conntrack_scan *w = user;
         const struct nfgenmsg *head = mnl_nlmsg_get_payload(message);
@@ -189,7 +189,7 @@ static int dump_connections(struct conntrack_scan *w)
                 ssize_t n = mnl_socket_recvfrom(w->socket, buffer, sizeof(buffer));
                 if (n == -1)
                         return -errno;
-                r = mnl_cb_run(buffer, (size_t)n, 1, port, on_connection, w);
+                r = mnl_cb_run(buffer, (size_t)n, 1, port, on_conntrack_entry, w);
         }
         return r == MNL_CB_ERROR ? -errno : 0;
 }

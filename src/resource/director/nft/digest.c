@@ -11,7 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define ATTEMPTS_MAX        5
+#define DIGEST_ATTEMPTS_MAX 5
 #define REPLY_SIZE          (1 << 16)
 #define SET_ARRAY_INCREMENT 64
 #define ATTRIBUTES_MAX      32 /* limit for netlink attribute type numbers; the digest needs none above it */
@@ -208,8 +208,8 @@ static struct nlmsghdr *init_request(struct digest_context *w, void *buffer, int
         return request;
 }
 
-static int execute_request(struct digest_context *w, const struct nlmsghdr *request, mnl_cb_t on_message,
-                           void *user)
+static int send_request_and_read_replies(struct digest_context *w, const struct nlmsghdr *request,
+                                         mnl_cb_t on_message, void *user)
 {
         static char reply[REPLY_SIZE];
         unsigned port = mnl_socket_get_portid(w->socket);
@@ -230,8 +230,8 @@ static int query_generation(struct digest_context *w, uint32_t *ret_generation)
 {
         char buffer[256];
 
-        return execute_request(w, init_request(w, buffer, NFT_MSG_GETGEN, NLM_F_ACK), on_generation_reply,
-                               ret_generation);
+        return send_request_and_read_replies(w, init_request(w, buffer, NFT_MSG_GETGEN, NLM_F_ACK),
+                                             on_generation_reply, ret_generation);
 }
 
 static int dump_objects(struct digest_context *w, int what, unsigned table_attribute, mnl_cb_t on_message)
@@ -240,7 +240,7 @@ static int dump_objects(struct digest_context *w, int what, unsigned table_attri
         struct nlmsghdr *request = init_request(w, buffer, what, NLM_F_DUMP);
 
         mnl_attr_put_strz(request, (uint16_t)table_attribute, w->table);
-        return execute_request(w, request, on_message, w);
+        return send_request_and_read_replies(w, request, on_message, w);
 }
 
 static int dump_elements(struct digest_context *w, const char *set)
@@ -251,7 +251,7 @@ static int dump_elements(struct digest_context *w, const char *set)
         mnl_attr_put_strz(request, NFTA_SET_ELEM_LIST_TABLE, w->table);
         mnl_attr_put_strz(request, NFTA_SET_ELEM_LIST_SET, set);
         w->set_name_hash = hash_bytes(4, set, strlen(set));
-        return execute_request(w, request, on_elements_reply, w);
+        return send_request_and_read_replies(w, request, on_elements_reply, w);
 }
 
 static int hash_table_objects(struct digest_context *w)
@@ -328,7 +328,7 @@ int nft_compute_table_digest(const char *table, uint64_t *ret_digest, uint32_t *
         struct digest_context w = {.table = table};
         int error = -EAGAIN;
 
-        for (int i = 0; i < ATTEMPTS_MAX && error == -EAGAIN; i++) {
+        for (int i = 0; i < DIGEST_ATTEMPTS_MAX && error == -EAGAIN; i++) {
                 error = try_compute_digest(&w, ret_generation);
                 close_socket(&w);
         }

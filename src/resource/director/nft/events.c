@@ -15,7 +15,7 @@
 #define MESSAGE_SIZE 8192
 /* The maximum number of netlink reads in one event loop iteration. Loading a large firewall causes thousands
  * of messages, which must not block the loop. */
-#define READS_MAX 64
+#define READS_PER_ITERATION_MAX 64
 
 struct nft_events {
         uv_poll_t poll;
@@ -35,7 +35,7 @@ static void on_readable(uv_poll_t *poll, int status, int events)
         bool changed = status < 0;
 
         poll_restart_after_error(poll, status, UV_READABLE, on_readable);
-        for (int i = 0; i < READS_MAX; i++) {
+        for (int i = 0; i < READS_PER_ITERATION_MAX; i++) {
                 ssize_t n = recv(e->fd, bytes, sizeof(bytes), MSG_TRUNC);
                 if (n == -1 && errno != ENOBUFS)
                         break;
@@ -77,6 +77,6 @@ void nft_events_free(struct nft_events *e)
 {
         if (!e)
                 return;
-        uv_close((uv_handle_t *)&e->poll, loop_free_data);
+        uv_close((uv_handle_t *)&e->poll, loop_free_handle_data);
         close(e->fd);
 }

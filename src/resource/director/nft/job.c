@@ -117,8 +117,9 @@ static int spawn_helper(struct nft_job *job, uv_loop_t *loop, const char *progra
 int nft_job_start(uv_loop_t *loop, const char *program, const char *table, enum nft_job_type what,
                   const char *input, size_t n, nft_job_done_fn *on_end, void *user, struct nft_job **ret_job)
 {
-        static const char *const words[] = {
-                [NFT_JOB_APPLY] = "apply", [NFT_JOB_PROBE] = "look", [NFT_JOB_READ_COUNTERS] = "counts"};
+        static const char *const words[] = {[NFT_JOB_APPLY] = "apply",
+                                            [NFT_JOB_READ_DIGEST] = "look",
+                                            [NFT_JOB_READ_COUNTERS] = "counts"};
         struct nft_job *job = calloc(1, sizeof(*job));
         int in = -1, error = job ? 0 : -ENOMEM;
 

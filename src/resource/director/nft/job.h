@@ -6,7 +6,7 @@
 
 struct nft_job;
 
-enum nft_job_type { NFT_JOB_APPLY, NFT_JOB_PROBE, NFT_JOB_READ_COUNTERS };
+enum nft_job_type { NFT_JOB_APPLY, NFT_JOB_READ_DIGEST, NFT_JOB_READ_COUNTERS };
 
 /* Reports the end of a job, which has already been freed. Either `error` is 0 and `text` is the program's
  * output, or `error` is a negative errno and `text` is a message for operators. `text` is valid only during

@@ -24,9 +24,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define FLUSH_DIRECTIVE "forget "
+#define CONNTRACK_FLUSH_PREFIX "forget "
 
-struct flush_list {
+struct conntrack_flush_list {
         struct nft_server_connections *list;
         size_t count, capacity;
 };
@@ -73,7 +73,8 @@ static int print_table_digest(const char *table)
 
 /* --- apply --- */
 
-static int write_commands(const struct nft_ruleset_options *style, const char *how, FILE *to)
+static int convert_stdin_tables_to_commands(const struct nft_ruleset_options *style, const char *how,
+                                            FILE *to)
 {
         struct lb_table wanted = {0}, actual = {0};
         bool changes = strcmp(how, "changes") == 0;
@@ -105,7 +106,7 @@ static char *build_commands_from_stdin(const char *table)
         if (!error && strcmp(how, "nothing") == 0)
                 nft_emit_delete_table(&style, to);
         else if (!error)
-                error = write_commands(&style, how, to);
+                error = convert_stdin_tables_to_commands(&style, how, to);
         if (to && fclose(to) == EOF)
                 error = -ENOMEM;
         if (!error)
@@ -116,13 +117,13 @@ static char *build_commands_from_stdin(const char *table)
 
 /* Removes the "forget NAME" lines from `text` and adds their names to `f`. Such a line is not an nftables
  * command; it names a real server whose connections must be deleted. Returns false if out of memory. */
-static bool extract_flush_list(char *text, struct flush_list *f)
+static bool extract_conntrack_flush_list(char *text, struct conntrack_flush_list *f)
 {
         char *to = text;
 
         for (char *line = text; *line;) {
                 size_t n = strcspn(line, "\n"), whole = n + (line[n] == '\n');
-                if (strncmp(line, FLUSH_DIRECTIVE, strlen(FLUSH_DIRECTIVE)) != 0) {
+                if (strncmp(line, CONNTRACK_FLUSH_PREFIX, strlen(CONNTRACK_FLUSH_PREFIX)) != 0) {
                         memmove(to, line, whole);
                         to += whole;
                 } else {
@@ -134,8 +135,8 @@ static bool extract_flush_list(char *text, struct flush_list *f)
                         }
                         struct nft_server_connections *c = &f->list[f->count++];
                         *c = (struct nft_server_connections){.flush = true};
-                        snprintf(c->name, sizeof(c->name), "%.*s", (int)(n - strlen(FLUSH_DIRECTIVE)),
-                                 line + strlen(FLUSH_DIRECTIVE));
+                        snprintf(c->name, sizeof(c->name), "%.*s", (int)(n - strlen(CONNTRACK_FLUSH_PREFIX)),
+                                 line + strlen(CONNTRACK_FLUSH_PREFIX));
                 }
                 line += whole;
         }
@@ -145,10 +146,10 @@ static bool extract_flush_list(char *text, struct flush_list *f)
 
 static int apply_table(struct nft_ctx *nft, const char *table)
 {
-        struct flush_list f = {0};
+        struct conntrack_flush_list f = {0};
         char *text = build_commands_from_stdin(table);
         int error =
-                text && extract_flush_list(text, &f)
+                text && extract_conntrack_flush_list(text, &f)
                         ? 0
                         : report_error(
                                   "cannot process the nftables table",

@@ -113,7 +113,7 @@ static bool is_loopback(const struct ip *ip)
 
 /* Writes the expression that identifies a persistent client: its address, or its network if the service has a
  * mask. */
-static void emit_client_key(const struct virtual_service *s, FILE *to)
+static void emit_persistent_client_key(const struct virtual_service *s, FILE *to)
 {
         unsigned bits = s->key.family == AF_INET6 ? 128 : 32;
         struct ip mask = {.family = s->key.family};
@@ -143,7 +143,7 @@ static void emit_add_server(const struct nft_ruleset_options *style, const struc
         fprintf(to, "add rule inet %s %s ", style->table, name);
         if (s->persistence_s) {
                 fprintf(to, "update @%s { ", name);
-                emit_client_key(s, to);
+                emit_persistent_client_key(s, to);
                 fputs(" } ", to);
         }
         fprintf(to, "counter name \"%s\" meta l4proto %s ", name, lb_protocol_name(s->key.protocol));
@@ -184,7 +184,7 @@ static void emit_connection_flushes(const struct lb_table *wanted, const struct 
 
 /* --- server selection --- */
 
-static size_t assign_slots(const struct virtual_service *s, uint16_t slot[static SLOTS_MAX])
+static size_t assign_servers_to_slots(const struct virtual_service *s, uint16_t slot[static SLOTS_MAX])
 {
         uint32_t *weight = calloc(s->count + 1, sizeof(*weight)), *seed = calloc(s->count + 1, sizeof(*seed));
         char text[SERVER_TEXT_SIZE];
@@ -243,19 +243,19 @@ static void emit_slot_elements(const struct nft_ruleset_options *style, const st
 
 /* Writes the rules that select a server. The servers' chains must already exist, because the rules refer to
  * them. */
-static void emit_selection_rules(const struct nft_ruleset_options *style, const struct virtual_service *s,
-                                 FILE *to)
+static void emit_server_selection_rules(const struct nft_ruleset_options *style,
+                                        const struct virtual_service *s, FILE *to)
 {
         char name[NFT_OBJECT_NAME_SIZE], server[NFT_OBJECT_NAME_SIZE];
         uint16_t slot[SLOTS_MAX];
-        size_t count = assign_slots(s, slot);
+        size_t count = assign_servers_to_slots(s, slot);
 
         nft_service_name(&s->key, name);
         for (size_t i = 0; s->persistence_s && i < s->count; i++) {
                 if (s->server[i].weight == 0)
                         continue;
                 fprintf(to, "add rule inet %s %s ", style->table, name);
-                emit_client_key(s, to);
+                emit_persistent_client_key(s, to);
                 server_name(s, &s->server[i], server);
                 fprintf(to, " @%s goto %s\n", server, server);
         }
@@ -271,29 +271,29 @@ static void emit_selection_rules(const struct nft_ruleset_options *style, const 
 
 /* A builder that combines many elements of one set into a single "add element" command. Separate commands
  * would be slow, because each command has to search all sets of the table to find its own. */
-struct element_writer {
+struct set_element_writer {
         FILE *to;
         const struct nft_ruleset_options *style;
         const char *set; /* set name without the IP version, such as "services" */
         char version;    /* '4' or '6' */
-        bool any;
+        bool has_elements;
 };
 
-static FILE *begin_element(struct element_writer *e)
+static FILE *begin_set_element(struct set_element_writer *e)
 {
-        if (e->any)
+        if (e->has_elements)
                 fputs(", ", e->to);
         else
                 fprintf(e->to, "add element inet %s %s%c { ", e->style->table, e->set, e->version);
-        e->any = true;
+        e->has_elements = true;
         return e->to;
 }
 
-static void finish_elements(struct element_writer *e)
+static void finish_set_elements(struct set_element_writer *e)
 {
-        if (e->any)
+        if (e->has_elements)
                 fputs(" }\n", e->to);
-        e->any = false;
+        e->has_elements = false;
 }
 
 static void emit_service_key(const struct virtual_service *s, FILE *to)
@@ -304,11 +304,11 @@ static void emit_service_key(const struct virtual_service *s, FILE *to)
                 s->key.port);
 }
 
-static void emit_dispatch_entry(const struct virtual_service *s, struct element_writer *to)
+static void emit_dispatch_entry(const struct virtual_service *s, struct set_element_writer *to)
 {
         char name[NFT_OBJECT_NAME_SIZE];
 
-        emit_service_key(s, begin_element(to));
+        emit_service_key(s, begin_set_element(to));
         fprintf(to->to, " : goto %s", nft_service_name(&s->key, name));
 }
 
@@ -317,17 +317,17 @@ static void emit_dispatch_entry(const struct virtual_service *s, struct element_
 static void emit_dispatch_entries(const struct nft_ruleset_options *style,
                                   const struct virtual_service *service, size_t count, FILE *to)
 {
-        struct element_writer four = {to, style, "services", '4', false},
-                              six = {to, style, "services", '6', false};
+        struct set_element_writer four = {to, style, "services", '4', false},
+                                  six = {to, style, "services", '6', false};
 
         for (size_t i = 0; i < count; i++)
                 if (ip_version_digit(&service[i]) == '4')
                         emit_dispatch_entry(&service[i], &four);
-        finish_elements(&four);
+        finish_set_elements(&four);
         for (size_t i = 0; i < count; i++)
                 if (ip_version_digit(&service[i]) == '6')
                         emit_dispatch_entry(&service[i], &six);
-        finish_elements(&six);
+        finish_set_elements(&six);
 }
 
 static void emit_add_service(const struct nft_ruleset_options *style, const struct virtual_service *s,
@@ -340,7 +340,7 @@ static void emit_add_service(const struct nft_ruleset_options *style, const stru
                 emit_add_server(style, s, &s->server[i], to);
         fprintf(to, "add chain inet %s %s\n", style->table, name);
         emit_slot_map(style, s, to);
-        emit_selection_rules(style, s, to);
+        emit_server_selection_rules(style, s, to);
 }
 
 static void emit_delete_service(const struct nft_ruleset_options *style, const struct virtual_service *s,
@@ -372,7 +372,7 @@ static void emit_update_service(const struct nft_ruleset_options *style, const s
                 if (!lb_service_find_server(actual, &r->ip, r->port))
                         emit_add_server(style, wanted, r, to);
         }
-        emit_selection_rules(style, wanted, to);
+        emit_server_selection_rules(style, wanted, to);
         for (size_t i = 0; i < actual->count; i++) {
                 const struct real_server *r = &actual->server[i];
                 if (!lb_service_find_server(wanted, &r->ip, r->port))
@@ -382,14 +382,14 @@ static void emit_update_service(const struct nft_ruleset_options *style, const s
 
 /* --- the table --- */
 
-struct server_ref {
+struct service_server_pair {
         const struct virtual_service *service;
         const struct real_server *server;
 };
 
 static int compare_by_endpoint(const void *one, const void *two)
 {
-        const struct server_ref *a = one, *b = two;
+        const struct service_server_pair *a = one, *b = two;
         int by = memcmp(a->server->ip.bytes, b->server->ip.bytes, ip_size(&a->server->ip));
 
         if (!by)
@@ -400,18 +400,19 @@ static int compare_by_endpoint(const void *one, const void *two)
 
 /* Returns an allocated array of all pairs of service and server in one address family, sorted so that entries
  * for the same server are adjacent. Loopback servers are omitted. Returns NULL if out of memory. */
-static struct server_ref *list_sorted_servers(const struct lb_table *t, char version, size_t *ret_count)
+static struct service_server_pair *list_sorted_servers(const struct lb_table *t, char version,
+                                                       size_t *ret_count)
 {
         size_t most = 0, n = 0;
 
         for (size_t i = 0; i < t->count; i++)
                 most += t->service[i].count;
-        struct server_ref *all = calloc(most + 1, sizeof(*all));
+        struct service_server_pair *all = calloc(most + 1, sizeof(*all));
         for (size_t i = 0; all && i < t->count; i++) {
                 const struct virtual_service *s = &t->service[i];
                 for (size_t k = 0; ip_version_digit(s) == version && k < s->count; k++)
                         if (!is_loopback(&s->server[k].ip))
-                                all[n++] = (struct server_ref){s, &s->server[k]};
+                                all[n++] = (struct service_server_pair){s, &s->server[k]};
         }
         if (n)
                 qsort(all, n, sizeof(*all), compare_by_endpoint);
@@ -419,7 +420,7 @@ static struct server_ref *list_sorted_servers(const struct lb_table *t, char ver
         return all;
 }
 
-static void emit_endpoint(const struct server_ref *p, FILE *to)
+static void emit_endpoint(const struct service_server_pair *p, FILE *to)
 {
         char ip[IP_TEXT_SIZE];
 
@@ -429,7 +430,8 @@ static void emit_endpoint(const struct server_ref *p, FILE *to)
 
 /* Returns the number of consecutive entries for the same server, which is the number of services that use the
  * server. */
-static size_t count_refs_to_server(const struct server_ref *at, const struct server_ref *end)
+static size_t count_services_using_server(const struct service_server_pair *at,
+                                          const struct service_server_pair *end)
 {
         size_t same = 1;
 
@@ -439,27 +441,27 @@ static size_t count_refs_to_server(const struct server_ref *at, const struct ser
 }
 
 static void emit_server_set_elements(const struct nft_ruleset_options *style, char version,
-                                     const struct server_ref *all, size_t count, FILE *to)
+                                     const struct service_server_pair *all, size_t count, FILE *to)
 {
-        struct element_writer reals = {to, style, "reals", version, false},
-                              back = {to, style, "back", version, false},
-                              shared = {to, style, "shared", version, false};
-        const struct server_ref *end = all + count;
+        struct set_element_writer reals = {to, style, "reals", version, false},
+                                  back = {to, style, "back", version, false},
+                                  shared = {to, style, "shared", version, false};
+        const struct service_server_pair *end = all + count;
         char ip[IP_TEXT_SIZE];
 
-        for (const struct server_ref *p = all; p < end; p += count_refs_to_server(p, end))
-                emit_endpoint(p, begin_element(&reals));
-        finish_elements(&reals);
-        for (const struct server_ref *p = all; p < end; p += count_refs_to_server(p, end))
-                if (count_refs_to_server(p, end) == 1) {
-                        emit_endpoint(p, begin_element(&back));
+        for (const struct service_server_pair *p = all; p < end; p += count_services_using_server(p, end))
+                emit_endpoint(p, begin_set_element(&reals));
+        finish_set_elements(&reals);
+        for (const struct service_server_pair *p = all; p < end; p += count_services_using_server(p, end))
+                if (count_services_using_server(p, end) == 1) {
+                        emit_endpoint(p, begin_set_element(&back));
                         fprintf(to, " : %s . %u", ip_format(&p->service->key.ip, ip), p->service->key.port);
                 }
-        finish_elements(&back);
-        for (const struct server_ref *p = all; p < end; p += count_refs_to_server(p, end))
-                if (count_refs_to_server(p, end) > 1)
-                        emit_endpoint(p, begin_element(&shared));
-        finish_elements(&shared);
+        finish_set_elements(&back);
+        for (const struct service_server_pair *p = all; p < end; p += count_services_using_server(p, end))
+                if (count_services_using_server(p, end) > 1)
+                        emit_endpoint(p, begin_set_element(&shared));
+        finish_set_elements(&shared);
 }
 
 /* Refills the sets that classify packets from real servers. `reals` contains all servers. `back` maps a
@@ -473,7 +475,7 @@ static void emit_real_server_sets(const struct nft_ruleset_options *style, const
         for (size_t v = 0; v < ARRAY_SIZE(versions); v++) {
                 const char version = versions[v];
                 size_t count = 0;
-                struct server_ref *all = list_sorted_servers(t, version, &count);
+                struct service_server_pair *all = list_sorted_servers(t, version, &count);
                 for (size_t i = 0; i < ARRAY_SIZE(sets); i += 2)
                         fprintf(to, "flush %s inet %s %s%c\n", sets[i], style->table, sets[i + 1], version);
                 emit_server_set_elements(style, version, all, count, to);

@@ -15,10 +15,10 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
-#define EVENTS_SIZE 256
+#define CGROUP_EVENTS_FILE_SIZE 256
 /* Kernels before Linux 5.14 lack cgroup.kill, so a cgroup's processes are killed one by one, in at most this
  * many passes. One pass is not enough, because a process can fork in the meantime. */
-#define KILL_ROUNDS 10
+#define KILL_PASSES_MAX 10
 
 static void append_path_component(char *path, const char *name)
 {
@@ -115,7 +115,7 @@ int resource_cgroup_kill(const char *path)
         snprintf(file, sizeof(file), "%s/cgroup.kill", path);
         int fd = open(file, O_WRONLY | O_CLOEXEC);
         if (fd == -1) {
-                for (int i = 0; i < KILL_ROUNDS && liveness_cgroup_is_populated(path); i++)
+                for (int i = 0; i < KILL_PASSES_MAX && liveness_cgroup_is_populated(path); i++)
                         for_each_process(path, kill_pid, NULL);
                 return 0;
         }
@@ -154,7 +154,7 @@ const char *resource_cgroup_freeze_blocker(const char *root)
 
 /* Freezing a systemd unit requires pure cgroup version 2. In the legacy and hybrid cgroup hierarchies,
  * systemd confirms a request to freeze a unit but does nothing. */
-const char *resource_unit_freeze_blocker(const char *root)
+const char *resource_systemd_freeze_blocker(const char *root)
 {
         struct statfs fs;
 
@@ -173,7 +173,7 @@ struct resource_cgroup_waiter {
 
 static bool read_populated_flag(int fd)
 {
-        char text[EVENTS_SIZE];
+        char text[CGROUP_EVENTS_FILE_SIZE];
         ssize_t n = pread(fd, text, sizeof(text) - 1, 0);
 
         if (n == -1)

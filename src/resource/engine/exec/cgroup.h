@@ -34,7 +34,7 @@ int resource_cgroup_freeze(const char *path, bool frozen);
 /* These two functions return the reason why freezing is impossible on this machine, or NULL if it is
  * possible. The first applies to processes below haven's cgroup `root`, the second to systemd units. */
 const char *resource_cgroup_freeze_blocker(const char *root);
-const char *resource_unit_freeze_blocker(const char *root);
+const char *resource_systemd_freeze_blocker(const char *root);
 
 /* Waits asynchronously until a cgroup is empty. resource_cgroup_waiter_new() never calls `on_empty` before it
  * returns, and returns NULL if the cgroup cannot be monitored. */

@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #define STOP_RETRY_DELAY      span_s(1) /* The delay between stop attempts. */
-#define DRAIN_TIMEOUT         span_s(2) /* The time for daemons to exit after a successful stop. */
+#define DAEMON_EXIT_TIMEOUT   span_s(2) /* The time for daemons to exit after a successful stop. */
 #define POST_KILL_PROBES_MAX  10
 #define POST_KILL_PROBE_DELAY span_ms(200)
 /* A process that survives SIGKILL this long is stuck in the kernel. */
@@ -149,7 +149,7 @@ void program_start_monitoring(struct program_resource *p)
         schedule_health_check(p);
 }
 
-void program_check_now(struct resource *r)
+void program_run_health_check_now(struct resource *r)
 {
         struct program_resource *p = as_program_resource(r);
 
@@ -255,7 +255,7 @@ void program_report_stop_failed(struct program_resource *p, const char *text)
         resource_report(&p->r, RESOURCE_EV_STOP_FAILED, "%s", text);
 }
 
-static void run_stop_probe(struct program_resource *p, enum program_step step)
+static void run_probe_during_stop(struct program_resource *p, enum program_step step)
 {
         int error = program_run_action(p, step, PROGRAM_PROBE);
 
@@ -265,7 +265,7 @@ static void run_stop_probe(struct program_resource *p, enum program_step step)
 
 void program_probe_during_stop(struct program_resource *p)
 {
-        run_stop_probe(p, PROGRAM_STOP_PROBING);
+        run_probe_during_stop(p, PROGRAM_STOP_PROBING);
 }
 
 void program_run_stop(struct program_resource *p)
@@ -285,10 +285,10 @@ static void kill_and_probe(struct program_resource *p)
         resource_cgroup_kill(p->cgroup);
         /* Cancel the stop timeout; the probes have their own limit. */
         resource_set_timeout(&p->r, SPAN_ZERO);
-        run_stop_probe(p, PROGRAM_POST_KILL_PROBING);
+        run_probe_during_stop(p, PROGRAM_POST_KILL_PROBING);
 }
 
-static void on_cgroup_drained(void *user)
+static void on_cgroup_empty_after_stop(void *user)
 {
         struct program_resource *p = user;
 
@@ -301,18 +301,18 @@ static void on_cgroup_drained(void *user)
 void program_wait_for_empty_cgroup(struct program_resource *p)
 {
         if (!liveness_cgroup_is_populated(p->cgroup)) {
-                on_cgroup_drained(p);
+                on_cgroup_empty_after_stop(p);
                 return;
         }
-        p->drain_waiter =
-                resource_cgroup_waiter_new(p->r.context->setup.loop, p->cgroup, on_cgroup_drained, p);
+        p->drain_waiter = resource_cgroup_waiter_new(p->r.context->setup.loop, p->cgroup,
+                                                     on_cgroup_empty_after_stop, p);
         if (!p->drain_waiter) {
                 kill_and_probe(p);
                 return;
         }
-        p->step = PROGRAM_DRAINING;
+        p->step = PROGRAM_AWAITING_EMPTY_CGROUP;
         resource_set_timeout(&p->r, SPAN_ZERO); /* Cancel the stop timeout; this step has its own limit. */
-        loop_timer_set(p->delay_timer, DRAIN_TIMEOUT);
+        loop_timer_set(p->delay_timer, DAEMON_EXIT_TIMEOUT);
 }
 
 void program_stop(struct resource *r)
@@ -326,7 +326,7 @@ void program_stop(struct resource *r)
         cancel_exit_waiter(p);
         p->recheck_now = p->unscheduled_check = false;
         if (p->action) {
-                p->step = PROGRAM_STOP_WAITING;
+                p->step = PROGRAM_STOP_AWAITING_ACTION;
                 action_terminate(p->action);
         } else {
                 p->ops->begin_stop(p);
@@ -414,12 +414,12 @@ static void on_action_done(void *user, const struct action_result *result)
         case PROGRAM_PROBING:
         case PROGRAM_STOPPING: p->ops->on_action_done(p, step, result); break;
         case PROGRAM_MONITORING: on_health_check_done(p, result); break;
-        case PROGRAM_STOP_WAITING: p->ops->begin_stop(p); break;
+        case PROGRAM_STOP_AWAITING_ACTION: p->ops->begin_stop(p); break;
         case PROGRAM_STOP_PROBING: on_stop_probe_done(p, result); break;
         case PROGRAM_POST_KILL_PROBING: on_post_kill_probe_done(p, result); break;
         case PROGRAM_IDLE:
         case PROGRAM_STOP_RETRY_WAIT:
-        case PROGRAM_DRAINING:
+        case PROGRAM_AWAITING_EMPTY_CGROUP:
         case PROGRAM_POST_KILL_WAIT: break; /* No action runs in these steps. */
         }
 }
@@ -443,10 +443,10 @@ static void on_delay_timer(void *user)
         if (p->step == PROGRAM_STOP_RETRY_WAIT) {
                 program_run_stop(p);
         } else if (p->step == PROGRAM_POST_KILL_WAIT) {
-                run_stop_probe(p, PROGRAM_POST_KILL_PROBING);
-        } else if (p->step == PROGRAM_DRAINING) {
+                run_probe_during_stop(p, PROGRAM_POST_KILL_PROBING);
+        } else if (p->step == PROGRAM_AWAITING_EMPTY_CGROUP) {
                 resource_set_timeout(&p->r, KILL_GRACE);
-                resource_cgroup_kill(p->cgroup); /* on_cgroup_drained() completes the stop. */
+                resource_cgroup_kill(p->cgroup); /* on_cgroup_empty_after_stop() completes the stop. */
         } else if (p->step == PROGRAM_IDLE && p->r.state == RESOURCE_STARTED) {
                 if (!p->ops->reload || !p->ops->reload(p))
                         run_health_check(p);

@@ -22,14 +22,14 @@ enum program_step {
         PROGRAM_MONITORING, /* The periodic health check. */
         PROGRAM_RELOADING,  /* Applies changed settings to the running resource. */
         PROGRAM_PROBING,
-        PROGRAM_STOP_WAITING, /* A stop waits for another action to end. */
+        PROGRAM_STOP_AWAITING_ACTION, /* A stop waits for another action to end. */
         PROGRAM_STOPPING,
         /* Probes whether the resource is running: before stopping a resource that was never seen running, and
          * after a failed stop. */
         PROGRAM_STOP_PROBING,
         PROGRAM_STOP_RETRY_WAIT,
-        PROGRAM_DRAINING,          /* The stop has succeeded; waiting for the daemons to exit. */
-        PROGRAM_POST_KILL_PROBING, /* A probe after the cgroup was killed. */
+        PROGRAM_AWAITING_EMPTY_CGROUP, /* The stop has succeeded; waiting for the daemons to exit. */
+        PROGRAM_POST_KILL_PROBING,     /* A probe after the cgroup was killed. */
         PROGRAM_POST_KILL_WAIT, /* Waiting between two of the probes that follow the killing of the cgroup. */
 };
 
@@ -109,7 +109,7 @@ int program_init(struct program_resource *p, const struct program_ops *how);
 void program_destroy(struct resource *r);
 void program_stop(struct resource *r);
 bool program_on_timeout(struct resource *r);
-void program_check_now(struct resource *r);
+void program_run_health_check_now(struct resource *r);
 
 /* Enters `step` and starts `action`. Returns 0, or a negative errno if no action was started. */
 int program_run_action(struct program_resource *p, enum program_step step, enum program_action action);

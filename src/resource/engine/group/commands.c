@@ -52,7 +52,7 @@ void resource_group_start(struct resource_group *g, struct engine_epoch epoch, e
         case GROUP_ROLLING_BACK:
         case GROUP_STOPPING: g->start_after_stop = true; break;
         }
-        group_step(g);
+        group_run_state_machine(g);
 }
 
 void resource_group_stop(struct resource_group *g)
@@ -66,7 +66,7 @@ void resource_group_stop(struct resource_group *g)
                 g->recover_from = g->count;
                 group_set_state(g, GROUP_STOPPING);
         }
-        group_step(g);
+        group_run_state_machine(g);
 }
 
 void resource_group_adopt(struct resource_group *g, struct engine_epoch epoch)
@@ -83,5 +83,5 @@ void resource_group_adopt(struct resource_group *g, struct engine_epoch epoch)
                 resource_probe(g->resource[i], false);
         }
         g->stepping = false;
-        group_step(g);
+        group_run_state_machine(g);
 }

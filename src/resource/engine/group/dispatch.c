@@ -44,7 +44,7 @@ void resource_group_prepare_start(struct resource_group *g)
                         g->resource[i]->ops->prepare(g->resource[i]);
 }
 
-void resource_group_cancel_prepare(struct resource_group *g)
+void resource_group_cancel_address_probes(struct resource_group *g)
 {
         for (size_t i = 0; i < g->count; i++) {
                 struct address *a = resource_get_address(g->resource[i]);
@@ -63,7 +63,7 @@ void resource_group_announce_vips(struct resource_group *g)
 /* Calls the `set_ready` operation of each resource that has one. This function runs at every heartbeat, and a
  * group can have a thousand addresses. If no resource has the operation, `has_no_ready_op` records that fact
  * so that later calls skip the loop. */
-void resource_group_set_ready(struct resource_group *g, bool ready, bool held)
+void resource_group_set_standby_readiness(struct resource_group *g, bool ready, bool held)
 {
         if (g->has_no_ready_op)
                 return;

@@ -12,14 +12,14 @@ void group_report_freeze_failure(struct resource_group *g, const char *why)
         group_send_report(g, ENGINE_FREEZE_FAILED, why);
 }
 
-void group_freeze_invalidate(struct resource_group *g)
+void group_mark_unresumable(struct resource_group *g)
 {
         group_set_state(g, GROUP_RECOVERY_FAILED);
         g->freeze_invalid = true;
         loop_timer_set_soon(g->step_timer);
 }
 
-void group_report_invalid_freeze(struct resource_group *g)
+void group_report_if_unresumable(struct resource_group *g)
 {
         bool due = g->freeze_invalid && g->state == GROUP_RECOVERY_FAILED;
 
@@ -67,10 +67,10 @@ void resource_group_freeze(struct resource_group *g)
          * Removing the addresses then also leaves the clients' connections open. */
         resource_group_on_lease_expired(g);
         group_set_state(g, GROUP_FREEZING);
-        group_step(g);
+        group_run_state_machine(g);
 }
 
-void resource_group_release_early(struct resource_group *g)
+void resource_group_enable_early_release(struct resource_group *g)
 {
         g->release_early = true;
 }
@@ -93,7 +93,7 @@ void resource_report_freeze_result(struct resource *r, const char *error)
                 return;
         }
         r->freeze_state = RESOURCE_FROZEN;
-        group_step(g);
+        group_run_state_machine(g);
 }
 
 bool group_step_freezing(struct resource_group *g)

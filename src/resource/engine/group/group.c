@@ -26,11 +26,11 @@ void group_set_state(struct resource_group *g, enum group_state state)
         if (state != GROUP_RESTART_BACKOFF)
                 loop_timer_cancel(g->retry_timer);
         if (state != GROUP_STARTING)
-                g->intact = false;
+                g->untouched_by_reload = false;
         if (group_is_coming_up(g))
                 return;
         if (state != GROUP_UP)
-                resource_group_invalidate_probes(g);
+                resource_group_clear_ran_here_flags(g);
         g->start_abandoned = g->routine_probe = g->reload_postponed = g->recovering = false;
         g->waiting_since = INSTANT_LONG_AGO;
         group_end_reloading(g);
@@ -97,9 +97,9 @@ void group_schedule_poll(struct resource_group *g)
 
 void group_on_step_timer(void *user)
 {
-        group_report_invalid_freeze(user);
+        group_report_if_unresumable(user);
         group_apply_queued_reload(user);
-        group_step(user);
+        group_run_state_machine(user);
 }
 
 bool group_stop_resource(struct resource_group *g, struct resource *r)
@@ -107,7 +107,7 @@ bool group_stop_resource(struct resource_group *g, struct resource *r)
         if (r->state == RESOURCE_STOPPING || defer_if_time_slice_used(g, r))
                 return false;
         bool more;
-        if (group_prepare_hosted_stop(g, r, &more))
+        if (group_prepare_nested_resource_stop(g, r, &more))
                 return more;
         resource_stop(r);
         return true;
@@ -157,7 +157,7 @@ static void enter_up_state(struct resource_group *g)
  * with it, as after any other failure. Returns false for addresses, real servers and directors, which are
  * restarted alone. Also returns false for a script without health checks, because its status is not reliable
  * enough to justify stopping other resources. */
-static bool needs_recovery(const struct resource *r)
+static bool must_restart_later_resources(const struct resource *r)
 {
         enum resource_type_id kind = r->config.kind;
 
@@ -176,14 +176,14 @@ static bool step_adopting(struct resource_group *g)
                 if (r->state == RESOURCE_PROBING)
                         return false;
                 all = all && (r->state == RESOURCE_STARTED || !is_in_start_scope(g, r));
-                if (is_in_start_scope(g, r) && needs_recovery(r))
+                if (is_in_start_scope(g, r) && must_restart_later_resources(r))
                         g->recover_from = i;
         }
         if (all && g->routine_probe && !reloads && g->pending_report == ENGINE_RESTARTED) {
                 group_set_state(g, GROUP_UP);
                 return true;
         }
-        if (!all && group_defers_recovery(g, g->recover_from) && !reloads) {
+        if (!all && group_maintenance_defers_recovery(g, g->recover_from) && !reloads) {
                 enter_up_state(g);
                 group_send_report(
                         g, ENGINE_RESOURCE_FAILED,
@@ -207,7 +207,7 @@ static bool step_adopting(struct resource_group *g)
 static bool step_pending_reload(struct resource_group *g, bool *ret_more)
 {
         if (!group_waits_for_dependents(g)) {
-                g->intact = false;
+                g->untouched_by_reload = false;
                 return group_step_stop_queue(g, ret_more);
         }
         *ret_more = g->reload_postponed && g->start_abandoned;
@@ -222,9 +222,10 @@ static bool step_pending_reload(struct resource_group *g, bool *ret_more)
  * a second failure extends the recovery to more resources. A start or stop in progress is allowed to finish
  * first. Returns false if the recovery can continue. Otherwise returns true and sets `*ret_more` to false,
  * and the caller must end its step. */
-static bool suspend_recovery(struct resource_group *g, size_t from, bool *ret_more)
+static bool abandon_recovery_if_in_maintenance(struct resource_group *g, size_t from, bool *ret_more)
 {
-        if (!g->recovering || g->reloading || group_in_maintenance(g) || !group_defers_recovery(g, from))
+        if (!g->recovering || g->reloading || group_in_maintenance(g) ||
+            !group_maintenance_defers_recovery(g, from))
                 return false;
         *ret_more = false;
         for (size_t i = 0; i < g->count; i++)
@@ -243,7 +244,8 @@ static bool step_starting(struct resource_group *g)
 {
         bool more;
 
-        if (step_pending_reload(g, &more) || (g->was_fully_started && suspend_recovery(g, g->count, &more)))
+        if (step_pending_reload(g, &more) ||
+            (g->was_fully_started && abandon_recovery_if_in_maintenance(g, g->count, &more)))
                 return more;
         if (g->start_abandoned) {
                 group_abandon_start_or_recovery(g);
@@ -256,20 +258,20 @@ static bool step_starting(struct resource_group *g)
                         continue;
                 if (r->state == RESOURCE_STARTING || defer_if_time_slice_used(g, r))
                         return false;
-                if (group_waits_for_prerequisite(g) || group_waits_for_other_node(g, r)) {
+                if (group_waits_for_dependency_reload(g) || group_waits_for_remote_stray(g, r)) {
                         group_schedule_poll(g);
                         return false;
                 }
                 if (g->start_forbidden) {
                         group_set_state(g, GROUP_RECOVERY_FAILED);
-                        group_send_report(g, ENGINE_MIGRATION_LOST,
+                        group_send_report(g, ENGINE_LOST_IN_MIGRATION,
                                           "the resource is no longer running on this node");
                         return true;
                 }
                 resource_start(r, g->epoch, g->probe_addresses);
                 return true;
         }
-        if (g->start_scope == ENGINE_START_WARM && group_waits_for_other_node(g, NULL)) {
+        if (g->start_scope == ENGINE_START_WARM && group_waits_for_remote_stray(g, NULL)) {
                 /* Waiting causes no outage, because the old owner keeps serving until this node reports that
                  * its warm resources have started. */
                 group_schedule_poll(g);
@@ -290,7 +292,7 @@ void group_on_retry_timer(void *user)
                 return;
         }
         group_set_state(g, GROUP_STARTING);
-        group_step(g);
+        group_run_state_machine(g);
 }
 
 /* Returns the next resource to stop for a recovery, or NULL. A started address stays up, because removing it
@@ -312,7 +314,7 @@ static bool step_recovering(struct resource_group *g)
         bool more;
 
         if (step_pending_reload(g, &more) ||
-            (g->was_fully_started && suspend_recovery(g, g->recover_from, &more)))
+            (g->was_fully_started && abandon_recovery_if_in_maintenance(g, g->recover_from, &more)))
                 return more;
         r = next_to_stop_for_recovery(g);
         if (r)
@@ -399,7 +401,7 @@ static bool step_once(struct resource_group *g)
 
 /* Runs steps until the group has to wait. Resource events and report callbacks can call this function
  * recursively. A nested call only sets `step_again`, and the outermost call does the work. */
-void group_step(struct resource_group *g)
+void group_run_state_machine(struct resource_group *g)
 {
         g->step_again = true;
         if (g->stepping)

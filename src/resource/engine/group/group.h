@@ -25,7 +25,7 @@ void resource_group_start(struct resource_group *g, struct engine_epoch epoch, e
                           bool probe);
 void resource_group_stop(struct resource_group *g);
 void resource_group_freeze(struct resource_group *g);
-void resource_group_release_early(struct resource_group *g);
+void resource_group_enable_early_release(struct resource_group *g);
 void resource_group_adopt(struct resource_group *g, struct engine_epoch epoch);
 bool resource_group_is_restarting(const struct resource_group *g);
 void resource_group_on_check_failed(struct resource_group *g, const char *text);
@@ -33,7 +33,7 @@ void resource_group_renew_lease(struct resource_group *g);
 void resource_group_on_lease_expired(struct resource_group *g);
 /* Begins the work that can precede the start, such as duplicate address probes. */
 void resource_group_prepare_start(struct resource_group *g);
-void resource_group_cancel_prepare(struct resource_group *g);
+void resource_group_cancel_address_probes(struct resource_group *g);
 /* Applies the maintenance settings that are now in effect. Returns true if they have changed. */
 bool resource_group_set_maintenance(struct resource_group *g, struct engine_maintenance now);
 bool resource_group_has_maintenance(const struct resource_group *g);
@@ -45,7 +45,7 @@ bool group_maintenance_blocks_reload(const struct resource_group *g);
 /* Clears the flag `ran_here` of all resources. The flag lets a resource restart on this node without waiting
  * for other nodes to confirm that they do not run it. That is no longer safe once maintenance has begun,
  * because an operator can then start the resource elsewhere, or once the group has left this node. */
-void resource_group_invalidate_probes(struct resource_group *g);
+void resource_group_clear_ran_here_flags(struct resource_group *g);
 /* Probes the resources at the end of maintenance, and recovers those that have failed. */
 void resource_group_end_maintenance(struct resource_group *g);
 /* Updates the replicated note that tells other nodes whether resources of the group might be running on this
@@ -53,7 +53,7 @@ void resource_group_end_maintenance(struct resource_group *g);
  * maintenance begins. */
 void group_refresh_stray_note(struct resource_group *g);
 void resource_group_announce_vips(struct resource_group *g);
-void resource_group_set_ready(struct resource_group *g, bool ready, bool held);
+void resource_group_set_standby_readiness(struct resource_group *g, bool ready, bool held);
 void resource_group_teardown(struct resource_group *g);
 void resource_group_set_owner(struct resource_group *g, int owner, struct engine_epoch epoch, bool planned);
 void resource_group_set_replication(struct resource_group *g,

@@ -46,7 +46,7 @@ struct resource_group {
         char name[NAME_SIZE];
         size_t count;
         struct resource *resource[RESOURCES_MAX];
-        /* Caches that no resource has a `set_ready` operation, so that resource_group_set_ready() can skip
+        /* Caches that no resource has a `set_ready` operation, so that resource_group_set_standby_readiness() can skip
          * its loop. */
         bool has_no_ready_op;
         /* The resources that a reload must stop, in reverse order, before anything else is stopped or
@@ -56,7 +56,7 @@ struct resource_group {
         bool reload_queued; /* Another reload is queued, and is carried out after the current one. */
         /* True while the group still runs as it did before a pending reload: the reload has not stopped or
          * started anything yet, and no resource has failed. */
-        bool intact;
+        bool untouched_by_reload;
         bool stop_queue_blocked; /* A resource in `stop_queue` could not be stopped. */
         bool stop_has_failed;    /* A stop has failed since the group was last idle or starting. */
         /* The reload is on hold, because a dependent group (one that starts after this one) cannot be
@@ -72,7 +72,7 @@ struct resource_group {
         /* All resources were running when the current probe began. If the probe confirms this, no event is
          * reported. */
         bool routine_probe;
-        bool note_published; /* Other nodes have been told that the group might be running here. */
+        bool stray_note_published; /* Other nodes have been told that the group might be running here. */
         bool wait_reported;
         /* For each node, when this node first noticed that the node's replicated note about resources started
          * outside haven (stray_resources.c) is outdated. A note is outdated if it was written before that
@@ -93,7 +93,7 @@ struct resource_group {
         enum engine_report_type pending_report; /* The report to send once the group is up. */
         bool released;                          /* The current stop has reported ENGINE_RELEASED. */
         /* The next stop reports ENGINE_RELEASED without waiting for services and processes; see
-         * engine_release_early(). */
+         * engine_enable_early_release(). */
         bool release_early;
         bool start_after_stop; /* Start the group again once it has stopped. */
         /* The group was last stopped because its database lost the primary role (ENGINE_PRIMARY_LOST). The
@@ -139,7 +139,7 @@ struct resource_group {
 /* Changes `state`. No other code may assign that field. */
 void group_set_state(struct resource_group *g, enum group_state state);
 /* Runs the state machine until it has to wait for an event. */
-void group_step(struct resource_group *g);
+void group_run_state_machine(struct resource_group *g);
 /* Returns true if stopping the group requires stopping `r`. With `unknown`, this includes a resource that has
  * not been probed yet. */
 bool group_resource_needs_stop(const struct resource *r, bool unknown);
@@ -166,10 +166,10 @@ void group_schedule_poll(struct resource_group *g);
 bool group_step_stop_queue(struct resource_group *g, bool *ret_more);
 /* Returns true if a reload of this group has to wait until its dependent groups have stopped. If a dependent
  * group cannot be stopped, the function sets `reload_postponed`. If this group is then no longer fully
- * running (`intact` is false), the function also sets `start_abandoned`. */
+ * running (`untouched_by_reload` is false), the function also sets `start_abandoned`. */
 bool group_waits_for_dependents(struct resource_group *g);
 /* Returns true if a reload is restarting a group on which this one depends. */
-bool group_waits_for_prerequisite(const struct resource_group *g);
+bool group_waits_for_dependency_reload(const struct resource_group *g);
 /* Clears the group's `reloading` state. Called when the group is up again after a configuration reload, or
  * will not come up. */
 void group_end_reloading(struct resource_group *g);
@@ -177,10 +177,10 @@ void group_end_reloading(struct resource_group *g);
 /* Prepares the stop of `r` if `r` runs inside another resource, its host (runs_in.c). Returns false if `r`
  * can be stopped now. Returns true if the host has to be probed or stopped first; `*ret_more` then says
  * whether another step should follow immediately. */
-bool group_prepare_hosted_stop(struct resource_group *g, struct resource *r, bool *ret_more);
+bool group_prepare_nested_resource_stop(struct resource_group *g, struct resource *r, bool *ret_more);
 /* Returns true if `r` runs inside another resource (setting `runs-in`) that has failed and is stopped next. A
  * failed stop of `r` is then not final. */
-bool group_has_host_failed(const struct resource_group *g, const struct resource *r);
+bool group_has_host_resource_failed(const struct resource_group *g, const struct resource *r);
 
 /* Performs one step of freezing the group (freeze.c). Returns true if another step should follow
  * immediately. */
@@ -190,10 +190,10 @@ bool group_stops_after_release(const struct resource_group *g, const struct reso
 /* Reports ENGINE_FREEZE_FAILED: the group cannot be frozen or resumed, and must be stopped instead. */
 void group_report_freeze_failure(struct resource_group *g, const char *why);
 /* Records that a frozen group cannot be resumed, because a reload has changed its resources. The report
- * ENGINE_FREEZE_FAILED must wait until haven-core has finished the reload, so group_report_invalid_freeze()
+ * ENGINE_FREEZE_FAILED must wait until haven-core has finished the reload, so group_report_if_unresumable()
  * sends it in the next iteration of the event loop. */
-void group_freeze_invalidate(struct resource_group *g);
-void group_report_invalid_freeze(struct resource_group *g);
+void group_mark_unresumable(struct resource_group *g);
+void group_report_if_unresumable(struct resource_group *g);
 /* Thaws all resources before any is stopped, because a resource may need the earlier ones in order to
  * stop. */
 void group_thaw(struct resource_group *g);
@@ -202,7 +202,7 @@ void group_thaw(struct resource_group *g);
 /* Returns true if the whole group is in maintenance on this node. */
 bool group_in_maintenance(const struct resource_group *g);
 /* Returns true if the recovery of the resources from index `from` on must wait for the end of maintenance. */
-bool group_defers_recovery(const struct resource_group *g, size_t from);
+bool group_maintenance_defers_recovery(const struct resource_group *g, size_t from);
 
 /* Returns true if the group, or a running group that would restart with it, has a resource in maintenance
  * (reload.c). */
@@ -230,7 +230,7 @@ void group_on_stray_stop_failed(struct resource_group *g);
 void group_publish_stray_note(struct resource_group *g);
 /* Returns true if `r` must not start yet, because it might be running on another node. If `r` is NULL, the
  * question applies to any resource. */
-bool group_waits_for_other_node(struct resource_group *g, struct resource *r);
+bool group_waits_for_remote_stray(struct resource_group *g, struct resource *r);
 
 /* Carries out a queued reload, once the current reload has no more resources to stop. */
 void group_apply_queued_reload(struct resource_group *g);

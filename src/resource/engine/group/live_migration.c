@@ -14,9 +14,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define POLL_INTERVAL span_ms(20)
-#define KILL_TIMEOUT  span_s(5)
-#define CGROUP_NAME   "migrate_to"
+#define POLL_INTERVAL          span_ms(20)
+#define KILL_TIMEOUT           span_s(5)
+#define MIGRATE_TO_CGROUP_NAME "migrate_to"
 
 enum migration_stage {
         STAGE_IDLE,
@@ -62,7 +62,7 @@ static const char *migrate_to_cgroup_path(const struct program_resource *p,
 {
         path[0] = '\0';
         if (p->cgroup[0])
-                text_format(path, CGROUP_PATH_SIZE, "%s/" CGROUP_NAME, p->cgroup);
+                text_format(path, CGROUP_PATH_SIZE, "%s/" MIGRATE_TO_CGROUP_NAME, p->cgroup);
         return path;
 }
 
@@ -71,7 +71,7 @@ static bool is_source_node(const struct group_migration *m)
         return m->step == ENGINE_MIGRATE_TO || m->step == ENGINE_MIGRATE_ABORT;
 }
 
-static void finish_step(struct group_migration *m, enum engine_report_type kind)
+static void finish_migration_step(struct group_migration *m, enum engine_report_type kind)
 {
         m->stage = STAGE_IDLE;
         if (is_source_node(m) && kind != ENGINE_MIGRATED)
@@ -89,13 +89,13 @@ static void kill_migrate_to_action(struct group_migration *m)
         loop_timer_set(m->timer, POLL_INTERVAL);
 }
 
-static void fail_step(struct group_migration *m, const char *cause)
+static void fail_migration_step(struct group_migration *m, const char *cause)
 {
         text_format(m->failure, sizeof(m->failure), "action %s: %s", step_action_names[m->step], cause);
         if (m->step == ENGINE_MIGRATE_TO)
                 kill_migrate_to_action(m);
         else
-                finish_step(m, ENGINE_MIGRATION_FAILED);
+                finish_migration_step(m, ENGINE_MIGRATION_FAILED);
 }
 
 static void on_action_done(void *user, const struct action_result *result)
@@ -110,21 +110,21 @@ static void on_action_done(void *user, const struct action_result *result)
         if (p)
                 resource_cgroup_remove(migrate_to_cgroup_path(p, path));
         if (!m->active || !p) {
-                group_step(m->group); /* A stop might be waiting for this action. */
+                group_run_state_machine(m->group); /* A stop might be waiting for this action. */
         } else if (action_succeeded(result) || optional) {
                 resource_set_seen_running(&p->r, true);
                 m->arrived = m->step == ENGINE_MIGRATE_FROM;
-                finish_step(m, ENGINE_MIGRATED);
+                finish_migration_step(m, ENGINE_MIGRATED);
         } else if (m->aborted) {
-                fail_step(m, "canceled, because the target node can no longer accept the resource");
+                fail_migration_step(m, "canceled, because the target node can no longer accept the resource");
         } else if (result->timed_out && m->step == ENGINE_MIGRATE_TO) {
-                fail_step(m, "timed out (setting 'migration-timeout')");
+                fail_migration_step(m, "timed out (setting 'migration-timeout')");
         } else {
-                fail_step(m, p->ops->describe_result(p, PROGRAM_START, result, text));
+                fail_migration_step(m, p->ops->describe_result(p, PROGRAM_START, result, text));
         }
 }
 
-static int run_agent(struct group_migration *m, struct program_resource *p)
+static int run_migration_action(struct group_migration *m, struct program_resource *p)
 {
         const struct engine_setup *setup = &p->r.context->setup;
         const char *self = setup->config->node[setup->self].name;
@@ -161,11 +161,11 @@ static int run_agent(struct group_migration *m, struct program_resource *p)
         return error;
 }
 
-static void begin_step(struct group_migration *m, struct program_resource *p)
+static void begin_migration_step(struct group_migration *m, struct program_resource *p)
 {
         if (is_source_node(m) && (m->group->state != GROUP_UP || p->r.state != RESOURCE_STARTED)) {
                 text_copy(m->failure, sizeof(m->failure), "the resource has failed or is being restarted");
-                finish_step(m, ENGINE_MIGRATION_LOST);
+                finish_migration_step(m, ENGINE_LOST_IN_MIGRATION);
                 return;
         }
         m->end_expected = instant_add(instant_now(), span_add(p->r.config.ocf.migration_timeout,
@@ -181,16 +181,16 @@ static void begin_step(struct group_migration *m, struct program_resource *p)
                 /* Without a cgroup, the migrate_to process that the previous haven-core started cannot be
                  * found and killed. That process might still complete the migration. */
                 else
-                        finish_step(m, ENGINE_MIGRATION_LOST);
+                        finish_migration_step(m, ENGINE_LOST_IN_MIGRATION);
                 return;
         }
         m->stage = STAGE_RUNNING;
-        int error = m->aborted ? -ECANCELED : run_agent(m, p);
+        int error = m->aborted ? -ECANCELED : run_migration_action(m, p);
         if (error)
-                fail_step(m, strerror(-error));
+                fail_migration_step(m, strerror(-error));
 }
 
-static void on_timer(void *user)
+static void on_migration_timer(void *user)
 {
         struct group_migration *m = user;
         struct program_resource *p = get_migratable_resource(m->group);
@@ -199,9 +199,10 @@ static void on_timer(void *user)
         if (!p) {
                 text_copy(m->failure, sizeof(m->failure),
                           "live migration requires a group with exactly one ocf resource");
-                finish_step(m, is_source_node(m) ? ENGINE_MIGRATION_LOST : ENGINE_MIGRATION_FAILED);
+                finish_migration_step(m,
+                                      is_source_node(m) ? ENGINE_LOST_IN_MIGRATION : ENGINE_MIGRATION_FAILED);
         } else if (m->stage == STAGE_QUEUED && !p->action && p->r.state != RESOURCE_PROBING) {
-                begin_step(m, p);
+                begin_migration_step(m, p);
         } else if (m->stage == STAGE_KILLING &&
                    !liveness_cgroup_is_populated(migrate_to_cgroup_path(p, path))) {
                 resource_cgroup_remove(path);
@@ -209,10 +210,10 @@ static void on_timer(void *user)
                 loop_timer_set(m->timer, POLL_INTERVAL);
                 resource_probe(&p->r, false);
         } else if (m->stage == STAGE_KILLING && instant_reached(instant_now(), m->kill_deadline)) {
-                finish_step(m, ENGINE_MIGRATION_LOST);
+                finish_migration_step(m, ENGINE_LOST_IN_MIGRATION);
         } else if (m->stage == STAGE_PROBING && p->r.state != RESOURCE_PROBING) {
-                finish_step(m,
-                            p->r.state == RESOURCE_STARTED ? ENGINE_MIGRATION_FAILED : ENGINE_MIGRATION_LOST);
+                finish_migration_step(m, p->r.state == RESOURCE_STARTED ? ENGINE_MIGRATION_FAILED
+                                                                        : ENGINE_LOST_IN_MIGRATION);
         } else {
                 loop_timer_set(m->timer, POLL_INTERVAL);
         }
@@ -224,7 +225,7 @@ int group_migration_new(struct resource_group *g)
         if (!g->migration)
                 return -ENOMEM;
         g->migration->group = g;
-        g->migration->timer = loop_timer_new(g->context->setup.loop, on_timer, g->migration);
+        g->migration->timer = loop_timer_new(g->context->setup.loop, on_migration_timer, g->migration);
         return g->migration->timer ? 0 : -ENOMEM;
 }
 
@@ -302,7 +303,7 @@ bool group_migration_complete(struct resource_group *g)
         g->was_fully_started = false;
         g->restart_count = g->recover_from = 0;
         group_set_state(g, GROUP_RECOVERING);
-        group_step(g);
+        group_run_state_machine(g);
         return true;
 }
 

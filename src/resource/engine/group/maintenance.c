@@ -27,7 +27,7 @@ bool resource_group_set_maintenance(struct resource_group *g, struct engine_main
         g->maintenance = now;
         resource_group_mark_maintenance(g);
         if (group_in_maintenance(g))
-                resource_group_invalidate_probes(g);
+                resource_group_clear_ran_here_flags(g);
         else if (was.group || was.node || was.resource)
                 resource_group_end_maintenance(g);
         return true;
@@ -37,7 +37,7 @@ bool resource_group_set_maintenance(struct resource_group *g, struct engine_main
  * First, the recovery restarts all resources from index `from` on, so it must wait if one of those is in
  * maintenance. Second, it must wait while an earlier resource is in maintenance and not running, because the
  * later resources cannot work without that one. */
-bool group_defers_recovery(const struct resource_group *g, size_t from)
+bool group_maintenance_defers_recovery(const struct resource_group *g, size_t from)
 {
         for (size_t i = 0; g->maintenance.resource && i < g->count; i++)
                 if (g->resource[i]->maintenance && (i >= from || g->resource[i]->state != RESOURCE_STARTED))
@@ -47,7 +47,7 @@ bool group_defers_recovery(const struct resource_group *g, size_t from)
 
 bool resource_group_has_maintenance(const struct resource_group *g)
 {
-        return group_defers_recovery(g, 0);
+        return group_maintenance_defers_recovery(g, 0);
 }
 
 /* Maintenance forbids a reload that changes the group's resources only if the group is active on this node,

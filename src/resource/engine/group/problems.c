@@ -29,7 +29,7 @@ static void report_resource_problems(struct resource *r, const struct problem_si
         r->ops->report_problems(r, &about);
 }
 
-static void report_program_problems(struct resource_group *g, const struct problem_sink *to)
+static void report_notify_and_check_problems(struct resource_group *g, const struct problem_sink *to)
 {
         const struct config *config = g->context->setup.config;
         int index = config_find_group(config, g->name);
@@ -46,7 +46,7 @@ static void report_program_problems(struct resource_group *g, const struct probl
 
 void resource_group_report_problems(struct resource_group *g, const struct problem_sink *to)
 {
-        report_program_problems(g, to);
+        report_notify_and_check_problems(g, to);
         for (size_t i = 0; i < g->count; i++)
                 report_resource_problems(g->resource[i], to);
 }

@@ -25,7 +25,7 @@ static struct resource *take_reusable_resource(struct resource **old, size_t cou
         return NULL;
 }
 
-static void apply_timeouts(struct resource *r, const struct config_resource *config)
+static void apply_settings_without_restart(struct resource *r, const struct config_resource *config)
 {
         r->config.place = config->place;
         r->config.start_timeout = config->start_timeout;
@@ -101,8 +101,8 @@ static bool depends_on(const struct resource *later, const struct resource *earl
  * resources before it. `list` is the new resource list. A restart is needed if a resource on which `list[i]`
  * depends has been inserted before it, has been removed from before it, or is itself restarted. `restarts`
  * must already hold the results for all indices below `i`. */
-static bool must_restart(const struct resource_group *g, struct resource *const *list, size_t i,
-                         const bool *restarts)
+static bool must_restart_for_dependency(const struct resource_group *g, struct resource *const *list,
+                                        size_t i, const bool *restarts)
 {
         size_t was = find_resource_index(g->resource, g->count, list[i]);
 
@@ -124,7 +124,7 @@ static bool replace_resource_list(struct resource_group *g, struct resource **li
         bool restarts[RESOURCES_MAX] = {0}, disruptive = false;
 
         for (size_t i = 0; i < count; i++) {
-                restarts[i] = fresh[i] || must_restart(g, list, i, restarts);
+                restarts[i] = fresh[i] || must_restart_for_dependency(g, list, i, restarts);
                 disruptive = disruptive || (restarts[i] && !is_address(list[i]));
         }
         for (size_t i = 0; i < g->count; i++) {
@@ -186,7 +186,7 @@ static bool starts_after(const struct resource_group *g, const struct resource_g
 
 bool group_maintenance_blocks_restart(const struct resource_group *g)
 {
-        if (group_defers_recovery(g, 0))
+        if (group_maintenance_defers_recovery(g, 0))
                 return true;
         for (const struct resource_group *d = g->context->groups; d; d = d->next)
                 if (d->state != GROUP_IDLE && d->state != GROUP_PROBING && starts_after(d, g) &&
@@ -220,7 +220,7 @@ static void queue_for_restart(struct resource_group *g)
 static void reenter_starting_state(struct resource_group *g)
 {
         group_set_state(g, GROUP_STARTING);
-        g->intact = true;
+        g->untouched_by_reload = true;
 }
 
 /* Marks `g` as reloading, and queues its dependent groups on this node for a restart. Those groups might use
@@ -275,7 +275,7 @@ static void postpone_reload(struct resource_group *g, const struct resource_grou
         for (size_t i = 0; i < g->count; i++)
                 if (g->resource[i]->state != RESOURCE_STARTED)
                         text_copy(g->resource[i]->text, sizeof(g->resource[i]->text), text);
-        if (g->intact)
+        if (g->untouched_by_reload)
                 group_send_report(g, ENGINE_RESOURCE_FAILED, text);
 }
 
@@ -299,7 +299,7 @@ bool group_waits_for_dependents(struct resource_group *g)
         }
         if (stuck && !g->reload_postponed)
                 postpone_reload(g, stuck);
-        if (stuck && !g->intact) {
+        if (stuck && !g->untouched_by_reload) {
                 g->start_abandoned = true;
                 text_format(
                         g->reason, sizeof(g->reason),
@@ -309,7 +309,7 @@ bool group_waits_for_dependents(struct resource_group *g)
         return waits;
 }
 
-bool group_waits_for_prerequisite(const struct resource_group *g)
+bool group_waits_for_dependency_reload(const struct resource_group *g)
 {
         for (const struct resource_group *first = g->context->groups; first; first = first->next)
                 if (first->reloading && !first->reload_postponed && starts_after(g, first))
@@ -380,7 +380,7 @@ int resource_group_reload(struct resource_group *g, const struct config_group *c
         for (size_t i = 0; i < count; i++) {
                 assert(list[i]); /* build_resource_list() has filled every entry. */
                 changed = changed || fresh[i];
-                apply_timeouts(list[i], &config->resource[i]);
+                apply_settings_without_restart(list[i], &config->resource[i]);
         }
         bool was_unfit = has_ineligible_resource(g, RESOURCE_FILESYSTEM);
         bool was_lesser = is_less_preferred(g);
@@ -392,7 +392,7 @@ int resource_group_reload(struct resource_group *g, const struct config_group *c
         if (changed && g->state == GROUP_UP)
                 reenter_starting_state(g);
         if (changed && (g->state == GROUP_FREEZING || g->state == GROUP_FROZEN))
-                group_freeze_invalidate(g);
+                group_mark_unresumable(g);
         if (disruptive && group_is_coming_up(g))
                 begin_reloading(g);
         if (g->state == GROUP_PROBING || (g->state == GROUP_IDLE && g->stop_queue_count > 0))
@@ -404,7 +404,7 @@ int resource_group_reload(struct resource_group *g, const struct config_group *c
                 group_send_report(
                         g, ENGINE_PREFERENCE_RESTORED,
                         "this node has its normal priority for the group again, because a reload has replaced the resource that had a problem");
-        group_step(g);
+        group_run_state_machine(g);
         return 0;
 }
 

@@ -88,11 +88,11 @@ static void on_resource_failed(struct resource_group *g, struct resource *r, boo
 {
         size_t i = find_resource_index(g, r);
 
-        g->intact = false;
+        g->untouched_by_reload = false;
         for (size_t k = 0; k < g->stop_queue_count; k++)
                 if (g->stop_queue[k].resource == r)
                         return; /* A reload is about to stop this resource anyway. */
-        if (g->state == GROUP_UP && group_defers_recovery(g, i)) {
+        if (g->state == GROUP_UP && group_maintenance_defers_recovery(g, i)) {
                 char message[sizeof(g->reason) + 64];
                 text_format(message, sizeof(message), "%s; not recovering it during maintenance", g->reason);
                 group_send_report(g, ENGINE_RESOURCE_FAILED, message);
@@ -161,7 +161,7 @@ static void on_stop_failed(struct resource_group *g, const struct resource *r, c
         char message[sizeof(g->reason) * 2 + 128];
         bool undoing = g->state == GROUP_ROLLING_BACK || g->state == GROUP_RECOVERING;
 
-        if (group_has_host_failed(g, r))
+        if (group_has_host_resource_failed(g, r))
                 return;
         text_format(message, sizeof(message), "%s %s cannot be stopped: %s%s%s%s", r->ops->name,
                     r->config.name, text, undoing ? " (reason for the stop: " : "", undoing ? g->reason : "",
@@ -216,10 +216,10 @@ void group_on_resource_event(void *user, struct resource *r, enum resource_event
         switch (event) {
         case RESOURCE_EV_STARTED:
         case RESOURCE_EV_STOPPED:
-        case RESOURCE_EV_ABSENT:
+        case RESOURCE_EV_FOUND_STOPPED:
         case RESOURCE_EV_PROBE_FAILED:
         case RESOURCE_EV_REMOVED: break;
-        case RESOURCE_EV_PRESENT:
+        case RESOURCE_EV_FOUND_RUNNING:
                 if (g->state == GROUP_PROBING)
                         group_on_stray_resource(g, r);
                 break;
@@ -266,7 +266,7 @@ void group_on_resource_event(void *user, struct resource *r, enum resource_event
                         return;
                 break;
         }
-        group_step(g);
+        group_run_state_machine(g);
 }
 
 /* Restarts the group's resources after a failed health check. Restarting addresses cannot repair a service,
@@ -275,14 +275,14 @@ void resource_group_on_check_failed(struct resource_group *g, const char *text)
 {
         size_t i = 0;
 
-        if (group_defers_recovery(g, 0))
+        if (group_maintenance_defers_recovery(g, 0))
                 return;
-        g->intact = false;
+        g->untouched_by_reload = false;
         if (g->state != GROUP_UP || !g->was_fully_started || group_is_migrating(g))
                 return; /* The group is already being recovered, moved or stopped. */
         while (i < g->count && g->resource[i]->config.kind == RESOURCE_ADDRESS)
                 i++;
         text_copy(g->reason, sizeof(g->reason), text);
         begin_recovery(g, i, i == g->count);
-        group_step(g);
+        group_run_state_machine(g);
 }

@@ -20,7 +20,7 @@ static struct resource *find_host_resource(const struct resource_group *g, const
         return NULL;
 }
 
-bool group_prepare_hosted_stop(struct resource_group *g, struct resource *r, bool *ret_more)
+bool group_prepare_nested_resource_stop(struct resource_group *g, struct resource *r, bool *ret_more)
 {
         struct resource *host = find_host_resource(g, r);
 
@@ -44,7 +44,7 @@ bool group_prepare_hosted_stop(struct resource_group *g, struct resource *r, boo
         return false;
 }
 
-bool group_has_host_failed(const struct resource_group *g, const struct resource *r)
+bool group_has_host_resource_failed(const struct resource_group *g, const struct resource *r)
 {
         const struct resource *host = find_host_resource(g, r);
 

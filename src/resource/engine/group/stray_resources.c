@@ -35,13 +35,13 @@
  * only after this time, because shorter waits are normal. */
 #define WAIT_REPORT_DELAY span_s(5)
 /* The time that a restarted haven-core needs at most to detect a manually mounted file system again. */
-#define REDISCOVERY_TIME span_s(5)
+#define STRAY_MOUNT_DETECTION_TIME span_s(5)
 /* How long a node's replicated note that it might be running a group stays valid after the haven-core that
- * wrote it has been replaced. This is longer than REDISCOVERY_TIME, so that the new haven-core has time to
+ * wrote it has been replaced. This is longer than STRAY_MOUNT_DETECTION_TIME, so that the new haven-core has time to
  * publish the note again. */
-#define NOTE_EXPIRY     span_s(10)
-#define NOTE_NAME_SIZE  (2 * NAME_SIZE + 16)
-#define NOTE_VALUE_SIZE 160
+#define OUTDATED_STRAY_NOTE_EXPIRY span_s(10)
+#define STRAY_NOTE_NAME_SIZE       (2 * NAME_SIZE + 16)
+#define STRAY_NOTE_VALUE_SIZE      160
 
 /* ---- Probing ---- */
 
@@ -100,7 +100,7 @@ void group_probe_for_strays(struct resource_group *g)
                         resource_probe(r, true);
         }
         g->stepping = was_stepping;
-        group_step(g);
+        group_run_state_machine(g);
 }
 
 bool group_step_probing(struct resource_group *g)
@@ -183,7 +183,7 @@ bool resource_group_is_stray_resource(const struct resource_group *g, const stru
 
 /* Probes the resources on the node that runs the group. During maintenance, an operator might have stopped or
  * started any of them. */
-static void probe_on_owner(struct resource_group *g)
+static void probe_running_group_resources(struct resource_group *g)
 {
         bool was_stepping = g->stepping, routine = true;
 
@@ -207,10 +207,10 @@ static void probe_on_owner(struct resource_group *g)
         }
         g->routine_probe = routine && g->state == GROUP_ADOPTING;
         g->stepping = was_stepping;
-        group_step(g);
+        group_run_state_machine(g);
 }
 
-void resource_group_invalidate_probes(struct resource_group *g)
+void resource_group_clear_ran_here_flags(struct resource_group *g)
 {
         for (size_t i = 0; i < g->count; i++)
                 g->resource[i]->ran_here = false;
@@ -219,17 +219,17 @@ void resource_group_invalidate_probes(struct resource_group *g)
 void resource_group_end_maintenance(struct resource_group *g)
 {
         if (g->state == GROUP_UP && !group_is_migrating(g))
-                probe_on_owner(g);
+                probe_running_group_resources(g);
         else if (g->state == GROUP_IDLE)
                 group_probe_for_strays(g);
 }
 
 /* ---- Notes for other nodes ---- */
 
-static const char *format_note_name(const struct resource_group *g, int node,
-                                    char name[static NOTE_NAME_SIZE])
+static const char *format_stray_note_name(const struct resource_group *g, int node,
+                                          char name[static STRAY_NOTE_NAME_SIZE])
 {
-        text_format(name, NOTE_NAME_SIZE, "running/%s/%s", g->name,
+        text_format(name, STRAY_NOTE_NAME_SIZE, "running/%s/%s", g->name,
                     g->context->setup.config->node[node].name);
         return name;
 }
@@ -237,11 +237,11 @@ static const char *format_note_name(const struct resource_group *g, int node,
 /* Returns the replicated note in which `node` says that it might be running resources of the group, or NULL
  * if there is none. The incarnation number at the start of the note is skipped. Sets `*ret_outdated` if the
  * node's haven-core has restarted since the note was written. */
-static const char *read_node_note(const struct resource_group *g, int node, bool *ret_outdated)
+static const char *read_stray_note(const struct resource_group *g, int node, bool *ret_outdated)
 {
         const struct engine_setup *s = &g->context->setup;
-        char name[NOTE_NAME_SIZE], *rest;
-        const char *note = s->notes ? s->notes->get(s->user, format_note_name(g, node, name)) : NULL;
+        char name[STRAY_NOTE_NAME_SIZE], *rest;
+        const char *note = s->notes ? s->notes->get(s->user, format_stray_note_name(g, node, name)) : NULL;
 
         *ret_outdated = false;
         if (!note)
@@ -253,7 +253,8 @@ static const char *read_node_note(const struct resource_group *g, int node, bool
 /* Builds the replicated note that warns other nodes that resources of the group might be running here.
  * Returns NULL if no warning is needed. If several resources might be running here, the note names the first
  * of them. */
-static const char *format_local_note(const struct resource_group *g, char value[static NOTE_VALUE_SIZE])
+static const char *format_local_stray_note(const struct resource_group *g,
+                                           char value[static STRAY_NOTE_VALUE_SIZE])
 {
         if ((g->state != GROUP_IDLE && g->state != GROUP_PROBING) || !find_failover_group_config(g))
                 return NULL;
@@ -263,7 +264,7 @@ static const char *format_local_note(const struct resource_group *g, char value[
                 if (r->state == RESOURCE_PROBING)
                         return "probe";
                 if (found || (r->stray && g->exclusive_data && !r->stray_is_harmless)) {
-                        text_format(value, NOTE_VALUE_SIZE, "%s %s %s", found ? "probe" : "stray",
+                        text_format(value, STRAY_NOTE_VALUE_SIZE, "%s %s %s", found ? "probe" : "stray",
                                     r->ops->name, r->config.name);
                         return value;
                 }
@@ -274,19 +275,19 @@ static const char *format_local_note(const struct resource_group *g, char value[
 void group_publish_stray_note(struct resource_group *g)
 {
         const struct engine_setup *s = &g->context->setup;
-        char name[NOTE_NAME_SIZE], value[NOTE_VALUE_SIZE], text[NOTE_VALUE_SIZE];
-        const char *note = s->notes ? format_local_note(g, value) : NULL;
+        char name[STRAY_NOTE_NAME_SIZE], value[STRAY_NOTE_VALUE_SIZE], text[STRAY_NOTE_VALUE_SIZE];
+        const char *note = s->notes ? format_local_stray_note(g, value) : NULL;
 
         if (note)
                 text_format(text, sizeof(text), "%" PRIu32 " %s", s->notes->incarnation(s->user, s->self),
                             note);
         if (s->notes &&
-            (note || g->note_published)) /* If this fails, group_refresh_stray_note() tries again. */
-                (void)s->notes->put(s->user, format_note_name(g, s->self, name), note ? text : NULL);
-        g->note_published = note != NULL;
+            (note || g->stray_note_published)) /* If this fails, group_refresh_stray_note() tries again. */
+                (void)s->notes->put(s->user, format_stray_note_name(g, s->self, name), note ? text : NULL);
+        g->stray_note_published = note != NULL;
 }
 
-static bool is_note_outdated_for(const struct resource_group *g, int node, span time)
+static bool is_stray_note_outdated_for(const struct resource_group *g, int node, span time)
 {
         instant since = g->outdated_since[node];
 
@@ -299,23 +300,23 @@ void group_refresh_stray_note(struct resource_group *g)
         bool outdated;
 
         for (int node = 0; node < (int)s->config->node_count; node++) {
-                if (!read_node_note(g, node, &outdated) || !outdated)
+                if (!read_stray_note(g, node, &outdated) || !outdated)
                         g->outdated_since[node] = (instant){0};
                 else if (g->outdated_since[node].us == 0)
                         g->outdated_since[node] = instant_now();
         }
-        const char *note = read_node_note(g, s->self, &outdated);
+        const char *note = read_stray_note(g, s->self, &outdated);
         bool mount = note && outdated && strncmp(note, "stray filesystem ", 17) == 0;
         /* A note that this process has not published was left by this node's previous haven-core. That
          * process did not finish probing for resources started outside haven, so repeat the probe. */
-        bool probe = note && !g->note_published && !mount;
+        bool probe = note && !g->stray_note_published && !mount;
 
         /* A note about a manually mounted file system is treated differently, because a probe would unmount
          * the file system. Leave that note in place until resource/types/filesystem/mount_monitor.c has had
-         * time to detect the mount again. Setting `note_published` makes group_publish_stray_note() replace
+         * time to detect the mount again. Setting `stray_note_published` makes group_publish_stray_note() replace
          * or delete the old note. */
-        if (note && (!mount || is_note_outdated_for(g, s->self, REDISCOVERY_TIME)))
-                g->note_published = true;
+        if (note && (!mount || is_stray_note_outdated_for(g, s->self, STRAY_MOUNT_DETECTION_TIME)))
+                g->stray_note_published = true;
         if (probe && g->state == GROUP_IDLE)
                 group_probe_for_strays(g);
         group_publish_stray_note(g);
@@ -323,14 +324,15 @@ void group_refresh_stray_note(struct resource_group *g)
 
 /* Returns the replicated note in which another node says that it might be running resources of the group.
  * Returns NULL if there is no note, the node is offline or the note has expired. */
-static const char *read_valid_peer_note(const struct resource_group *g, int node)
+static const char *read_valid_peer_stray_note(const struct resource_group *g, int node)
 {
         const struct engine_setup *s = &g->context->setup;
         bool outdated = false;
         const char *note =
-                node != s->self && s->config->node[node].name[0] ? read_node_note(g, node, &outdated) : NULL;
+                node != s->self && s->config->node[node].name[0] ? read_stray_note(g, node, &outdated) : NULL;
 
-        if (!note || s->is_offline(s->user, node) || (outdated && is_note_outdated_for(g, node, NOTE_EXPIRY)))
+        if (!note || s->is_offline(s->user, node) ||
+            (outdated && is_stray_note_outdated_for(g, node, OUTDATED_STRAY_NOTE_EXPIRY)))
                 return NULL;
         return note;
 }
@@ -338,10 +340,10 @@ static const char *read_valid_peer_note(const struct resource_group *g, int node
 /* `note` is another node's warning that it might be running resources of the group. Returns the index of the
  * resource that the note names, or 0 if it names none. That resource and all later ones might be running on
  * the other node. */
-static size_t first_affected_resource(const struct resource_group *g, const char *note)
+static size_t first_possibly_stray_resource(const struct resource_group *g, const char *note)
 {
         const char *named = strchr(note, ' ');
-        char own[NOTE_VALUE_SIZE];
+        char own[STRAY_NOTE_VALUE_SIZE];
 
         for (size_t i = 0; named && i < g->count; i++) {
                 text_format(own, sizeof(own), " %s %s", g->resource[i]->ops->name,
@@ -363,7 +365,7 @@ static struct resource *find_blocked_resource(const struct resource_group *g, co
         if (g->maintenance.group && strcmp(note, "maintenance") == 0 && !g->was_fully_started &&
             g->waiting_since.us == INSTANT_LONG_AGO.us)
                 return NULL;
-        for (size_t i = first_affected_resource(g, note); i < g->count; i++)
+        for (size_t i = first_possibly_stray_resource(g, note); i < g->count; i++)
                 if ((!r || g->resource[i] == r) && !g->resource[i]->ran_here)
                         return g->resource[i];
         return NULL;
@@ -375,7 +377,8 @@ bool resource_group_refuses_reload(const struct resource_group *g, char *text, s
 
         for (int node = 0; g->state == GROUP_UP && find_failover_group_config(g) && node < (int)c->node_count;
              node++) {
-                const char *note = read_valid_peer_note(g, node), *named = note ? strchr(note, ' ') : NULL;
+                const char *note = read_valid_peer_stray_note(g, node),
+                           *named = note ? strchr(note, ' ') : NULL;
                 if (!named)
                         continue;
                 text_format(
@@ -412,12 +415,12 @@ static void report_waiting_for_node(struct resource_group *g, struct resource *r
         group_send_report(g, ENGINE_RESOURCE_FAILED, text);
 }
 
-bool group_waits_for_other_node(struct resource_group *g, struct resource *r)
+bool group_waits_for_remote_stray(struct resource_group *g, struct resource *r)
 {
         const struct config *c = g->context->setup.config;
 
         for (int node = 0; find_failover_group_config(g) && node < (int)c->node_count; node++) {
-                const char *note = read_valid_peer_note(g, node);
+                const char *note = read_valid_peer_stray_note(g, node);
                 struct resource *blocked = note ? find_blocked_resource(g, note, r) : NULL;
                 if (blocked) {
                         report_waiting_for_node(g, blocked, note, c->node[node].name);

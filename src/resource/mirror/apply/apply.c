@@ -22,7 +22,7 @@
  * ROUND_FILES_MAX files. */
 #define ROUND_BYTES_MAX (64U << 20)
 
-bool apply_is_stopped(const struct applier *c)
+bool apply_is_stop_requested(const struct applier *c)
 {
         return c->stop && atomic_load(c->stop);
 }
@@ -52,7 +52,7 @@ static void discard_staged_file(struct applier *c, const char *name)
                 unlinkat(c->tree->work_fd[WORK_DIR_STAGING], name, AT_REMOVEDIR);
 }
 
-static void quarantine_swapped_file(struct applier *c, const char *name)
+static void quarantine_leftover_swap_file(struct applier *c, const char *name)
 {
         apply_quarantine_file(c, WORK_DIR_SWAP, name, name);
 }
@@ -67,7 +67,7 @@ static void quarantine_held_file(struct applier *c, const char *name)
 void apply_recover_work_area(struct applier *c)
 {
         for_each_work_file(c, WORK_DIR_STAGING, discard_staged_file);
-        for_each_work_file(c, WORK_DIR_SWAP, quarantine_swapped_file);
+        for_each_work_file(c, WORK_DIR_SWAP, quarantine_leftover_swap_file);
 }
 
 void apply_quarantine_held_files(struct applier *c)
@@ -77,7 +77,7 @@ void apply_quarantine_held_files(struct applier *c)
 
         manifest_begin(c->manifest);
         rename_finish_pending(c, true);
-        while (manifest_find_releasable_file(c->manifest, INT64_MAX, &h)) {
+        while (manifest_find_expired_held_file(c->manifest, INT64_MAX, &h)) {
                 apply_quarantine_file(c, WORK_DIR_HELD, apply_work_file_name(h.work_number, file), h.path);
                 manifest_remove_held_file(c->manifest, h.work_number);
         }
@@ -91,15 +91,15 @@ void apply_switch_timeline(struct applier *c, bool again, bool on)
 
         if (!again && !on)
                 apply_quarantine_held_files(c);
-        timelines_set(&theirs, (struct version_stamp){.timeline = c->timeline, .version = INT64_MAX});
+        timelines_set_version(&theirs, (struct version_stamp){.timeline = c->timeline, .version = INT64_MAX});
         manifest_begin(c->manifest);
         /* The primary has only restarted, so the replaced files that are kept in case of a rename need not be
          * quarantined. Keep them until the end of the primary's first scan in the new timeline, because that
          * scan finds any file that was being renamed. */
         if (on) {
-                manifest_hold_all_until(c->manifest, c->base_version);
-                manifest_carry_over_skipped(c->manifest, manifest_get_number(c->manifest, "seen"),
-                                            c->timeline);
+                manifest_keep_held_files_until(c->manifest, c->base_version);
+                manifest_move_skipped_to_timeline(c->manifest, manifest_get_number(c->manifest, "seen"),
+                                                  c->timeline);
         }
         timelines_intersect(&c->local_history, &theirs);
         /* Discard the replication positions that were waiting for a flush, because they belong to the
@@ -110,12 +110,12 @@ void apply_switch_timeline(struct applier *c, bool again, bool on)
         (void)manifest_commit(c->manifest);
 }
 
-void apply_release_held_files(struct applier *c, uint64_t version)
+void apply_discard_held_files(struct applier *c, uint64_t version)
 {
         struct held_file h;
 
         manifest_begin(c->manifest);
-        while (manifest_find_releasable_file(c->manifest, version, &h)) {
+        while (manifest_find_expired_held_file(c->manifest, version, &h)) {
                 deletions_release_held_file(c, &h);
                 manifest_remove_held_file(c->manifest, h.work_number);
         }
@@ -124,7 +124,7 @@ void apply_release_held_files(struct applier *c, uint64_t version)
 
 /* --- Rounds: portions of the wanted entries that fit into memory --- */
 
-static bool add_to_round(void *user, const struct queued_change *w)
+static bool add_change_to_round(void *user, const struct queued_change *w)
 {
         struct apply_round *r = user;
         struct round_entry *p = &r->entries[r->count];
@@ -150,10 +150,10 @@ static void clear_round(struct apply_round *r)
         r->bytes = 0;
 }
 
-void round_collect_entries(struct apply_round *r, enum batch_phase part)
+void round_load_queued_changes(struct apply_round *r, enum batch_phase part)
 {
         clear_round(r);
-        change_queue_for_each(r->applier->manifest, part, CHANGE_WAITING, add_to_round, r);
+        change_queue_for_each(r->applier->manifest, part, CHANGE_WAITING, add_change_to_round, r);
 }
 
 /* Stores the error message in `c->error_text`. A long path is shortened to its end, so that the reason still
@@ -170,7 +170,7 @@ static void set_error_text(struct applier *c, const struct queued_change *w, int
                     n > most ? path + n - most : path, strerror(-error));
 }
 
-void round_finish_entry(struct applier *c, const struct queued_change *w, int error)
+void round_record_change_result(struct applier *c, const struct queued_change *w, int error)
 {
         if (!error) {
                 change_queue_remove(c->manifest, w->dir, w->name);
@@ -263,7 +263,7 @@ static int record_skipped_entry(struct applier *c, const struct queued_change *w
         manifest_get_children(c->manifest, path, &rows);
         for (size_t i = 0; i < rows.count; i++) {
                 struct queued_change below = {.item.type = ITEM_SKIPPED};
-                if (change_queue_has_tombstone(c->manifest, path, rows.row[i].name))
+                if (change_queue_has_explicit_deletion(c->manifest, path, rows.row[i].name))
                         /* The primary deleted this entry before it stopped replicating the path. Keep the
                          * row, so that the deletion is still applied. */
                         continue;
@@ -291,7 +291,7 @@ static int apply_directory(struct applier *c, const struct queued_change *w, uin
         struct installed_file placed;
         error = error ? error : apply_install_entry(c, w, number, -1, told, &placed);
         if (!error)
-                apply_record_entry(c, w, &placed);
+                apply_record_in_manifest(c, w, &placed);
         return error;
 }
 
@@ -321,7 +321,7 @@ static bool is_local_only_entry(struct applier *c, const struct queued_change *w
 /* Returns true if the entry needs no change to the tree. There are two such cases. The name or one of its
  * ancestors may be local to this node and not replicated. Or the replica may already have the entry as
  * published; the function then records the entry's new version in the manifest. */
-bool round_entry_is_applied(struct applier *c, const struct queued_change *w)
+bool round_is_change_already_applied(struct applier *c, const struct queued_change *w)
 {
         char path[ITEM_PATH_SIZE];
         struct manifest_row r;
@@ -352,12 +352,14 @@ static int apply_directories(struct apply_round *r, uint64_t told)
 {
         struct applier *c = r->applier;
 
-        for (round_collect_entries(r, BATCH_DIRECTORIES); r->count > 0 && !r->error && !apply_is_stopped(c);
-             round_collect_entries(r, BATCH_DIRECTORIES))
+        for (round_load_queued_changes(r, BATCH_DIRECTORIES);
+             r->count > 0 && !r->error && !apply_is_stop_requested(c);
+             round_load_queued_changes(r, BATCH_DIRECTORIES))
                 for (size_t i = 0; i < r->count; i++) {
                         const struct queued_change *w = &r->entries[i].change;
-                        round_finish_entry(c, w,
-                                           round_entry_is_applied(c, w) ? 0 : apply_directory(c, w, told));
+                        round_record_change_result(
+                                c, w,
+                                round_is_change_already_applied(c, w) ? 0 : apply_directory(c, w, told));
                 }
         return r->error;
 }
@@ -390,11 +392,12 @@ static int apply_deletions(struct apply_round *r, uint64_t told)
 {
         struct applier *c = r->applier;
 
-        for (round_collect_entries(r, BATCH_DELETIONS); r->count > 0 && !r->error && !apply_is_stopped(c);
-             round_collect_entries(r, BATCH_DELETIONS))
+        for (round_load_queued_changes(r, BATCH_DELETIONS);
+             r->count > 0 && !r->error && !apply_is_stop_requested(c);
+             round_load_queued_changes(r, BATCH_DELETIONS))
                 for (size_t i = 0; i < r->count; i++) {
                         int error = apply_remove_entry(c, &r->entries[i].change, told);
-                        round_finish_entry(c, &r->entries[i].change, error == -EBUSY ? 0 : error);
+                        round_record_change_result(c, &r->entries[i].change, error == -EBUSY ? 0 : error);
                 }
         return r->error;
 }
@@ -406,7 +409,7 @@ struct position_context {
         struct batch_position position;
 };
 
-static bool limit_position_by_entry(void *user, const struct queued_change *w)
+static bool limit_position_by_unapplied_change(void *user, const struct queued_change *w)
 {
         struct position_context *r = user;
         struct version_stamp held = {0};
@@ -419,17 +422,17 @@ static bool limit_position_by_entry(void *user, const struct queued_change *w)
         /* If the unapplied change is from an earlier timeline, limit the replication position to 0. The file
          * already existed when the current timeline began, so a replica without it has reached no version of
          * that timeline. */
-        apply_position_limit_unapplied(&r->position, r->applier->timeline, held,
-                                       w->stamp.timeline == r->applier->timeline ? w->name_version : 0);
+        apply_cap_position_for_unapplied(&r->position, r->applier->timeline, held,
+                                         w->stamp.timeline == r->applier->timeline ? w->name_version : 0);
         return true;
 }
 
-static bool limit_position_by_content(void *user, const struct content_record *k)
+static bool limit_position_by_vanished_file(void *user, const struct content_record *k)
 {
         struct position_context *r = user;
 
         if (!in_place_was_appended_to(r->applier, k->hash) && !apply_has_local_content(r->applier, k->hash))
-                apply_position_limit_vanished(&r->position, k->origin);
+                apply_cap_position_for_vanished(&r->position, k->origin);
         return true;
 }
 
@@ -442,13 +445,13 @@ static void compute_batch_position(struct applier *c, uint64_t told, uint64_t si
         r.position.resolved_version = c->unfinished == 0 ? sight : 0;
         for (int part = 0; part <= BATCH_FILES; part++)
                 change_queue_for_each(c->manifest, (enum batch_phase)part, CHANGE_ATTEMPTED,
-                                      limit_position_by_entry, &r);
-        manifest_content_for_each(c->manifest, CONTENT_VANISHED, limit_position_by_content, &r);
+                                      limit_position_by_unapplied_change, &r);
+        manifest_content_for_each(c->manifest, CONTENT_VANISHED, limit_position_by_vanished_file, &r);
         /* The replica now has every file version that the primary has announced, so clear the list of file
          * versions that this node had lost. */
         if (r.position.applied_version == told)
                 manifest_content_prune(c->manifest, CONTENT_MISSING, INT64_MAX);
-        apply_schedule_sync(c, &r.position);
+        apply_schedule_disk_flush(c, &r.position);
 }
 
 int apply_queued_changes(struct applier *c, uint64_t told, uint64_t sight)
@@ -471,11 +474,11 @@ int apply_queued_changes(struct applier *c, uint64_t told, uint64_t sight)
         error = error ? error : apply_directories(&r, told);
         error = error ? error : round_apply_files(&r, told);
         error = error ? error : apply_deletions(&r, told);
-        if (!error && !apply_is_stopped(c))
+        if (!error && !apply_is_stop_requested(c))
                 rename_finish_pending(c, false);
         rename_end_batch(c);
         restore_directory_mtimes(c);
-        if (!error && apply_is_stopped(c))
+        if (!error && apply_is_stop_requested(c))
                 error = -ECANCELED;
         if (!error) {
                 backlog_pass_end(BACKLOG_APPLY);

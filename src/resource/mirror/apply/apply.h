@@ -74,11 +74,11 @@ struct small_files {
 struct rename_state {
         FILE *journal; /* NULL if not open */
         bool unsynced;
-        bool reusable_listed; /* manifest_build_reusable_list() was called in this batch */
+        bool reusable_listed; /* manifest_build_rename_source_list() was called in this batch */
         size_t held_count;
         /* Ring buffer of the most recently replaced large files. They are kept until the primary knows
          * whether they were renamed or deleted (mirror rule M14). */
-        struct moved_file {
+        struct recently_replaced_file {
                 uint64_t number, size;
                 uint8_t hash[MIRROR_HASH_SIZE];
         } held[256];
@@ -123,7 +123,7 @@ struct applier {
          * M17) */
         struct batch_position unsynced_position;
         /* Up to this version, the primary knows whether each vanished file was renamed or deleted. Replaced
-         * files that were kept until then may be discarded with apply_release_held_files(). The value comes
+         * files that were kept until then may be discarded with apply_discard_held_files(). The value comes
          * from the newest batch that is complete and on disk. */
         uint64_t resolved_version;
         instant unsynced_since;
@@ -183,7 +183,7 @@ int apply_flush(struct applier *c);
 /* Discards the replaced files that were kept in case the primary had only renamed them (mirror rule M14), if
  * they were to be kept until `version` or earlier. The primary must have determined, for every file that
  * vanished up to that version, whether it was renamed or deleted. Deleted files go to the trash. */
-void apply_release_held_files(struct applier *c, uint64_t version);
+void apply_discard_held_files(struct applier *c, uint64_t version);
 
 /* The inode and ctime of a file just after it was put into the tree. Zero means that the next scan must
  * examine the file. */
@@ -203,7 +203,7 @@ struct installed_file {
  *   sync.c    syncing to disk */
 
 /* Returns true if the work is to be aborted. */
-bool apply_is_stopped(const struct applier *c);
+bool apply_is_stop_requested(const struct applier *c);
 /* Creates the file, directory or symbolic link described by `w` in the staging directory, using only local
  * data. Its name there is `number`. Returns 0, -ENOENT if only the primary has the content, or another
  * negative errno. */
@@ -244,11 +244,11 @@ int apply_sync_staged_files(struct applier *c, const uint64_t *number, size_t co
 int apply_sync_file(const struct applier *c, int fd);
 /* Ends a batch of changes, and starts flushing the file system in the background if that is due. `r` is the
  * replication position that may be reported once all changes of the batch are on disk. */
-void apply_schedule_sync(struct applier *c, const struct batch_position *r);
+void apply_schedule_disk_flush(struct applier *c, const struct batch_position *r);
 /* Returns true if the file with the status `st` still matches its manifest row. */
-bool apply_file_matches_row(const struct manifest_row *r, const struct stat *st);
+bool apply_file_matches_manifest(const struct manifest_row *r, const struct stat *st);
 /* A special value for a row's ctime. This replica has added or removed a hard link to the file, which changed
- * the real ctime. apply_file_matches_row() then compares the size, mode, owner and mtime instead. */
+ * the real ctime. apply_file_matches_manifest() then compares the size, mode, owner and mtime instead. */
 #define CTIME_LINKS_CHANGED (-1)
 /* Opens the file for reading if it still matches its manifest row. Returns a descriptor or a negative
  * errno. */
@@ -258,7 +258,7 @@ int apply_open_if_unchanged(const struct applier *c, const char *dir, const stru
 bool apply_has_local_content(struct applier *c, const uint8_t hash[static MIRROR_HASH_SIZE]);
 /* Returns true if the file at `path` may be discarded when it is replaced, and need not be quarantined
  * (mirror rule M13). Assumes that the file still matches its manifest row `r`. */
-bool apply_can_discard(struct applier *c, const char *path, const struct manifest_row *r);
+bool apply_can_discard_old_file(struct applier *c, const char *path, const struct manifest_row *r);
 /* Adds the bytes from `from` to `to` of the file to `c->hash`. Returns 0 or a negative errno. */
 int apply_hash_range(struct applier *c, int fd, uint64_t from, uint64_t to);
 /* Fills the empty file `to` with a reflink or a copy of `from`. */
@@ -275,11 +275,12 @@ void apply_start_writeback(int fd, uint64_t size, uint64_t *out);
 /* Moves a staged file, link or directory into the mirrored directory. The entry that it replaces is
  * discarded, kept temporarily or quarantined. `file` is the descriptor of a new file that has no name yet, or
  * -1. `told` is the version up to which the primary has sent all changes. After success, the caller must pass
- * `*ret_placed` to apply_record_entry(). */
+ * `*ret_placed` to apply_record_in_manifest(). */
 int apply_install_entry(struct applier *c, const struct queued_change *w, uint64_t number, int file,
                         uint64_t told, struct installed_file *ret_placed);
 /* Records in the manifest an entry that has just been put into the mirrored directory. */
-void apply_record_entry(struct applier *c, const struct queued_change *w, const struct installed_file *s);
+void apply_record_in_manifest(struct applier *c, const struct queued_change *w,
+                              const struct installed_file *s);
 /* Returns the small file that was prepared for `w`, or NULL. */
 struct small_file *small_files_find(struct small_files *s, const struct queued_change *w);
 /* Waits until the small file is safe against a power failure. Returns a descriptor that the caller must

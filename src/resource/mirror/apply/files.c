@@ -32,11 +32,11 @@ static void receive_reply(struct apply_round *r)
         struct applier *c = r->applier;
 
         while (r->entries[r->answered].state != STAGE_REQUESTED &&
-               r->entries[r->answered].state != STAGE_TAIL_REQUESTED)
+               r->entries[r->answered].state != STAGE_APPENDED_DATA_REQUESTED)
                 r->answered++;
         struct round_entry *p = &r->entries[r->answered++];
-        bool tail = p->state == STAGE_TAIL_REQUESTED;
-        int result = tail ? in_place_receive_tail(c, &p->change, p->work_number, &p->update)
+        bool tail = p->state == STAGE_APPENDED_DATA_REQUESTED;
+        int result = tail ? in_place_receive_appended_data(c, &p->change, p->work_number, &p->update)
                           : apply_stage_from_reply(c, &p->change, p->work_number);
         p->state = result == 0 ? STAGE_READY : result == UPDATE_IN_PLACE ? STAGE_UPDATE_IN_PLACE : STAGE_NONE;
         if (tail && result == -ENOENT)
@@ -44,7 +44,7 @@ static void receive_reply(struct apply_round *r)
         else if (result == -ENOTCONN)
                 r->error = result;
         else if (result < 0)
-                round_finish_entry(c, &p->change, result);
+                round_record_change_result(c, &p->change, result);
 }
 
 static void receive_all_replies(struct apply_round *r)
@@ -58,7 +58,7 @@ static void request_content(struct apply_round *r, struct round_entry *p, enum s
         struct applier *c = r->applier;
 
         r->error = c->source.request(c->source.user, &p->change,
-                                     made == STAGE_TAIL_REQUESTED ? p->update.old_size : 0);
+                                     made == STAGE_APPENDED_DATA_REQUESTED ? p->update.old_size : 0);
         p->state = made;
         r->outstanding_bytes += strlen(p->change.dir) + strlen(p->change.name) + 32;
         if (++r->outstanding == PIPELINE_REQUESTS_MAX || r->outstanding_bytes > PIPELINE_BYTES_MAX)
@@ -89,7 +89,7 @@ static void stage_new_file(struct apply_round *r, struct round_entry *p)
         if (error == -ENOENT && file)
                 request_content(r, p, STAGE_REQUESTED);
         else if (error)
-                round_finish_entry(c, &p->change, error);
+                round_record_change_result(c, &p->change, error);
         else
                 p->state = STAGE_READY;
 }
@@ -111,9 +111,9 @@ static void stage_entry(struct apply_round *r, struct round_entry *p)
                         ? in_place_plan_update(c, &p->change, p->work_number, &p->update)
                         : UPDATE_NONE) {
         case UPDATE_NONE: stage_new_file(r, p); break;
-        case UPDATE_MOVED: p->state = STAGE_READY; break;
+        case UPDATE_REUSED_RENAMED_FILE: p->state = STAGE_READY; break;
         case UPDATE_ATTRIBUTES: p->state = STAGE_UPDATE_IN_PLACE; break;
-        case UPDATE_APPEND: request_content(r, p, STAGE_TAIL_REQUESTED); break;
+        case UPDATE_APPEND: request_content(r, p, STAGE_APPENDED_DATA_REQUESTED); break;
         }
 }
 
@@ -121,17 +121,17 @@ static void stage_files(struct apply_round *r)
 {
         struct applier *c = r->applier;
 
-        for (size_t i = 0; i < r->count && !r->error && !apply_is_stopped(c); i++) {
+        for (size_t i = 0; i < r->count && !r->error && !apply_is_stop_requested(c); i++) {
                 struct round_entry *p = &r->entries[i];
                 p->work_number = c->next_work_number++;
-                if (round_entry_is_applied(c, &p->change))
-                        round_finish_entry(c, &p->change, 0);
+                if (round_is_change_already_applied(c, &p->change))
+                        round_record_change_result(c, &p->change, 0);
                 else if (!find_hard_link_source(r, i))
                         stage_entry(r, p);
         }
         receive_all_replies(r);
         r->answered = 0;
-        for (size_t i = 0; i < r->count && !r->error && !apply_is_stopped(c); i++)
+        for (size_t i = 0; i < r->count && !r->error && !apply_is_stop_requested(c); i++)
                 if (r->entries[i].state == STAGE_APPEND_MISMATCH)
                         stage_new_file(r, &r->entries[i]);
         receive_all_replies(r);
@@ -139,7 +139,7 @@ static void stage_files(struct apply_round *r)
                 if (r->entries[i].state ==
                     /* The request for the appended data got no reply. Remove the staging file, which may be a
                      * hard link to a file in the mirrored directory. */
-                    STAGE_TAIL_REQUESTED)
+                    STAGE_APPENDED_DATA_REQUESTED)
                         apply_remove_staged_file(c, r->entries[i].work_number);
 }
 
@@ -165,7 +165,7 @@ static void stage_hard_links(struct apply_round *r)
                                    apply_work_file_name(p->work_number, to), 0) == 0;
                 p->state = made ? STAGE_READY : STAGE_NONE;
                 if (!made)
-                        round_finish_entry(r->applier, &p->change, -ESTALE);
+                        round_record_change_result(r->applier, &p->change, -ESTALE);
         }
 }
 
@@ -222,16 +222,17 @@ static void install_staged_files(struct apply_round *r, int not_ready, uint64_t 
                 int error = install_entry(r, p, not_ready, told);
                 p->state = error ? STAGE_NONE : STAGE_INSTALLED;
                 if (error)
-                        round_finish_entry(r->applier, &p->change, error);
+                        round_record_change_result(r->applier, &p->change, error);
         }
         for (struct round_entry *p = r->entries; p < r->entries + r->count; p++)
                 if (p->state == STAGE_INSTALLED) {
-                        apply_record_entry(r->applier, &p->change, &p->installed);
-                        round_finish_entry(r->applier, &p->change, 0);
+                        apply_record_in_manifest(r->applier, &p->change, &p->installed);
+                        round_record_change_result(r->applier, &p->change, 0);
                 } else if (p->state == STAGE_UPDATE_IN_PLACE) {
-                        round_finish_entry(r->applier, &p->change,
-                                           in_place_finish_update(r->applier, &p->change, p->work_number,
-                                                                  &p->update, p->error));
+                        round_record_change_result(r->applier, &p->change,
+                                                   in_place_finish_update(r->applier, &p->change,
+                                                                          p->work_number, &p->update,
+                                                                          p->error));
                 }
 }
 
@@ -239,8 +240,9 @@ int round_apply_files(struct apply_round *r, uint64_t told)
 {
         struct applier *c = r->applier;
 
-        for (round_collect_entries(r, BATCH_FILES); r->count > 0 && !r->error && !apply_is_stopped(c);
-             round_collect_entries(r, BATCH_FILES)) {
+        for (round_load_queued_changes(r, BATCH_FILES);
+             r->count > 0 && !r->error && !apply_is_stop_requested(c);
+             round_load_queued_changes(r, BATCH_FILES)) {
                 stage_files(r);
                 stage_hard_links(r);
                 install_staged_files(r, prepare_for_install(r), told);

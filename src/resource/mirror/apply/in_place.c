@@ -18,10 +18,10 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#define SPOOL_BYTES_MAX    (1 << 20) /* maximum size of an append that is buffered in memory */
-#define SPOOLS_MAX         128       /* maximum number of appends that are buffered at once */
-#define UNDO_RECORD_PREFIX "append"
-#define FILE_NAME_SIZE     128
+#define APPEND_BUFFER_BYTES_MAX (1 << 20) /* maximum size of an append that is buffered in memory */
+#define APPEND_BUFFERS_MAX      128       /* maximum number of appends that are buffered at once */
+#define UNDO_RECORD_PREFIX      "append"
+#define FILE_NAME_SIZE          128
 
 static const char *undo_record_name(const struct queued_change *w, uint64_t number,
                                     const struct in_place_update *u, char name[static FILE_NAME_SIZE])
@@ -32,7 +32,7 @@ static const char *undo_record_name(const struct queued_change *w, uint64_t numb
         return name;
 }
 
-static const char *spool_name(uint64_t number, char name[static FILE_NAME_SIZE])
+static const char *append_buffer_file_name(uint64_t number, char name[static FILE_NAME_SIZE])
 {
         text_format(name, FILE_NAME_SIZE, "tail %llu", (unsigned long long)number);
         return name;
@@ -47,8 +47,8 @@ static int open_at(int at, const char *name, int flags)
 
 /* Opens the file to be updated. Returns -ESTALE if another process has changed the file since its inode and
  * ctime were recorded in `u->file`. */
-static int open_file(const struct applier *c, const struct queued_change *w, uint64_t number,
-                     const struct in_place_update *u, int flags)
+static int open_file_to_update(const struct applier *c, const struct queued_change *w, uint64_t number,
+                               const struct in_place_update *u, int flags)
 {
         char name[WORK_NAME_SIZE];
         struct stat st;
@@ -118,12 +118,12 @@ static enum update_plan plan_same_name_update(struct applier *c, const struct qu
 
 /* Looks for a renamed file to append to. A log that is rotated while it is being written arrives under its
  * new name with a few more lines. */
-static bool plan_renamed_update(struct applier *c, const struct queued_change *w, uint64_t number,
-                                struct in_place_update *u)
+static bool plan_append_to_renamed_file(struct applier *c, const struct queued_change *w, uint64_t number,
+                                        struct in_place_update *u)
 {
         uint64_t least = w->item.size - w->item.size / 8;
         char name[WORK_NAME_SIZE];
-        struct reusable_file old;
+        struct rename_source old;
         struct stat st;
 
         if (w->item.size < APPLY_LARGE_FILE_BYTES ||
@@ -159,8 +159,8 @@ enum update_plan in_place_plan_update(struct applier *c, const struct queued_cha
                 return plan;
         bool here = apply_has_local_content(c, w->item.hash);
         if (here && rename_reuse_file(c, w, number))
-                return UPDATE_MOVED;
-        if (!here && plan_renamed_update(c, w, number, ret_update))
+                return UPDATE_REUSED_RENAMED_FILE;
+        if (!here && plan_append_to_renamed_file(c, w, number, ret_update))
                 return UPDATE_APPEND;
         if (plan == UPDATE_APPEND)
                 rename_prevent_reuse(c, w);
@@ -169,26 +169,26 @@ enum update_plan in_place_plan_update(struct applier *c, const struct queued_cha
 
 /* --- Receiving the appended data --- */
 
-static int create_spool(struct applier *c, const struct queued_change *w, uint64_t number,
-                        struct in_place_update *u)
+static int create_append_buffer(struct applier *c, const struct queued_change *w, uint64_t number,
+                                struct in_place_update *u)
 {
         char name[FILE_NAME_SIZE];
 
-        if (w->item.size - u->old_size <= SPOOL_BYTES_MAX && c->spool_count < SPOOLS_MAX)
+        if (w->item.size - u->old_size <= APPEND_BUFFER_BYTES_MAX && c->spool_count < APPEND_BUFFERS_MAX)
                 u->spool_fd = memfd_create("haven-append", MFD_CLOEXEC);
         if (u->spool_fd == -1)
-                return open_at(c->tree->work_fd[WORK_DIR_STAGING], spool_name(number, name),
+                return open_at(c->tree->work_fd[WORK_DIR_STAGING], append_buffer_file_name(number, name),
                                O_RDWR | O_CREAT | O_EXCL);
         c->spool_count++;
         return u->spool_fd;
 }
 
-static void drop_spool(struct applier *c, uint64_t number, struct in_place_update *u)
+static void discard_append_buffer(struct applier *c, uint64_t number, struct in_place_update *u)
 {
         char name[FILE_NAME_SIZE];
 
         if (u->spool_fd == -1) {
-                unlinkat(c->tree->work_fd[WORK_DIR_STAGING], spool_name(number, name), 0);
+                unlinkat(c->tree->work_fd[WORK_DIR_STAGING], append_buffer_file_name(number, name), 0);
                 return;
         }
         close(u->spool_fd);
@@ -218,14 +218,14 @@ static bool is_valid_append(struct applier *c, const struct queued_change *w, co
 }
 
 /* Writes the appended data to `fd`, preserving holes. */
-static int write_tail(const struct applier *c, const struct queued_change *w, uint64_t number,
-                      const struct in_place_update *u, int fd)
+static int write_appended_data(const struct applier *c, const struct queued_change *w, uint64_t number,
+                               const struct in_place_update *u, int fd)
 {
         static _Thread_local uint8_t buffer[1 << 17];
         char name[FILE_NAME_SIZE];
-        int spool = u->spool_fd != -1
-                            ? u->spool_fd
-                            : open_at(c->tree->work_fd[WORK_DIR_STAGING], spool_name(number, name), O_RDONLY);
+        int spool = u->spool_fd != -1 ? u->spool_fd
+                                      : open_at(c->tree->work_fd[WORK_DIR_STAGING],
+                                                append_buffer_file_name(number, name), O_RDONLY);
         int error = spool < 0 ? spool : 0;
         uint64_t size = w->item.size, out = u->old_size, end = 0;
 
@@ -233,9 +233,9 @@ static int write_tail(const struct applier *c, const struct queued_change *w, ui
                 end = at < end ? end : sparse_data_end(spool, at, size);
                 uint64_t left = end - at;
                 ssize_t n = pread(spool, buffer, left < sizeof(buffer) ? left : sizeof(buffer), (off_t)at);
-                error = n <= 0                ? -EIO
-                        : apply_is_stopped(c) ? -ECANCELED
-                                              : io_pwrite_all(fd, buffer, (size_t)n, at);
+                error = n <= 0                       ? -EIO
+                        : apply_is_stop_requested(c) ? -ECANCELED
+                                                     : io_pwrite_all(fd, buffer, (size_t)n, at);
                 at += (uint64_t)n;
                 if (!error)
                         apply_start_writeback(fd, at, &out);
@@ -252,7 +252,7 @@ static int write_tail(const struct applier *c, const struct queued_change *w, ui
 static bool begin_append(struct applier *c, const struct queued_change *w, uint64_t number,
                          struct in_place_update *u)
 {
-        int work = c->tree->work_fd[WORK_DIR_STAGING], fd = open_file(c, w, number, u, O_WRONLY);
+        int work = c->tree->work_fd[WORK_DIR_STAGING], fd = open_file_to_update(c, w, number, u, O_WRONLY);
         char name[FILE_NAME_SIZE];
 
         if (fd < 0)
@@ -278,19 +278,20 @@ static int copy_and_append(struct applier *c, const struct queued_change *w, uin
         if (fd < 0)
                 return fd;
         int error = apply_clone_or_copy(c, from, fd, u->old_size);
-        error = error ? error : write_tail(c, w, number, u, fd);
+        error = error ? error : write_appended_data(c, w, number, u, fd);
         error = apply_finish_staged_file(c, fd, w, number, error);
         return error == -ESTALE ? -ENOENT : error;
 }
 
-int in_place_receive_tail(struct applier *c, const struct queued_change *w, uint64_t number,
-                          struct in_place_update *u)
+int in_place_receive_appended_data(struct applier *c, const struct queued_change *w, uint64_t number,
+                                   struct in_place_update *u)
 {
-        int spool = create_spool(c, w, number, u), error = c->source.receive(c->source.user, w, spool);
+        int spool = create_append_buffer(c, w, number, u),
+            error = c->source.receive(c->source.user, w, spool);
 
         if (spool < 0 && error != -ENOTCONN)
                 error = spool;
-        int fd = error ? -1 : open_file(c, w, number, u, O_RDONLY);
+        int fd = error ? -1 : open_file_to_update(c, w, number, u, O_RDONLY);
         if (!error && (fd < 0 || !is_valid_append(c, w, u, fd, spool)))
                 error = -ENOENT;
         if (spool >= 0 && spool != u->spool_fd)
@@ -305,7 +306,7 @@ int in_place_receive_tail(struct applier *c, const struct queued_change *w, uint
                 return UPDATE_IN_PLACE;
         if (in_place)
                 error = in_place_finish_update(c, w, number, u, in_place_apply_update(c, w, number, u));
-        drop_spool(c, number, u);
+        discard_append_buffer(c, number, u);
         if (error)
                 apply_remove_staged_file(c, number);
         return error;
@@ -331,13 +332,13 @@ int in_place_apply_update(struct applier *c, const struct queued_change *w, uint
                           struct in_place_update *u)
 {
         bool appends = u->old_size < w->item.size;
-        int fd = open_file(c, w, number, u, appends ? O_WRONLY : O_RDONLY);
+        int fd = open_file_to_update(c, w, number, u, appends ? O_WRONLY : O_RDONLY);
 
         if (fd == -ESTALE)
                 u->file.ctime = 0;
         if (fd < 0)
                 return fd;
-        int error = appends ? write_tail(c, w, number, u, fd) : 0;
+        int error = appends ? write_appended_data(c, w, number, u, fd) : 0;
         if (!error && appends)
                 (void)sync_file_range(fd, (off_t)u->old_size, 0, SYNC_FILE_RANGE_WRITE);
         error = error ? error : set_attributes(fd, &w->item);
@@ -372,7 +373,7 @@ static int end_append(struct applier *c, const struct queued_change *w, uint64_t
          * it. */
         bool ours = u->file.ctime != 0;
 
-        drop_spool(c, number, u);
+        discard_append_buffer(c, number, u);
         if (fd < 0 && !ours)
                 unlinkat(work, name, 0);
         if (fd < 0)
@@ -403,7 +404,7 @@ int in_place_finish_update(struct applier *c, const struct queued_change *w, uin
                 manifest_update_hard_links(c->manifest, u->file.inode, &w->item,
                                            u->moved ? CTIME_LINKS_CHANGED : u->file.ctime);
         if (!u->moved)
-                apply_record_entry(c, w, &u->file);
+                apply_record_in_manifest(c, w, &u->file);
         return 0;
 }
 

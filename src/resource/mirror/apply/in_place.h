@@ -22,9 +22,9 @@ struct in_place_update {
 
 enum update_plan {
         UPDATE_NONE,
-        UPDATE_MOVED,      /* a renamed file was reused, and is complete in the staging directory */
-        UPDATE_ATTRIBUTES, /* only the attributes differ; in_place_apply_update() can set them */
-        UPDATE_APPEND      /* the bytes from `old_size` on must be requested for in_place_receive_tail() */
+        UPDATE_REUSED_RENAMED_FILE, /* a renamed file was reused, and is complete in the staging directory */
+        UPDATE_ATTRIBUTES,          /* only the attributes differ; in_place_apply_update() can set them */
+        UPDATE_APPEND /* the bytes from `old_size` on must be requested for in_place_receive_appended_data() */
 };
 
 /* Decides whether the change `w` can be applied by reusing an existing local file: by renaming it, appending
@@ -36,8 +36,8 @@ enum update_plan in_place_plan_update(struct applier *c, const struct queued_cha
 /* Reads the appended data from the primary's next reply. Returns UPDATE_IN_PLACE if in_place_apply_update()
  * must follow, or 0 if the file is complete in the staging directory. Returns -ENOENT if the file changed in
  * other ways than by appending. Other errors are as for apply_stage_from_reply(). */
-int in_place_receive_tail(struct applier *c, const struct queued_change *w, uint64_t number,
-                          struct in_place_update *u);
+int in_place_receive_appended_data(struct applier *c, const struct queued_change *w, uint64_t number,
+                                   struct in_place_update *u);
 /* Appends any received data to the existing file, and sets its attributes. Whatever the result,
  * in_place_finish_update() must follow. */
 int in_place_apply_update(struct applier *c, const struct queued_change *w, uint64_t number,

@@ -109,7 +109,7 @@ static bool matches_manifest_row(const struct manifest_row *r, const struct stat
         if (S_ISLNK(after->st_mode))
                 return r->item.type == ITEM_SYMLINK;
         /* The rename has changed the ctime, so `after` is compared by its other attributes. */
-        return apply_file_matches_row(r, before) && before->st_size == after->st_size &&
+        return apply_file_matches_manifest(r, before) && before->st_size == after->st_size &&
                before->st_mode == after->st_mode && before->st_uid == after->st_uid &&
                before->st_gid == after->st_gid &&
                item_timespec_ns(&before->st_mtim) == item_timespec_ns(&after->st_mtim);
@@ -146,14 +146,14 @@ static bool is_missing_on_primary(struct applier *c, const char *path, const str
                        old->stamp, (struct version_stamp){.timeline = k.origin, .version = k.version}) < 0;
 }
 
-bool apply_can_discard(struct applier *c, const char *path, const struct manifest_row *r)
+bool apply_can_discard_old_file(struct applier *c, const char *path, const struct manifest_row *r)
 {
         struct replaced_file is = {.matches_manifest = true,
                                    .has_content = true,
                                    .missing_on_primary = is_missing_on_primary(c, path, r),
                                    .stamp = r->stamp};
 
-        return apply_choose_disposal(&c->primary_history, c->timeline, &is) != DISPOSAL_QUARANTINE;
+        return apply_choose_old_file_disposal(&c->primary_history, c->timeline, &is) != DISPOSAL_QUARANTINE;
 }
 
 bool apply_keep_skipped_file(struct applier *c, const struct queued_change *w, const char *path)
@@ -192,7 +192,7 @@ static bool remove_recursively(struct applier *c, int fd, const char *name, cons
                 if (fits && r->item.type != ITEM_DIRECTORY)
                         (void)remove_file(c, own, r->name, below, r, told);
                 else if (fits && remove_recursively(c, own, r->name, below, told))
-                        deletions_record_directory(c, below, &r->item);
+                        deletions_trash_directory(c, below, &r->item);
                 manifest_delete(c->manifest, path, r->name);
         }
         manifest_rows_free(&rows);
@@ -204,7 +204,7 @@ static bool remove_recursively(struct applier *c, int fd, const char *name, cons
 /* Returns true if the new content might be the result of disk corruption on the primary: it differs although
  * the size and mtime are unchanged, and the mode or owner has changed. After chmod or chown, a primary that
  * gets no change notifications cannot tell corrupted content from a real write. */
-static bool may_be_damage(const struct item *old, const struct item *new)
+static bool may_be_corrupted_content(const struct item *old, const struct item *new)
 {
         return new &&new->type == ITEM_FILE && old->type == ITEM_FILE && old->size == new->size &&
                old->mtime == new->mtime && !item_same_content(old, new) &&
@@ -227,7 +227,7 @@ static void dispose_old_entry(struct applier *c, const char *file, uint64_t numb
                 if (!remove_recursively(c, at, file, path, told))
                         apply_quarantine_file(c, WORK_DIR_SWAP, file, path);
                 else if (old && old->item.type == ITEM_DIRECTORY)
-                        deletions_record_directory(c, path, &old->item);
+                        deletions_trash_directory(c, path, &old->item);
                 return;
         }
         struct replaced_file r = {.matches_manifest =
@@ -236,10 +236,11 @@ static void dispose_old_entry(struct applier *c, const char *file, uint64_t numb
                 r.has_content = old->item.type == ITEM_FILE && old->item.size > 0;
                 r.same_content = new &&item_same_content(&old->item, new) &&
                                  (new->type == ITEM_FILE || item_equal(&old->item, new));
-                r.missing_on_primary = is_missing_on_primary(c, path, old) || may_be_damage(&old->item, new);
+                r.missing_on_primary =
+                        is_missing_on_primary(c, path, old) || may_be_corrupted_content(&old->item, new);
                 r.stamp = old->stamp;
         }
-        switch (apply_choose_disposal(&c->primary_history, c->timeline, &r)) {
+        switch (apply_choose_old_file_disposal(&c->primary_history, c->timeline, &r)) {
         case DISPOSAL_DISCARD:
                 if (old && (!new || new->type == ITEM_DIRECTORY))
                         deletions_remove_file(c, at, file, path, &old->item);
@@ -247,9 +248,9 @@ static void dispose_old_entry(struct applier *c, const char *file, uint64_t numb
                         unlinkat(at, file, 0);
                 return;
         case DISPOSAL_QUARANTINE: apply_quarantine_file(c, WORK_DIR_SWAP, file, path); return;
-        case DISPOSAL_HOLD: break;
+        case DISPOSAL_KEEP_TEMPORARILY: break;
         }
-        assert(old); /* DISPOSAL_HOLD is chosen only for a file that has a manifest row. */
+        assert(old); /* DISPOSAL_KEEP_TEMPORARILY is chosen only for a file that has a manifest row. */
         struct held_file h = {.work_number = number, .release_version = told};
         text_copy(h.path, sizeof(h.path), path);
         memcpy(h.hash, old->item.hash, MIRROR_HASH_SIZE);
@@ -262,7 +263,8 @@ static void dispose_old_entry(struct applier *c, const char *file, uint64_t numb
 
 /* --- Moving entries into and out of the tree --- */
 
-void apply_record_entry(struct applier *c, const struct queued_change *w, const struct installed_file *s)
+void apply_record_in_manifest(struct applier *c, const struct queued_change *w,
+                              const struct installed_file *s)
 {
         struct manifest_row r = {.name = (char *)w->name,
                                  .item = w->item,
@@ -273,7 +275,7 @@ void apply_record_entry(struct applier *c, const struct queued_change *w, const 
                                  .name_version = w->name_version};
 
         manifest_put(c->manifest, w->dir, &r);
-        deletions_record_arrival(c, w, s->inode);
+        deletions_record_received_file(c, w, s->inode);
 }
 
 static struct installed_file stat_installed_file(const struct applier *c, int fd, const char *name)
@@ -344,9 +346,9 @@ static int link_staged_file(const struct applier *c, uint64_t number, int file, 
 
 /* Works like dispose_old_entry() for an entry that is still `name` in the directory `fd` and cannot be
  * renamed into the work area (fs/cross_device.h). */
-static int dispose_cross_device(struct applier *c, int fd, const char *name, uint64_t number,
-                                const char *path, const struct manifest_row *old, const struct stat *before,
-                                const struct item *new, uint64_t told)
+static int dispose_old_entry_cross_device(struct applier *c, int fd, const char *name, uint64_t number,
+                                          const char *path, const struct manifest_row *old,
+                                          const struct stat *before, const struct item *new, uint64_t told)
 {
         int at = c->tree->work_fd[WORK_DIR_SWAP];
         struct stat original, moved, as_known = *before;
@@ -370,7 +372,7 @@ static int dispose_cross_device(struct applier *c, int fd, const char *name, uin
         return error;
 }
 
-struct staging {
+struct cross_device_install {
         struct applier *applier;
         const struct queued_change *change;
         int fd;
@@ -380,9 +382,9 @@ struct staging {
         bool exchanged;
 };
 
-static bool link_other_name(void *user, const char *dir, const struct manifest_row *r)
+static bool try_link_to_existing_file(void *user, const char *dir, const struct manifest_row *r)
 {
-        struct staging *s = user;
+        struct cross_device_install *s = user;
         struct stat st;
 
         if (!item_equal(&r->item, &s->change->item) || r->stamp.timeline != s->change->stamp.timeline)
@@ -390,8 +392,8 @@ static bool link_other_name(void *user, const char *dir, const struct manifest_r
         int at = tree_open_directory(s->applier->tree, dir);
         if (at < 0)
                 return true;
-        s->linked = tree_stat(s->applier->tree, at, r->name, &st) == 0 && apply_file_matches_row(r, &st) &&
-                    linkat(at, r->name, s->fd, s->name, 0) == 0;
+        s->linked = tree_stat(s->applier->tree, at, r->name, &st) == 0 &&
+                    apply_file_matches_manifest(r, &st) && linkat(at, r->name, s->fd, s->name, 0) == 0;
         close(at);
         return !s->linked;
 }
@@ -399,7 +401,7 @@ static bool link_other_name(void *user, const char *dir, const struct manifest_r
 /* Exchanges the new file, which has a temporary name in the target directory, with the old file. If the old
  * file cannot be moved to the work area yet, it keeps the temporary name, and the next scan finds it
  * there. */
-static int exchange_cross_device(struct staging *s, uint64_t number, uint64_t told)
+static int exchange_cross_device(struct cross_device_install *s, uint64_t number, uint64_t told)
 {
         const struct queued_change *w = s->change;
         struct applier *c = s->applier;
@@ -418,8 +420,8 @@ static int exchange_cross_device(struct staging *s, uint64_t number, uint64_t to
         s->exchanged = true;
         int error = exchange_guard_verify(c, s->fd, s->name, s->fd, w->name);
         bool known = manifest_get(c->manifest, w->dir, w->name, &old);
-        c->needs_rescan |= dispose_cross_device(c, s->fd, s->name, number, path, known ? &old : NULL, &before,
-                                                &w->item, told) < 0;
+        c->needs_rescan |= dispose_old_entry_cross_device(c, s->fd, s->name, number, path,
+                                                          known ? &old : NULL, &before, &w->item, told) < 0;
         if (known)
                 manifest_row_destroy(&old);
         return error;
@@ -430,13 +432,13 @@ static int exchange_cross_device(struct staging *s, uint64_t number, uint64_t to
 static int install_cross_device(struct applier *c, int fd, const struct queued_change *w, uint64_t number,
                                 int new, uint64_t told)
 {
-        struct staging s = {.applier = c, .change = w, .fd = fd};
+        struct cross_device_install s = {.applier = c, .change = w, .fd = fd};
         int at = c->tree->work_fd[WORK_DIR_STAGING], kind = w->item.type == ITEM_DIRECTORY ? AT_REMOVEDIR : 0;
         char file[WORK_NAME_SIZE];
 
         text_format(s.name, sizeof(s.name), TREE_WORK_AREA_NAME "-%s", apply_work_file_name(number, file));
         if (w->item.hard_link_id)
-                manifest_find_by_hash(c->manifest, w->item.hash, link_other_name, &s);
+                manifest_find_by_hash(c->manifest, w->item.hash, try_link_to_existing_file, &s);
         int error = s.linked    ? 0
                     : new != -1 ? cross_device_copy_file(new, fd, s.name)
                                 : cross_device_copy(at, file, fd, s.name);
@@ -450,14 +452,14 @@ static int install_cross_device(struct applier *c, int fd, const struct queued_c
          * can find it. */
         if (!error && w->item.hard_link_id) {
                 struct installed_file placed = stat_installed_file(c, fd, w->name);
-                apply_record_entry(c, w, &placed);
+                apply_record_in_manifest(c, w, &placed);
         }
         return error;
 }
 
 /* Atomically exchanges the new entry with the one that already has its name (mirror rule M12). */
-static int exchange_entry(struct applier *c, int fd, const struct queued_change *w, uint64_t number, int new,
-                          const struct manifest_row *old, uint64_t told)
+static int swap_new_and_old_entry(struct applier *c, int fd, const struct queued_change *w, uint64_t number,
+                                  int new, const struct manifest_row *old, uint64_t told)
 {
         char file[WORK_NAME_SIZE], path[ITEM_PATH_SIZE];
         int at = c->tree->work_fd[WORK_DIR_SWAP], error = 0;
@@ -508,7 +510,7 @@ static int check_unscanned_sqlite_log(struct applier *c, int fd, const struct qu
 /* Before an SQLite database is replaced, removes its -wal, -shm and -journal files if their deletion is
  * queued. Deletions normally come last (mirror rule M15), but an old journal or WAL would corrupt the new
  * database. */
-static int remove_sidecars(struct applier *c, int fd, const struct queued_change *w, uint64_t told)
+static int remove_sqlite_sidecars(struct applier *c, int fd, const struct queued_change *w, uint64_t told)
 {
         struct queued_change sidecar = {.item.type = ITEM_DELETED};
         int error = 0;
@@ -535,12 +537,12 @@ int apply_install_entry(struct applier *c, const struct queued_change *w, uint64
         if (fd < 0)
                 return fd;
         path_set_add_dir(&c->modified_dirs, w->dir);
-        int error = remove_sidecars(c, fd, w, told);
+        int error = remove_sqlite_sidecars(c, fd, w, told);
         if (!error)
                 error = c->expected ? -EEXIST : link_staged_file(c, number, file, fd, w->name);
         if (error == -EEXIST) {
                 bool known = manifest_get(c->manifest, w->dir, w->name, &old);
-                error = exchange_entry(c, fd, w, number, file, known ? &old : NULL, told);
+                error = swap_new_and_old_entry(c, fd, w, number, file, known ? &old : NULL, told);
                 if (known)
                         manifest_row_destroy(&old);
         }
@@ -581,8 +583,8 @@ static int remove_directory(struct applier *c, int fd, const struct queued_chang
         uint64_t number = c->next_work_number++;
         if (renameat2(fd, w->name, c->tree->work_fd[WORK_DIR_SWAP], apply_work_file_name(number, file),
                       RENAME_NOREPLACE) == -1)
-                return errno == EXDEV ? dispose_cross_device(c, fd, w->name, number, path, NULL,
-                                                             &(struct stat){0}, NULL, told)
+                return errno == EXDEV ? dispose_old_entry_cross_device(c, fd, w->name, number, path, NULL,
+                                                                       &(struct stat){0}, NULL, told)
                                       : -errno;
         if (!remove_recursively(c, c->tree->work_fd[WORK_DIR_SWAP], file, path, told))
                 apply_quarantine_file(c, WORK_DIR_SWAP, file, path);
@@ -600,9 +602,9 @@ static int remove_file(struct applier *c, int fd, const char *name, const char *
         if (tree_stat(c->tree, fd, name, &before) == -1)
                 return -errno;
         if (renameat2(fd, name, c->tree->work_fd[WORK_DIR_SWAP], file, RENAME_NOREPLACE) == -1)
-                return errno == EXDEV
-                               ? dispose_cross_device(c, fd, name, number, path, old, &before, NULL, told)
-                               : -errno;
+                return errno == EXDEV ? dispose_old_entry_cross_device(c, fd, name, number, path, old,
+                                                                       &before, NULL, told)
+                                      : -errno;
         dispose_old_entry(c, file, number, path, old, &before, NULL, told);
         return 0;
 }
@@ -696,7 +698,7 @@ int apply_remove_entry(struct applier *c, const struct queued_change *w, uint64_
         if (fd >= 0)
                 close(fd);
         if (!error && old.item.type == ITEM_DIRECTORY)
-                deletions_record_directory(c, path, &old.item);
+                deletions_trash_directory(c, path, &old.item);
         manifest_row_destroy(&old);
         if (error == -ENOENT || error == -ENOTDIR)
                 error = 0;

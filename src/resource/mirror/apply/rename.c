@@ -18,11 +18,11 @@
 #include <unistd.h>
 
 /* the journal of pending renames; the leading dot keeps apply_recover_work_area() from deleting it */
-#define JOURNAL_NAME    ".moves"
-#define RECORD_DELETED  'D' /* the primary has deleted the old name */
-#define RECORD_REPLACED 'R' /* the old name has different content on the primary */
+#define JOURNAL_NAME             ".moves"
+#define RECORD_OLD_NAME_DELETED  'D' /* the primary has deleted the old name */
+#define RECORD_OLD_NAME_REPLACED 'R' /* the old name has different content on the primary */
 /* the old name was already gone, and the file was taken from the replaced files in WORK_DIR_HELD */
-#define RECORD_HELD 'H'
+#define RECORD_OLD_NAME_GONE 'H'
 
 static FILE *open_journal(const struct applier *c, int flags, const char *mode)
 {
@@ -96,7 +96,7 @@ static bool reuse_held_file(struct applier *c, const struct queued_change *w, ui
 
         if (!link_into_work_area(c, fd, size, number))
                 return false;
-        if (append_journal_record(c, RECORD_HELD, w, ""))
+        if (append_journal_record(c, RECORD_OLD_NAME_GONE, w, ""))
                 return true;
         apply_remove_staged_file(c, number);
         return false;
@@ -119,28 +119,29 @@ static bool add_permanent_link(struct applier *c, const struct queued_change *w,
 }
 
 static bool add_temporary_link(struct applier *c, const struct queued_change *w, uint64_t number,
-                               const struct reusable_file *k, const struct manifest_row *r)
+                               const struct rename_source *k, const struct manifest_row *r)
 {
         char path[ITEM_PATH_SIZE];
 
         /* Do not reuse a file that must be quarantined when its old name goes away, because such a file must
          * stay unchanged (mirror rule M13). */
-        if (!item_path_join(k->dir, k->name, path) || !apply_can_discard(c, path, r) ||
+        if (!item_path_join(k->dir, k->name, path) || !apply_can_discard_old_file(c, path, r) ||
             !link_into_work_area(c, apply_open_if_unchanged(c, k->dir, r), r->item.size, number))
                 return false;
         manifest_update_inode(c->manifest, k->dir, k->name, r->inode, CTIME_LINKS_CHANGED);
-        if (append_journal_record(c, k->deleted ? RECORD_DELETED : RECORD_REPLACED, w, path))
+        if (append_journal_record(c, k->deleted ? RECORD_OLD_NAME_DELETED : RECORD_OLD_NAME_REPLACED, w,
+                                  path))
                 return true;
         apply_remove_staged_file(c, number);
         return false;
 }
 
-static bool reuse_listed_file(struct applier *c, const struct queued_change *w, uint64_t number,
-                              const struct reusable_file *k)
+static bool reuse_rename_source(struct applier *c, const struct queued_change *w, uint64_t number,
+                                const struct rename_source *k)
 {
         struct manifest_row r;
 
-        manifest_remove_reusable(c->manifest, k->dir, k->name);
+        manifest_remove_rename_source(c->manifest, k->dir, k->name);
         if ((strcmp(k->dir, w->dir) == 0 && strcmp(k->name, w->name) == 0) ||
             !manifest_get(c->manifest, k->dir, k->name, &r))
                 return false;
@@ -151,10 +152,10 @@ static bool reuse_listed_file(struct applier *c, const struct queued_change *w, 
         return taken;
 }
 
-static void list_reusable(struct applier *c)
+static void build_rename_source_list_once(struct applier *c)
 {
         if (!c->renames.reusable_listed)
-                manifest_build_reusable_list(c->manifest);
+                manifest_build_rename_source_list(c->manifest);
         c->renames.reusable_listed = true;
 }
 
@@ -180,15 +181,15 @@ static bool set_staged_attributes(struct applier *c, const struct queued_change 
 
 bool rename_reuse_file(struct applier *c, const struct queued_change *w, uint64_t number)
 {
-        struct reusable_file k;
+        struct rename_source k;
         struct held_file h;
         bool taken = false;
 
         if (w->item.size == 0)
                 return false;
-        list_reusable(c);
-        while (!taken && manifest_find_reusable(c->manifest, &w->item, &k))
-                taken = reuse_listed_file(c, w, number, &k);
+        build_rename_source_list_once(c);
+        while (!taken && manifest_find_rename_source(c->manifest, &w->item, &k))
+                taken = reuse_rename_source(c, w, number, &k);
         if (!taken && manifest_find_held_by_hash(c->manifest, w->item.hash, &h))
                 taken = reuse_held_file(c, w, number, h.work_number, w->item.size);
         return taken && set_staged_attributes(c, w, number);
@@ -200,22 +201,23 @@ void rename_record_held_file(struct applier *c, uint64_t number, const struct it
 
         if (is->size < APPLY_LARGE_FILE_BYTES / 2)
                 return;
-        struct moved_file *f = &m->held[m->held_count++ % ARRAY_SIZE(m->held)];
-        *f = (struct moved_file){.number = number, .size = is->size};
+        struct recently_replaced_file *f = &m->held[m->held_count++ % ARRAY_SIZE(m->held)];
+        *f = (struct recently_replaced_file){.number = number, .size = is->size};
         memcpy(f->hash, is->hash, MIRROR_HASH_SIZE);
 }
 
 bool rename_reuse_shorter_file(struct applier *c, const struct queued_change *w, uint64_t number,
-                               uint64_t least, struct reusable_file *ret_file)
+                               uint64_t least, struct rename_source *ret_file)
 {
-        struct moved_file *best = NULL;
+        struct recently_replaced_file *best = NULL;
         char name[WORK_NAME_SIZE];
 
-        list_reusable(c);
-        bool listed = manifest_find_shorter_reusable(c->manifest, least, w->item.size, ret_file);
+        build_rename_source_list_once(c);
+        bool listed = manifest_find_shorter_rename_source(c->manifest, least, w->item.size, ret_file);
         if (listed)
                 least = ret_file->size + 1;
-        for (struct moved_file *f = c->renames.held; f < c->renames.held + ARRAY_SIZE(c->renames.held); f++)
+        for (struct recently_replaced_file *f = c->renames.held;
+             f < c->renames.held + ARRAY_SIZE(c->renames.held); f++)
                 if (f->size >= least && f->size < w->item.size &&
                     faccessat(c->tree->work_fd[WORK_DIR_HELD], apply_work_file_name(f->number, name), F_OK,
                               AT_SYMLINK_NOFOLLOW) == 0) {
@@ -223,7 +225,7 @@ bool rename_reuse_shorter_file(struct applier *c, const struct queued_change *w,
                         least = f->size + 1;
                 }
         if (!best)
-                return listed && reuse_listed_file(c, w, number, ret_file);
+                return listed && reuse_rename_source(c, w, number, ret_file);
         ret_file->size = best->size;
         memcpy(ret_file->hash, best->hash, MIRROR_HASH_SIZE);
         best->size = 0;
@@ -232,8 +234,8 @@ bool rename_reuse_shorter_file(struct applier *c, const struct queued_change *w,
 
 void rename_prevent_reuse(struct applier *c, const struct queued_change *w)
 {
-        list_reusable(c);
-        manifest_remove_reusable(c->manifest, w->dir, w->name);
+        build_rename_source_list_once(c);
+        manifest_remove_rename_source(c->manifest, w->dir, w->name);
 }
 
 /* --- Separating the old and new names --- */
@@ -259,7 +261,7 @@ static bool get_single_link_path(void *user, const char *dir, const struct manif
         return false;
 }
 
-static bool is_in_tree(struct applier *c, uint64_t inode)
+static bool is_inode_in_tree(struct applier *c, uint64_t inode)
 {
         char path[ITEM_PATH_SIZE] = "";
         struct stat st;
@@ -270,7 +272,7 @@ static bool is_in_tree(struct applier *c, uint64_t inode)
 
 /* Removes from WORK_DIR_HELD the replaced files that have been linked into the tree under a new name. These
  * files were renamed, and need not be kept separately (mirror rule M14). */
-static void release_renamed_files(struct applier *c)
+static void unlink_reused_held_files(struct applier *c)
 {
         int at = c->tree->work_fd[WORK_DIR_HELD], own = openat(at, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
         DIR *d = own == -1 ? NULL : fdopendir(own);
@@ -278,7 +280,7 @@ static void release_renamed_files(struct applier *c)
 
         for (struct dirent *e; d && (e = readdir(d));)
                 if (tree_stat(c->tree, at, e->d_name, &held) == 0 && S_ISREG(held.st_mode) &&
-                    held.st_nlink == 2 && is_in_tree(c, held.st_ino) && unlinkat(at, e->d_name, 0) == 0)
+                    held.st_nlink == 2 && is_inode_in_tree(c, held.st_ino) && unlinkat(at, e->d_name, 0) == 0)
                         manifest_remove_held_file(c->manifest, strtoull(e->d_name, NULL, 10));
         if (d)
                 closedir(d);
@@ -298,7 +300,7 @@ static void refresh_row_ctime(struct applier *c, const char *path)
                 return;
         bool known = r.ctime != 0;
         r.ctime = CTIME_LINKS_CHANGED;
-        if (known && apply_file_matches_row(&r, &st))
+        if (known && apply_file_matches_manifest(&r, &st))
                 manifest_update_inode(c->manifest, dir, name, r.inode, item_timespec_ns(&st.st_ctim));
         manifest_row_destroy(&r);
 }
@@ -386,12 +388,12 @@ void rename_finish_pending(struct applier *c, bool abandoned)
         FILE *f = open_journal(c, O_RDONLY, "r");
         if (!f)
                 return;
-        release_renamed_files(c);
+        unlink_reused_held_files(c);
         for (ssize_t n, m;
              (n = getdelim(&new, &new_size, '\0', f)) > 2 && (m = getdelim(&old, &old_size, '\0', f)) > 0;)
                 if (n <= ITEM_PATH_SIZE && m <= ITEM_PATH_SIZE && old[m - 1] == '\0')
                         settled &= finish_rename(c, new + 1, old, abandoned,
-                                                 abandoned && new[0] == RECORD_DELETED);
+                                                 abandoned && new[0] == RECORD_OLD_NAME_DELETED);
         free(new);
         free(old);
         (void)fclose(f);

@@ -9,7 +9,7 @@ enum stage_state {
         STAGE_NONE, /* no new file has been prepared */
         /* the whole file has been requested */
         STAGE_REQUESTED,
-        STAGE_TAIL_REQUESTED,  /* the appended part has been requested */
+        STAGE_APPENDED_DATA_REQUESTED, /* the appended part has been requested */
         STAGE_APPEND_MISMATCH, /* the reply has shown that the file changed in other ways than by appending */
         STAGE_UPDATE_IN_PLACE, /* the file in the tree is to be changed in place */
         STAGE_READY,           /* complete in the work area */
@@ -42,12 +42,12 @@ struct apply_round {
 
 /* Loads the next portion of the queued changes of the phase `part` into `r`. Changes that the current batch
  * has already attempted are skipped. */
-void round_collect_entries(struct apply_round *r, enum batch_phase part);
+void round_load_queued_changes(struct apply_round *r, enum batch_phase part);
 /* Returns true if the queued change `w` requires no modification of the mirrored directory. */
-bool round_entry_is_applied(struct applier *c, const struct queued_change *w);
+bool round_is_change_already_applied(struct applier *c, const struct queued_change *w);
 /* Records the result of applying the change `w`. `error` is 0 or a negative errno. A successful change leaves
  * the queue; a failed one stays for the next batch. */
-void round_finish_entry(struct applier *c, const struct queued_change *w, int error);
+void round_record_change_result(struct applier *c, const struct queued_change *w, int error);
 /* Applies all files and symbolic links of the batch. Returns 0, or a negative errno if the batch was
  * aborted. */
 int round_apply_files(struct apply_round *r, uint64_t told);

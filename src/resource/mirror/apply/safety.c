@@ -2,8 +2,8 @@
  * position (mirror rules M8, M17). */
 #include "resource/mirror/apply/safety.h"
 
-enum disposal apply_choose_disposal(const struct timelines *history, uint64_t line,
-                                    const struct replaced_file *r)
+enum old_file_disposal apply_choose_old_file_disposal(const struct timelines *history, uint64_t line,
+                                                      const struct replaced_file *r)
 {
         bool contained = (line != 0 && r->stamp.timeline == line) || timelines_contain(history, r->stamp);
 
@@ -11,7 +11,7 @@ enum disposal apply_choose_disposal(const struct timelines *history, uint64_t li
                 return DISPOSAL_DISCARD;
         if (!r->matches_manifest || !contained || (r->has_content && r->missing_on_primary))
                 return DISPOSAL_QUARANTINE;
-        return r->has_content ? DISPOSAL_HOLD : DISPOSAL_DISCARD;
+        return r->has_content ? DISPOSAL_KEEP_TEMPORARILY : DISPOSAL_DISCARD;
 }
 
 struct batch_position apply_position_init(uint64_t told)
@@ -25,8 +25,8 @@ static void limit_position(struct batch_position *r, uint64_t to)
                 r->applied_version = to;
 }
 
-void apply_position_limit_unapplied(struct batch_position *r, uint64_t line, struct version_stamp held,
-                                    uint64_t first)
+void apply_cap_position_for_unapplied(struct batch_position *r, uint64_t line, struct version_stamp held,
+                                      uint64_t first)
 {
         if (held.timeline == line)
                 limit_position(r, held.version);
@@ -34,7 +34,7 @@ void apply_position_limit_unapplied(struct batch_position *r, uint64_t line, str
                 limit_position(r, first > 0 ? first - 1 : 0);
 }
 
-void apply_position_limit_vanished(struct batch_position *r, uint64_t born)
+void apply_cap_position_for_vanished(struct batch_position *r, uint64_t born)
 {
         limit_position(r, born > 0 ? born - 1 : 0);
 }
@@ -48,6 +48,6 @@ bool apply_position_commit(const struct batch_position *r, const struct timeline
                 return false;
         if (newest.timeline != line)
                 *mine = *history;
-        timelines_set(mine, (struct version_stamp){.timeline = line, .version = r->applied_version});
+        timelines_set_version(mine, (struct version_stamp){.timeline = line, .version = r->applied_version});
         return true;
 }

@@ -16,17 +16,17 @@ struct replaced_file {
         struct version_stamp stamp;
 };
 
-enum disposal {
+enum old_file_disposal {
         DISPOSAL_DISCARD,
         /* keep for now, until the primary knows whether the file was moved or deleted (mirror rule M14) */
-        DISPOSAL_HOLD,
+        DISPOSAL_KEEP_TEMPORARILY,
         DISPOSAL_QUARANTINE /* quarantine; the file may have changes that the primary never had */
 };
 
 /* Decides whether a replaced file is discarded, kept temporarily, or kept permanently in quarantine. `line`
  * is the primary's timeline, and `history` lists the earlier timelines whose changes the primary has. */
-enum disposal apply_choose_disposal(const struct timelines *history, uint64_t line,
-                                    const struct replaced_file *r);
+enum old_file_disposal apply_choose_old_file_disposal(const struct timelines *history, uint64_t line,
+                                                      const struct replaced_file *r);
 
 /* How far a replica has caught up after a batch of changes (mirror rule M17). `applied_version` starts at
  * `received_version`, and is lowered for each change or file content that the replica still lacks. */
@@ -45,12 +45,12 @@ struct batch_position apply_position_init(uint64_t told);
  * of the local file with that name. If that file is from the primary's timeline `line`, the position is
  * limited to its version. Otherwise the position stays below `first`, the version in which the name
  * appeared. */
-void apply_position_limit_unapplied(struct batch_position *r, uint64_t line, struct version_stamp held,
-                                    uint64_t first);
+void apply_cap_position_for_unapplied(struct batch_position *r, uint64_t line, struct version_stamp held,
+                                      uint64_t first);
 /* Lowers the replication position to below `born`, the version in which a file's content appeared. Called if
  * the replica lacks that content and cannot fetch it, because the file has disappeared on the primary and
  * might have been renamed (mirror rule M6). */
-void apply_position_limit_vanished(struct batch_position *r, uint64_t born);
+void apply_cap_position_for_vanished(struct batch_position *r, uint64_t born);
 /* Advances the replica's history `mine` to the replication position `r`, and returns true if `mine` has
  * changed. `line` is the primary's timeline, and `history` lists the earlier timelines whose changes the
  * primary has. A position before `floor`, the version at the end of the primary's first scan, is not valid

@@ -14,7 +14,7 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-#define HOLE_STEP_BYTES (1 << 30) /* maximum bytes of a hole to hash between checks of the stop flag */
+#define HOLE_HASH_STEP_BYTES (1 << 30) /* maximum bytes of a hole to hash between checks of the stop flag */
 
 const char *apply_work_file_name(uint64_t number, char text[static WORK_NAME_SIZE])
 {
@@ -71,7 +71,7 @@ int apply_file_attributes(int fd, const struct item *is)
 
 /* Adding or removing a hard link changes the file's ctime. For such files, the size, mode, owner and mtime
  * are compared instead. */
-bool apply_file_matches_row(const struct manifest_row *r, const struct stat *st)
+bool apply_file_matches_manifest(const struct manifest_row *r, const struct stat *st)
 {
         if (r->item.type != ITEM_FILE || !S_ISREG(st->st_mode) || r->ctime == 0 || r->inode != st->st_ino)
                 return false;
@@ -87,7 +87,7 @@ int apply_hash_range(struct applier *c, int fd, uint64_t from, uint64_t to)
         static _Thread_local uint8_t buffer[1 << 17];
         uint64_t at = from;
 
-        for (ssize_t n; at < to && !apply_is_stopped(c); at += (uint64_t)n) {
+        for (ssize_t n; at < to && !apply_is_stop_requested(c); at += (uint64_t)n) {
                 n = pread(fd, buffer, sizeof(buffer), (off_t)at);
                 if (n <= 0)
                         return n == 0 ? -ESTALE : -errno;
@@ -95,7 +95,7 @@ int apply_hash_range(struct applier *c, int fd, uint64_t from, uint64_t to)
                 uint64_t next = at + (uint64_t)n;
                 if (next < to && sparse_is_all_zero(buffer, (size_t)n)) {
                         uint64_t hole = sparse_hole_end(fd, next, to) - next;
-                        hole = hole < HOLE_STEP_BYTES ? hole : HOLE_STEP_BYTES;
+                        hole = hole < HOLE_HASH_STEP_BYTES ? hole : HOLE_HASH_STEP_BYTES;
                         hash_add_zeros(c->hash, hole);
                         at += hole;
                 }
@@ -119,7 +119,7 @@ int apply_clone_or_copy(struct applier *c, int from, int to, uint64_t size)
                 return 0;
         if (ftruncate(to, (off_t)size) == -1)
                 return -errno;
-        for (uint64_t done = sparse_hole_end(from, 0, size); done < size && !apply_is_stopped(c);
+        for (uint64_t done = sparse_hole_end(from, 0, size); done < size && !apply_is_stop_requested(c);
              done = sparse_hole_end(from, done, size)) {
                 loff_t in = (loff_t)done, at = in;
                 uint64_t left = sparse_data_end(from, done, size) - done;
@@ -130,7 +130,7 @@ int apply_clone_or_copy(struct applier *c, int from, int to, uint64_t size)
                 done += (uint64_t)n;
                 apply_start_writeback(to, done, &out);
         }
-        return apply_is_stopped(c) ? -ECANCELED : 0;
+        return apply_is_stop_requested(c) ? -ECANCELED : 0;
 }
 
 /* Works like apply_finish_staged_file() when `c->hash` already covers the first `hashed` bytes. */
@@ -174,7 +174,7 @@ static int stage_copy_of_file(struct applier *c, int from, const struct queued_c
         return apply_finish_staged_file(c, fd, w, number, error);
 }
 
-struct source_search {
+struct local_content_search {
         struct applier *applier;
         const struct queued_change *change;
         uint64_t work_number;
@@ -190,7 +190,7 @@ int apply_open_if_unchanged(const struct applier *c, const char *dir, const stru
                 return at;
         int fd = openat(at, r->name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
         close(at);
-        if (fd != -1 && tree_stat(c->tree, fd, "", &st) == 0 && apply_file_matches_row(r, &st))
+        if (fd != -1 && tree_stat(c->tree, fd, "", &st) == 0 && apply_file_matches_manifest(r, &st))
                 return fd;
         if (fd != -1)
                 close(fd);
@@ -199,9 +199,9 @@ int apply_open_if_unchanged(const struct applier *c, const char *dir, const stru
 
 /* Links the new name to the file of row `r`, so that hard links on the primary are also hard links on the
  * replica. */
-static bool try_link_to_row(void *user, const char *dir, const struct manifest_row *r)
+static bool try_link_to_local_file(void *user, const char *dir, const struct manifest_row *r)
 {
-        struct source_search *s = user;
+        struct local_content_search *s = user;
         char name[WORK_NAME_SIZE];
 
         if (!item_equal(&r->item, &s->change->item) ||
@@ -222,10 +222,10 @@ static bool try_link_to_row(void *user, const char *dir, const struct manifest_r
 
 int apply_stage_hard_link(struct applier *c, const struct queued_change *w, uint64_t number)
 {
-        struct source_search s = {.applier = c, .change = w, .work_number = number, .error = -ENOENT};
+        struct local_content_search s = {.applier = c, .change = w, .work_number = number, .error = -ENOENT};
 
         if (w->item.type == ITEM_FILE && w->item.hard_link_id)
-                manifest_find_hard_links(c->manifest, &w->item, try_link_to_row, &s);
+                manifest_find_hard_links(c->manifest, &w->item, try_link_to_local_file, &s);
         return s.error;
 }
 
@@ -244,9 +244,9 @@ bool apply_has_local_content(struct applier *c, const uint8_t hash[static MIRROR
         return here || manifest_find_held_by_hash(c->manifest, hash, &h);
 }
 
-static bool try_copy_from_row(void *user, const char *dir, const struct manifest_row *r)
+static bool try_copy_from_local_file(void *user, const char *dir, const struct manifest_row *r)
 {
-        struct source_search *s = user;
+        struct local_content_search *s = user;
         int fd = apply_open_if_unchanged(s->applier, dir, r);
 
         if (fd >= 0)
@@ -256,7 +256,7 @@ static bool try_copy_from_row(void *user, const char *dir, const struct manifest
 
 static int stage_file(struct applier *c, const struct queued_change *w, uint64_t number)
 {
-        struct source_search s = {.applier = c, .change = w, .work_number = number, .error = -ENOENT};
+        struct local_content_search s = {.applier = c, .change = w, .work_number = number, .error = -ENOENT};
         char name[WORK_NAME_SIZE];
         struct held_file h;
 
@@ -267,7 +267,7 @@ static int stage_file(struct applier *c, const struct queued_change *w, uint64_t
                         close(fd);
                 return error;
         }
-        manifest_find_by_hash(c->manifest, w->item.hash, try_copy_from_row, &s);
+        manifest_find_by_hash(c->manifest, w->item.hash, try_copy_from_local_file, &s);
         if ((s.error == -ENOENT || s.error == -ESTALE) &&
             manifest_find_held_by_hash(c->manifest, w->item.hash, &h)) {
                 int fd = openat(c->tree->work_fd[WORK_DIR_HELD], apply_work_file_name(h.work_number, name),

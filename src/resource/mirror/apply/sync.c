@@ -34,7 +34,7 @@ static void commit_position(struct applier *c, const struct batch_position *r)
 static int sync_file_system(struct applier *c)
 {
         instant began = instant_now();
-        int error = tree_sync(c->tree);
+        int error = tree_sync_file_system(c->tree);
 
         c->sync_duration = span_between(began, instant_now());
         if (!error && c->needs_sync) {
@@ -100,7 +100,7 @@ static void *run_background_sync(void *user)
         struct applier *c = user;
         instant began = instant_now();
 
-        c->bg_sync_error = tree_sync(c->tree);
+        c->bg_sync_error = tree_sync_file_system(c->tree);
         c->bg_sync_duration = span_between(began, instant_now());
         atomic_store(&c->bg_sync_done, true);
         return NULL;
@@ -128,7 +128,7 @@ static void finish_background_sync(struct applier *c)
                 commit_position(c, &c->bg_sync_position);
 }
 
-void apply_schedule_sync(struct applier *c, const struct batch_position *r)
+void apply_schedule_disk_flush(struct applier *c, const struct batch_position *r)
 {
         instant now = instant_now();
 

@@ -19,11 +19,11 @@
 #define PROBLEM_CODE "mirror-attributes-not-replicated"
 /* The maximum number of files that `haven mirror list` shows for unreplicated security attributes. With
  * SELinux, every file has such an attribute. */
-#define LISTED_MAX 1000
+#define REPORTED_FILES_MAX 1000
 
 static enum mirror_security security_mode;
 
-void attributes_set_mode(enum mirror_security mode)
+void attributes_set_security_mode(enum mirror_security mode)
 {
         security_mode = mode;
 }
@@ -62,7 +62,7 @@ static bool has_same_xattrs(const struct item *a, const struct item *b)
                (a->extra_size == 0 || memcmp(a->extra, b->extra, a->extra_size) == 0);
 }
 
-void attributes_keep_published(const struct item *published, struct item *is)
+void attributes_ignore_local_labels(const struct item *published, struct item *is)
 {
         struct item a = {0}, b = {0}, copy;
 
@@ -88,7 +88,7 @@ static bool check_xattr_names(const char *names, ssize_t n, const char *dir, con
                 found = attributes_is_security(at) ? at : NULL;
         backlog_clear(BACKLOG_ATTRIBUTES, dir, name);
         if (found && security_mode == MIRROR_SECURITY_REPORT &&
-            backlog_count(BACKLOG_ATTRIBUTES, BACKLOG_SKIPPED) < LISTED_MAX)
+            backlog_count(BACKLOG_ATTRIBUTES, BACKLOG_SKIPPED) < REPORTED_FILES_MAX)
                 backlog_set(
                         BACKLOG_ATTRIBUTES, dir, name, BACKLOG_SKIPPED,
                         "is replicated without its attribute %s; set security-attributes = replicate to include it",

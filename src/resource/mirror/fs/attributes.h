@@ -7,7 +7,7 @@
 
 /* Sets whether security.* attributes are replicated or only reported, for the whole process. Must be called
  * before the first scan. */
-void attributes_set_mode(enum mirror_security mode);
+void attributes_set_security_mode(enum mirror_security mode);
 /* Returns true if `name` is a security attribute that can be replicated. */
 bool attributes_is_security(const char *name);
 /* Returns true if attributes_is_security() accepts `name`, and this node is configured to replicate security
@@ -19,7 +19,7 @@ int attributes_strip_security(const struct item *from, struct item *ret_item);
 /* Copies the extended attributes of `published`, the entry as the primary sent it, to the locally read entry
  * `is`, if the two differ only in security attributes. A replica's kernel may label files by itself, and such
  * a label must not look like a local change. */
-void attributes_keep_published(const struct item *published, struct item *is);
+void attributes_ignore_local_labels(const struct item *published, struct item *is);
 
 /* Lists the entry `name` of the open directory `fd` in `haven mirror list` (backlog.h) if it has a security
  * attribute that is not replicated. Called on the primary. */

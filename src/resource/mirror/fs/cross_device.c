@@ -13,7 +13,7 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-static int transfer_entry(int from_dir, const char *from, int to_dir, const char *to, bool move);
+static int copy_or_move_entry(int from_dir, const char *from, int to_dir, const char *to, bool move);
 
 static int copy_attributes(int from, const struct stat *st, int to)
 {
@@ -69,7 +69,7 @@ int cross_device_copy_file(int from, int to_dir, const char *to)
         return error;
 }
 
-static int transfer_file(int from, const struct stat *st, int to_dir, const char *to, bool move)
+static int copy_or_move_file(int from, const struct stat *st, int to_dir, const char *to, bool move)
 {
         struct stat after;
 
@@ -85,7 +85,7 @@ static int transfer_file(int from, const struct stat *st, int to_dir, const char
         return -ETXTBSY;
 }
 
-static int transfer_link(int from_dir, const char *from, const struct stat *st, int to_dir, const char *to)
+static int copy_symlink(int from_dir, const char *from, const struct stat *st, int to_dir, const char *to)
 {
         struct timespec times[2] = {st->st_atim, st->st_mtim};
         char target[ITEM_PATH_SIZE];
@@ -101,7 +101,7 @@ static int transfer_link(int from_dir, const char *from, const struct stat *st, 
         return 0;
 }
 
-static int transfer_directory(int from, const struct stat *st, int to_dir, const char *to, bool move)
+static int copy_or_move_directory(int from, const struct stat *st, int to_dir, const char *to, bool move)
 {
         struct dir_listing names = {0};
 
@@ -112,7 +112,7 @@ static int transfer_directory(int from, const struct stat *st, int to_dir, const
                 return -errno;
         int error = dir_listing_read(from, "below", &names);
         for (size_t i = 0; i < names.count && !error; i++)
-                error = transfer_entry(from, names.name[i], fd, names.name[i], move);
+                error = copy_or_move_entry(from, names.name[i], fd, names.name[i], move);
         if (!error)
                 error = copy_attributes(from, st, fd);
         dir_listing_free(&names);
@@ -120,7 +120,7 @@ static int transfer_directory(int from, const struct stat *st, int to_dir, const
         return error;
 }
 
-static int transfer_entry(int from_dir, const char *from, int to_dir, const char *to, bool move)
+static int copy_or_move_entry(int from_dir, const char *from, int to_dir, const char *to, bool move)
 {
         struct stat st;
         int error;
@@ -128,13 +128,13 @@ static int transfer_entry(int from_dir, const char *from, int to_dir, const char
         if (fstatat(from_dir, from, &st, AT_SYMLINK_NOFOLLOW) == -1)
                 return -errno;
         if (S_ISLNK(st.st_mode)) {
-                error = transfer_link(from_dir, from, &st, to_dir, to);
+                error = copy_symlink(from_dir, from, &st, to_dir, to);
         } else if (S_ISREG(st.st_mode) || S_ISDIR(st.st_mode)) {
                 int fd = openat(from_dir, from, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
                 if (fd == -1)
                         return -errno;
-                error = S_ISDIR(st.st_mode) ? transfer_directory(fd, &st, to_dir, to, move)
-                                            : transfer_file(fd, &st, to_dir, to, move);
+                error = S_ISDIR(st.st_mode) ? copy_or_move_directory(fd, &st, to_dir, to, move)
+                                            : copy_or_move_file(fd, &st, to_dir, to, move);
                 close(fd);
         } else {
                 return -EXDEV;
@@ -149,12 +149,12 @@ static int transfer_entry(int from_dir, const char *from, int to_dir, const char
 
 int cross_device_copy(int from_dir, const char *from, int to_dir, const char *to)
 {
-        return transfer_entry(from_dir, from, to_dir, to, false);
+        return copy_or_move_entry(from_dir, from, to_dir, to, false);
 }
 
 int cross_device_move(int from_dir, const char *from, int to_dir, const char *to)
 {
-        return transfer_entry(from_dir, from, to_dir, to, true);
+        return copy_or_move_entry(from_dir, from, to_dir, to, true);
 }
 
 void cross_device_copy_project_id(int like, int dir)

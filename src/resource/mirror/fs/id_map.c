@@ -69,7 +69,7 @@ void id_map_clear(struct id_map *o)
         *o = (struct id_map){0};
 }
 
-static void map_acl(uint8_t *acl, size_t size, id_map_fn *fn, void *user)
+static void map_acl_ids(uint8_t *acl, size_t size, id_map_fn *fn, void *user)
 {
         struct posix_acl_xattr_entry e;
 
@@ -91,7 +91,7 @@ static void map_ids(struct item *is, id_map_fn *fn, void *user)
         is->gid = fn(user, true, is->gid);
         for (size_t at = 0; is->type != ITEM_SYMLINK && tree_next_xattr(is->extra, is->extra_size, &at, &a);)
                 if (strncmp(a.name, "system.posix_acl_", 17) == 0)
-                        map_acl(is->extra + at - a.size, a.size, fn, user);
+                        map_acl_ids(is->extra + at - a.size, a.size, fn, user);
 }
 
 void id_map_visit_item_ids(const struct item *is, id_map_fn *fn, void *user)
@@ -103,7 +103,7 @@ void id_map_visit_item_ids(const struct item *is, id_map_fn *fn, void *user)
 
 /* --- On the primary --- */
 
-struct sender {
+struct owner_name_sender {
         struct id_map *id_map;
         struct channel *channel;
 };
@@ -111,7 +111,8 @@ struct sender {
 /* Sends the name of a user or group ID to the replica, unless the same name was already sent. If the replica
  * translates IDs, a new ID is sent even if it has no name. Such an ID is not translated, and the replica must
  * notice if another ID is translated to the same number. */
-static void send_name(struct id_map *o, struct channel *w, struct id_mapping *owner, bool is_new)
+static void send_owner_name_if_changed(struct id_map *o, struct channel *w, struct id_mapping *owner,
+                                       bool is_new)
 {
         struct identity now = {.is_group = owner->primary.is_group, .id = owner->primary.id};
 
@@ -138,27 +139,27 @@ static bool should_add_id(struct id_map *o, struct identity *i)
         return result == IDENTITY_FOUND;
 }
 
-static uint32_t send_id(void *user, bool is_group, uint32_t id)
+static uint32_t send_name_of_new_id(void *user, bool is_group, uint32_t id)
 {
-        const struct sender *s = user;
+        const struct owner_name_sender *s = user;
 
         if (id == 0 || find_mapping(s->id_map, is_group, id) ||
             !should_add_id(s->id_map, &(struct identity){.is_group = is_group, .id = id}))
                 return id;
         struct id_mapping *owner = add_mapping(s->id_map, is_group, id);
         if (owner)
-                send_name(s->id_map, s->channel, owner, true);
+                send_owner_name_if_changed(s->id_map, s->channel, owner, true);
         return id;
 }
 
 void id_map_send_item_names(struct id_map *o, struct channel *w, const struct item *is)
 {
-        id_map_visit_item_ids(is, send_id, &(struct sender){o, w});
+        id_map_visit_item_ids(is, send_name_of_new_id, &(struct owner_name_sender){o, w});
 }
 
 static bool send_item_names(void *user, const struct item *is)
 {
-        const struct sender *s = user;
+        const struct owner_name_sender *s = user;
 
         id_map_send_item_names(s->id_map, s->channel, is);
         return true;
@@ -169,10 +170,10 @@ void id_map_send_changes(struct id_map *o, struct channel *w, struct manifest *m
         uint64_t generation = identity_generation();
 
         for (struct id_mapping *owner = o->first; owner && generation != o->generation; owner = owner->next)
-                send_name(o, w, owner, false);
+                send_owner_name_if_changed(o, w, owner, false);
         o->generation = generation;
         if (!o->loaded)
-                manifest_for_each_owner(m, send_item_names, &(struct sender){o, w});
+                manifest_for_each_owner(m, send_item_names, &(struct owner_name_sender){o, w});
         o->loaded = true;
 }
 
@@ -272,7 +273,7 @@ struct restore_check {
         int error;
 };
 
-static uint32_t check_id(void *user, bool is_group, uint32_t id)
+static uint32_t check_id_for_restore(void *user, bool is_group, uint32_t id)
 {
         struct restore_check *c = user;
         const struct id_mapping *owner = find_mapping(c->id_map, is_group, id);
@@ -305,7 +306,7 @@ int id_map_check_restore(const struct id_map *o, const struct item *is, char *wh
                 .id_map = o, .error_text = why, .size = size, .error = o->unresolved ? -EAGAIN : 0};
 
         if (o->by_name)
-                id_map_visit_item_ids(is, check_id, &c);
+                id_map_visit_item_ids(is, check_id_for_restore, &c);
         return c.error;
 }
 

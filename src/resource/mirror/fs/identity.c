@@ -17,12 +17,12 @@
 #define REFRESH_INTERVAL_S 10 /* minimum interval between two refreshes of the cache */
 /* the pause between two refreshes of the cache is extended by this multiple of the time that the last refresh
  * took */
-#define REFRESH_PAUSE_FACTOR 100
-#define BUFFER_MAX           (16 << 20)
+#define REFRESH_PAUSE_FACTOR    100
+#define NAME_SERVICE_BUFFER_MAX (16 << 20)
 
 /* A cached lookup. Entries are never removed, and their key (`by_name` and the name or ID) never changes. */
-struct lookup {
-        struct lookup *next;
+struct cached_identity_lookup {
+        struct cached_identity_lookup *next;
         bool by_name;
         struct identity identity;
         enum identity_result result;
@@ -33,16 +33,16 @@ static struct {
         pthread_cond_t cond;
         bool started;
         void *index;
-        struct lookup *first, *last, *unresolved;
+        struct cached_identity_lookup *first, *last, *unresolved;
         size_t count;
-        struct lookup overflow; /* looks up one ID at a time when the cache is full */
+        struct cached_identity_lookup overflow; /* looks up one ID at a time when the cache is full */
         bool overflow_requested;
         uint64_t generation;
 } cache = {.lock = PTHREAD_MUTEX_INITIALIZER, .cond = PTHREAD_COND_INITIALIZER};
 
 static int compare_lookups(const void *x, const void *y)
 {
-        const struct lookup *a = x, *b = y;
+        const struct cached_identity_lookup *a = x, *b = y;
         int order = 2 * (a->by_name - b->by_name) + (a->identity.is_group - b->identity.is_group) * 4;
 
         if (order != 0)
@@ -73,13 +73,13 @@ static int query_name_service(bool by_name, struct identity *i, char *buffer, si
 
 /* Performs one lookup. The caller holds the lock, which is released during the query. A failed lookup leaves
  * the previous result in place. */
-static void resolve_lookup(struct lookup *q)
+static void resolve_lookup(struct cached_identity_lookup *q)
 {
         struct identity i = q->identity;
         int error = ERANGE;
 
         pthread_mutex_unlock(&cache.lock);
-        for (size_t size = 16384; error == ERANGE && size <= BUFFER_MAX; size *= 4) {
+        for (size_t size = 16384; error == ERANGE && size <= NAME_SERVICE_BUFFER_MAX; size *= 4) {
                 char *buffer = malloc(size);
                 error = buffer ? query_name_service(q->by_name, &i, buffer, size) : ENOMEM;
                 free(buffer);
@@ -104,9 +104,9 @@ static struct timespec deadline_after(int64_t seconds)
         return t;
 }
 
-static struct lookup *add_lookup(const struct lookup *key)
+static struct cached_identity_lookup *add_lookup(const struct cached_identity_lookup *key)
 {
-        struct lookup *q = malloc(sizeof(*q));
+        struct cached_identity_lookup *q = malloc(sizeof(*q));
 
         if (!q)
                 return NULL;
@@ -135,12 +135,12 @@ static void resolve_overflow_lookup(void)
 static void *run_lookup_thread(void *user)
 {
         struct timespec due = deadline_after(REFRESH_INTERVAL_S);
-        struct lookup *again = NULL;
+        struct cached_identity_lookup *again = NULL;
         instant began = instant_now();
 
         pthread_mutex_lock(&cache.lock);
         for (;;) {
-                struct lookup *q = cache.unresolved;
+                struct cached_identity_lookup *q = cache.unresolved;
                 if (cache.overflow_requested) {
                         resolve_overflow_lookup();
                 } else if (q) {
@@ -164,12 +164,13 @@ static void *run_lookup_thread(void *user)
 
 /* Looks up an ID while the cache is full, using the single spare entry `cache.overflow`. The caller holds the
  * lock, and the result is valid until the lock is released. Returns NULL if there is no result yet. */
-static const struct lookup *request_overflow_lookup(const struct lookup *key, const struct timespec *until)
+static const struct cached_identity_lookup *request_overflow_lookup(const struct cached_identity_lookup *key,
+                                                                    const struct timespec *until)
 {
         bool asked = false;
 
         do {
-                struct lookup **known = tfind(key, &cache.index, compare_lookups);
+                struct cached_identity_lookup **known = tfind(key, &cache.index, compare_lookups);
                 if (known)
                         return *known;
                 if (cache.overflow_requested)
@@ -185,7 +186,7 @@ static const struct lookup *request_overflow_lookup(const struct lookup *key, co
 
 static enum identity_result find_identity(bool by_name, struct identity *i, bool wait)
 {
-        struct lookup key = {.by_name = by_name, .identity = *i};
+        struct cached_identity_lookup key = {.by_name = by_name, .identity = *i};
         struct timespec until = deadline_after(LOOKUP_TIMEOUT_S);
         pthread_t thread;
 
@@ -194,11 +195,12 @@ static enum identity_result find_identity(bool by_name, struct identity *i, bool
                 pthread_detach(thread);
                 cache.started = true;
         }
-        struct lookup **known = tfind(&key, &cache.index, compare_lookups);
-        const struct lookup *q = known                                         ? *known
-                                 : by_name || cache.count < IDENTITY_CACHE_MAX ? add_lookup(&key)
-                                 : wait ? request_overflow_lookup(&key, &until)
-                                        : NULL;
+        struct cached_identity_lookup **known = tfind(&key, &cache.index, compare_lookups);
+        const struct cached_identity_lookup *q = known ? *known
+                                                 : by_name || cache.count < IDENTITY_CACHE_MAX
+                                                         ? add_lookup(&key)
+                                                 : wait ? request_overflow_lookup(&key, &until)
+                                                        : NULL;
         while (q && wait && q->result == IDENTITY_PENDING)
                 wait = pthread_cond_clockwait(&cache.cond, &cache.lock, CLOCK_MONOTONIC, &until) == 0;
         enum identity_result result = q ? q->result : IDENTITY_PENDING;

@@ -8,7 +8,7 @@
 int private_mount_open(const char *path);
 
 /* The extended attribute that passes an operator's command for a mirrored directory to haven-mirror. See
- * tree_consume_command(). */
+ * tree_consume_operator_command(). */
 #define MIRROR_COMMAND_XATTR "trusted.haven.mirror.order"
 /* Passes a command to haven-mirror by setting MIRROR_COMMAND_XATTR on the directory. `word` is "new" (the
  * directory is on a new disk) or "take" (its files are authoritative). Returns 0 or a negative errno. */

@@ -73,7 +73,7 @@ static bool is_in_tree(const struct process_search *s, int pid, const char *poin
 
 /* Returns true if the process has a copy of the read-only mount that protected the mirrored directory while
  * this node was a replica. With `elsewhere`, a mount at the mirrored directory itself is ignored. */
-static bool has_copied_mount(struct process_search *s, int pid, bool elsewhere)
+static bool has_stale_read_only_mount(struct process_search *s, int pid, bool elsewhere)
 {
         struct mount_table t;
         char path[64];
@@ -98,11 +98,11 @@ static bool has_copied_mount(struct process_search *s, int pid, bool elsewhere)
  * read-only. A process can be affected even without a copy of haven's read-only mount. If that mount existed
  * when the service started, systemd created no mount of its own for ReadWritePaths=. Once haven removes its
  * mount, the path falls under ProtectSystem= and is read-only. */
-static bool stays_read_only(struct process_search *s, int pid)
+static bool is_read_only_after_repair(struct process_search *s, int pid)
 {
         struct unit_paths paths;
 
-        if (!has_copied_mount(s, pid, false) && !unit_paths_is_read_only(pid, s->path))
+        if (!has_stale_read_only_mount(s, pid, false) && !unit_paths_is_read_only(pid, s->path))
                 return false;
         s->cause[0] = '\0';
         unit_paths_restore_writable(pid, s->path, &paths);
@@ -111,7 +111,7 @@ static bool stays_read_only(struct process_search *s, int pid)
                         s->cause, sizeof(s->cause),
                         "belongs to the unit %s and cannot write to %s despite ReadWritePaths= or BindPaths=",
                         paths.unit, paths.read_only);
-        return s->cause[0] || has_copied_mount(s, pid, paths.declared);
+        return s->cause[0] || has_stale_read_only_mount(s, pid, paths.declared);
 }
 
 static bool is_same_file(const struct stat *a, const struct stat *b)
@@ -163,12 +163,13 @@ static bool is_new_namespace(struct process_search *s, int pid)
         return true;
 }
 
-static void check_process(struct process_search *s, int pid)
+static void check_process_for_stale_mount(struct process_search *s, int pid)
 {
         char path[64], name[32];
 
         s->cause[0] = '\0';
-        bool stranded = (is_new_namespace(s, pid) && stays_read_only(s, pid)) || has_detached_cwd(s, pid);
+        bool stranded =
+                (is_new_namespace(s, pid) && is_read_only_after_repair(s, pid)) || has_detached_cwd(s, pid);
         if (!stranded || search_state.cause[0])
                 return;
         text_format(path, sizeof(path), "/proc/%d/comm", pid);
@@ -178,7 +179,7 @@ static void check_process(struct process_search *s, int pid)
                     "%s (PID %d), which started while this node was a replica, %s", name, pid, s->cause);
 }
 
-static bool find_own_mount(struct process_search *s)
+static bool find_mirrored_directory_mount(struct process_search *s)
 {
         struct mount_table t;
         struct statx st;
@@ -200,14 +201,14 @@ static void *search_processes(void *user)
 {
         struct process_search s = {.root = open(search_state.path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
         bool ready = s.root != -1 && realpath(search_state.path, s.path) &&
-                     fstat(s.root, &s.root_stat) == 0 && find_own_mount(&s);
+                     fstat(s.root, &s.root_stat) == 0 && find_mirrored_directory_mount(&s);
         DIR *d = ready ? opendir("/proc") : NULL;
 
         search_state.cause[0] = '\0';
         search_state.complete = d != NULL;
         for (const struct dirent *e; d && (e = readdir(d));)
                 if (isdigit((unsigned char)e->d_name[0]))
-                        check_process(&s, atoi(e->d_name));
+                        check_process_for_stale_mount(&s, atoi(e->d_name));
         if (d)
                 closedir(d);
         if (s.root != -1)

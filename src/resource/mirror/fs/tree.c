@@ -303,7 +303,7 @@ int tree_set_marker(const struct mirror_tree *t, const char *mark)
                                                                                                      : 0;
 }
 
-enum tree_command tree_consume_command(const char *path)
+enum tree_command tree_consume_operator_command(const char *path)
 {
         char word[16];
         ssize_t n = getxattr(path, MIRROR_COMMAND_XATTR, word, sizeof(word) - 1);
@@ -322,7 +322,7 @@ enum tree_command tree_consume_command(const char *path)
                                            : TREE_COMMAND_NONE;
 }
 
-int tree_sync(const struct mirror_tree *t)
+int tree_sync_file_system(const struct mirror_tree *t)
 {
         return syncfs(t->root) == -1 ? -errno : 0;
 }

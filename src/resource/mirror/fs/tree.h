@@ -88,7 +88,7 @@ int tree_set_marker(const struct mirror_tree *t, const char *mark);
 enum tree_command { TREE_COMMAND_NONE, TREE_COMMAND_NEW_DISK, TREE_COMMAND_AUTHORITATIVE };
 /* Reads and removes the command that `haven files` has left in an extended attribute of the mirrored
  * directory. The argument is a path, because the directory may not be open. */
-enum tree_command tree_consume_command(const char *path);
+enum tree_command tree_consume_operator_command(const char *path);
 
 /* Reads the replicated extended attributes into one buffer, for comparison and for tree_set_xattrs().
  * Attributes that do not fit are omitted. Returns 0 or a negative errno; the caller frees `*ret_extra`. */
@@ -107,4 +107,4 @@ struct tree_xattr {
 bool tree_next_xattr(const uint8_t *extra, size_t size, size_t *offset, struct tree_xattr *ret);
 
 /* Flushes the whole file system of the mirrored directory to disk. Returns 0 or a negative errno. */
-int tree_sync(const struct mirror_tree *t);
+int tree_sync_file_system(const struct mirror_tree *t);

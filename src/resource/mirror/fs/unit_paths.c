@@ -37,7 +37,7 @@ bool unit_paths_is_read_only(int pid, const char *path)
         return statvfs(path_in_process_root(pid, path, seen), &fs) == 0 && fs.f_flag & ST_RDONLY;
 }
 
-static bool find_unit(int pid, char unit[static UNIT_NAME_SIZE])
+static bool find_systemd_unit_of_process(int pid, char unit[static UNIT_NAME_SIZE])
 {
         static const char allowed[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789:_.@-\\";
         char path[64], text[4096];
@@ -73,7 +73,8 @@ static bool run_systemctl(char *const *argv, char ret_output[static PROPERTY_SIZ
 
 /* Reads a property of the systemd unit. Returns false on failure, or if the value contains quoting and so
  * cannot be split at spaces. */
-static bool read_property(const struct service *s, const char *name, char ret_value[static PROPERTY_SIZE])
+static bool read_systemd_unit_property(const struct service *s, const char *name,
+                                       char ret_value[static PROPERTY_SIZE])
 {
         char *argv[] = {"systemctl", "show", "--value", "-p", (char *)name, "--", s->result->unit, NULL};
 
@@ -89,11 +90,11 @@ static bool is_same_file(const char *a, const char *b)
 
 /* Returns true if the process is in the mount namespace of its systemd unit's main process. `systemctl bind`
  * affects only that namespace. */
-static bool is_in_main_namespace(const struct service *s)
+static bool shares_main_process_namespace(const struct service *s)
 {
         char pid[PROPERTY_SIZE], own[64], of_main[64];
 
-        if (!read_property(s, "MainPID", pid))
+        if (!read_systemd_unit_property(s, "MainPID", pid))
                 return false;
         text_format(own, sizeof(own), "/proc/%d/ns/mnt", s->pid);
         text_format(of_main, sizeof(of_main), "/proc/%.16s/ns/mnt", pid);
@@ -104,7 +105,7 @@ static bool is_declared_read_only(const struct service *s, const char *target)
 {
         char paths[PROPERTY_SIZE], seen[PATH_MAX], other[PATH_MAX], *rest;
 
-        if (!read_property(s, "ReadOnlyPaths", paths))
+        if (!read_systemd_unit_property(s, "ReadOnlyPaths", paths))
                 return true;
         for (const char *path = strtok_r(paths, " ", &rest); path; path = strtok_r(NULL, " ", &rest))
                 if (is_same_file(path_in_process_root(s->pid, target, seen),
@@ -142,7 +143,7 @@ static void rebind_path(const struct service *s, const char *source, const char 
         char output[PROPERTY_SIZE];
 
         if (unit_paths_is_read_only(getpid(), source) || would_lift_restriction(s, source, target) ||
-            !is_in_main_namespace(s))
+            !shares_main_process_namespace(s))
                 return;
         if (run_systemctl(argv, output) && !unit_paths_is_read_only(s->pid, target))
                 log_info("%s: restored the write access of %s to %s", s->tree, s->result->unit, target);
@@ -150,7 +151,7 @@ static void rebind_path(const struct service *s, const char *source, const char 
 
 /* Restores write access to one path from the service's ReadWritePaths= or BindPaths=. `target` is where the
  * service sees `path`, or NULL if that is the same path. */
-static void restore_path(const struct service *s, const char *path, const char *target)
+static void restore_path_write_access(const struct service *s, const char *path, const char *target)
 {
         char source[PATH_MAX], seen[PATH_MAX];
 
@@ -173,15 +174,16 @@ void unit_paths_restore_writable(int pid, const char *tree, struct unit_paths *r
         char paths[PROPERTY_SIZE], *rest;
 
         *ret = (struct unit_paths){0};
-        if (!find_unit(pid, ret->unit) || !read_property(&s, "ReadWritePaths", paths))
+        if (!find_systemd_unit_of_process(pid, ret->unit) ||
+            !read_systemd_unit_property(&s, "ReadWritePaths", paths))
                 return;
         for (const char *path = strtok_r(paths, " ", &rest); path; path = strtok_r(NULL, " ", &rest))
-                restore_path(&s, path, NULL);
-        if (!read_property(&s, "BindPaths", paths))
+                restore_path_write_access(&s, path, NULL);
+        if (!read_systemd_unit_property(&s, "BindPaths", paths))
                 return;
         for (char *mount = strtok_r(paths, " ", &rest); mount; mount = strtok_r(NULL, " ", &rest)) {
                 const char *source = strsep(&mount, ":"), *target = strsep(&mount, ":");
                 if (target && target[0] == '/')
-                        restore_path(&s, source, target);
+                        restore_path_write_access(&s, source, target);
         }
 }

@@ -46,7 +46,7 @@ static int find_mounts(const char *tree, struct mount_stack *ret_mounts)
 /* Makes haven's read-only mount recognizable by inverting its nodiratime flag, which has no effect on a
  * read-only mount. Copies of the mount in other namespaces inherit the flag, so stale_mounts.c can find them
  * later. */
-static void label_mount(int mount)
+static void invert_nodiratime_flag(int mount)
 {
         struct mount_attr change = {0};
         struct statvfs fs;
@@ -64,7 +64,7 @@ static int bind_mount_read_only(const char *path)
 
         if (fd == -1)
                 return -errno;
-        label_mount(fd);
+        invert_nodiratime_flag(fd);
         int error = mount_setattr(fd, "", AT_EMPTY_PATH, &read_only, sizeof(read_only)) == -1 ||
                                     move_mount(fd, "", AT_FDCWD, path, MOVE_MOUNT_F_EMPTY_PATH) == -1
                             ? -errno

@@ -14,13 +14,13 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
-#define DIRECT_IO_ALIGNMENT 4096
-#define BUFFER_SIZE         (256 << 10)
-#define HOLE_STEP_BYTES     (256 << 20) /* maximum bytes of a hole to hash between two progress reports */
-#define OPEN_COST_BYTES     16384 /* for the rate limit, opening a file counts as reading this many bytes */
-#define LINK_CACHE_SIZE     1024
+#define DIRECT_IO_ALIGNMENT  4096
+#define BUFFER_SIZE          (256 << 10)
+#define HOLE_HASH_STEP_BYTES (256 << 20) /* maximum bytes of a hole to hash between two progress reports */
+#define OPEN_COST_BYTES      16384 /* for the rate limit, opening a file counts as reading this many bytes */
+#define LINK_CACHE_SIZE      1024
 
-struct checker_link {
+struct verified_hard_link {
         uint64_t inode;
         int64_t ctime;
         uint8_t hash[MIRROR_HASH_SIZE];
@@ -86,7 +86,7 @@ bool checker_report_progress(struct checker *c, uint64_t bytes)
 
 /* --- Looking up rows --- */
 
-static int end_query(struct checker *c, bool found, struct manifest_row *r)
+static int finish_manifest_lookup(struct checker *c, bool found, struct manifest_row *r)
 {
         reload_hash_seed(c);
         int error = manifest_commit(c->manifest);
@@ -103,8 +103,8 @@ static int end_query(struct checker *c, bool found, struct manifest_row *r)
 int checker_next_file(struct checker *c, struct checker_cursor *cursor, struct manifest_row *ret_row)
 {
         manifest_begin(c->manifest);
-        int result =
-                end_query(c, manifest_next_file(c->manifest, cursor->dir, cursor->name, ret_row), ret_row);
+        int result = finish_manifest_lookup(
+                c, manifest_next_file(c->manifest, cursor->dir, cursor->name, ret_row), ret_row);
 
         if (result > 0)
                 memcpy(cursor->name, ret_row->name, strlen(ret_row->name) + 1);
@@ -117,7 +117,7 @@ int checker_find_file(struct checker *c, const char *path, struct checker_cursor
         const char *name = item_path_split(path, ret_cursor->dir);
 
         manifest_begin(c->manifest);
-        return end_query(c, manifest_get(c->manifest, ret_cursor->dir, name, ret_row), ret_row);
+        return finish_manifest_lookup(c, manifest_get(c->manifest, ret_cursor->dir, name, ret_row), ret_row);
 }
 
 /* --- Reading contents --- */
@@ -183,7 +183,7 @@ int checker_hash_file(struct checker *c, int fd, uint64_t size, uint8_t ret_hash
                 if (at < size && sparse_is_all_zero(c->buffer, used)) {
                         uint64_t hole = (sparse_hole_end(fd, at, size) - at) / DIRECT_IO_ALIGNMENT *
                                         DIRECT_IO_ALIGNMENT;
-                        hole = hole < HOLE_STEP_BYTES ? hole : HOLE_STEP_BYTES;
+                        hole = hole < HOLE_HASH_STEP_BYTES ? hole : HOLE_HASH_STEP_BYTES;
                         hash_add_zeros(c->hash, hole);
                         at += hole;
                 }
@@ -249,7 +249,7 @@ static void record_damage(const struct checker *c, struct damaged_file *d)
 enum checker_result checker_verify_file(struct checker *c, const char *dir, const struct manifest_row *r,
                                         struct damaged_file *ret_damage)
 {
-        struct checker_link *link = &c->links[r->inode % LINK_CACHE_SIZE];
+        struct verified_hard_link *link = &c->links[r->inode % LINK_CACHE_SIZE];
         struct damaged_file *d = ret_damage;
 
         if (r->item.hard_link_id && link->inode == r->inode && link->ctime == r->ctime &&
@@ -270,7 +270,7 @@ enum checker_result checker_verify_file(struct checker *c, const char *dir, cons
         if (result == CHECKER_INTACT)
                 damage_remove(r->inode);
         if (result == CHECKER_INTACT && r->item.hard_link_id) {
-                *link = (struct checker_link){.inode = r->inode, .ctime = r->ctime};
+                *link = (struct verified_hard_link){.inode = r->inode, .ctime = r->ctime};
                 memcpy(link->hash, r->item.hash, MIRROR_HASH_SIZE);
         }
         return result;

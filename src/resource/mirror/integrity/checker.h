@@ -23,7 +23,7 @@ struct checker {
         struct hasher *hash;
         uint8_t seed[HASH_SEED_SIZE];
         uint8_t *buffer;
-        struct checker_link *links; /* hard-linked files that were found intact */
+        struct verified_hard_link *links; /* hard-linked files that were found intact */
 };
 
 enum checker_result {

@@ -19,8 +19,8 @@
 #include <sys/stat.h>
 #include <sys/vfs.h>
 
-#define PATH_DISPLAY_MAX 80 /* trailing bytes of a path that fit into a problem's message */
-#define FIXED_PART_SIZE  offsetof(struct damaged_file, path)
+#define PATH_DISPLAY_MAX        80 /* trailing bytes of a path that fit into a problem's message */
+#define ENTRY_SIZE_WITHOUT_PATH offsetof(struct damaged_file, path)
 
 static const char *const damage_type_names[DAMAGE_TYPE_COUNT] = {"damaged", "unreadable", "unrecorded",
                                                                  "ambiguous"};
@@ -61,12 +61,12 @@ static bool has_inode_at(size_t i, uint64_t inode)
 static void unpack_entry(size_t i, struct damaged_file *ret)
 {
         memcpy(ret, damage_list.entry[i].bytes,
-               FIXED_PART_SIZE + strlen(damage_list.entry[i].bytes + FIXED_PART_SIZE) + 1);
+               ENTRY_SIZE_WITHOUT_PATH + strlen(damage_list.entry[i].bytes + ENTRY_SIZE_WITHOUT_PATH) + 1);
 }
 
 bool damage_put(const struct damaged_file *d)
 {
-        size_t size = FIXED_PART_SIZE + strlen(d->path) + 1;
+        size_t size = ENTRY_SIZE_WITHOUT_PATH + strlen(d->path) + 1;
         char *bytes = malloc(size);
 
         if (!bytes)
@@ -208,7 +208,7 @@ enum damage_type damage_classify(int fd)
         bool checksummed = (uint32_t)fs.f_type == BTRFS_SUPER_MAGIC &&
                            ioctl(fd, FS_IOC_GETFLAGS, &flags) == 0 && !(flags & FS_NOCOW_FL) &&
                            !any_btrfs_lacks_checksums();
-        return checksummed ? DAMAGE_UNRECORDED : DAMAGE_AMBIGUOUS;
+        return checksummed ? DAMAGE_MANIFEST_WRONG : DAMAGE_AMBIGUOUS;
 }
 
 const char *damage_type_name(enum damage_type kind)
@@ -221,7 +221,7 @@ void damage_describe(const struct damaged_file *d, char *text, size_t size)
         static const char *const phrases[DAMAGE_TYPE_COUNT] = {
                 [DAMAGE_CORRUPT] = "is damaged (checksum mismatch)",
                 [DAMAGE_UNREADABLE] = "is damaged (read error)",
-                [DAMAGE_UNRECORDED] = "is intact, but the other nodes have a different version",
+                [DAMAGE_MANIFEST_WRONG] = "is intact, but the other nodes have a different version",
                 [DAMAGE_AMBIGUOUS] =
                         "does not match its checksum, so it is damaged or a program changed it without updating its timestamp"};
 
@@ -297,7 +297,7 @@ json_t *damage_to_json(void)
         return json_pack("{s:o}", "files", files);
 }
 
-static bool read_hash(const char *hex, uint8_t hash[static MIRROR_HASH_SIZE])
+static bool parse_hex_hash(const char *hex, uint8_t hash[static MIRROR_HASH_SIZE])
 {
         size_t n = 0;
 
@@ -305,7 +305,7 @@ static bool read_hash(const char *hex, uint8_t hash[static MIRROR_HASH_SIZE])
                n == MIRROR_HASH_SIZE;
 }
 
-static void read_entry(json_t *file)
+static void load_damaged_file_from_json(json_t *file)
 {
         json_int_t inode, ctime, mtime, size;
         const char *recorded, *found, *kind;
@@ -322,8 +322,8 @@ static void read_entry(json_t *file)
                                  .automatic = automatic};
         while (d.kind < DAMAGE_TYPE_COUNT && strcmp(damage_type_names[d.kind], kind) != 0)
                 d.kind++;
-        if (d.kind < DAMAGE_TYPE_COUNT && read_hash(recorded, d.recorded) && read_hash(found, d.found) &&
-            request_get_file_name(file, "path", d.path, sizeof(d.path)))
+        if (d.kind < DAMAGE_TYPE_COUNT && parse_hex_hash(recorded, d.recorded) &&
+            parse_hex_hash(found, d.found) && request_get_file_name(file, "path", d.path, sizeof(d.path)))
                 (void)damage_put(&d);
 }
 
@@ -332,5 +332,5 @@ void damage_from_json(const json_t *json)
         const json_t *files = json_object_get(json, "files");
 
         for (size_t i = 0; i < json_array_size(files); i++)
-                read_entry(json_array_get(files, i));
+                load_damaged_file_from_json(json_array_get(files, i));
 }

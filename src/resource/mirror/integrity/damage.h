@@ -13,10 +13,10 @@
 #define DAMAGE_REASON_SIZE 200
 
 enum damage_type {
-        DAMAGE_CORRUPT,    /* the content has changed although nothing has written to the file */
-        DAMAGE_UNREADABLE, /* the disk reports an error */
-        DAMAGE_UNRECORDED, /* the file is intact, and the checksum in the manifest is wrong */
-        DAMAGE_AMBIGUOUS,  /* either the content or the manifest is wrong */
+        DAMAGE_CORRUPT,        /* the content has changed although nothing has written to the file */
+        DAMAGE_UNREADABLE,     /* the disk reports an error */
+        DAMAGE_MANIFEST_WRONG, /* the file is intact, and the checksum in the manifest is wrong */
+        DAMAGE_AMBIGUOUS,      /* either the content or the manifest is wrong */
         DAMAGE_TYPE_COUNT
 };
 

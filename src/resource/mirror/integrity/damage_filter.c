@@ -15,8 +15,8 @@
 /* A changed file counts as damaged only if no write event was seen in the period that the scan covers. That
  * period is extended backward by this many ms, because a scan runs some time after the event that triggers
  * it. */
-#define EVENT_MARGIN_MS 500
-/* replaces EVENT_MARGIN_MS for hard-linked files, whose other names are scanned later */
+#define WRITE_EVENT_MARGIN_MS 500
+/* replaces WRITE_EVENT_MARGIN_MS for hard-linked files, whose other names are scanned later */
 #define HARD_LINK_MARGIN_MS 60000
 
 struct previous_content {
@@ -56,9 +56,9 @@ static bool is_certain_damage(struct scan *l, int at, const char *name, bool lin
          * not `rescan_paths`, because the changes listed in `rescan_paths` may be older than
          * `changes_since_ms`. */
         file_events_read(l->file_events, l->event_paths);
-        corrupt = corrupt &&
-                  write_tracker_unwritten_since(file_events_write_tracker(l->file_events), fd,
-                                                since - (linked ? HARD_LINK_MARGIN_MS : EVENT_MARGIN_MS));
+        corrupt = corrupt && write_tracker_unwritten_since(
+                                     file_events_write_tracker(l->file_events), fd,
+                                     since - (linked ? HARD_LINK_MARGIN_MS : WRITE_EVENT_MARGIN_MS));
         close(fd);
         return corrupt;
 }
@@ -110,7 +110,7 @@ void damage_filter_check_content(struct scan *l, int fd, const char *dir, const 
          * file by changing its mtime, for example with `touch`. Its content is then sent to the replicas
          * automatically. */
         if (l->timeline && d.kind == DAMAGE_AMBIGUOUS && d.mtime != is->mtime) {
-                d.kind = DAMAGE_UNRECORDED;
+                d.kind = DAMAGE_MANIFEST_WRONG;
                 d.automatic = true;
                 d.failure[0] = '\0';
         }
@@ -147,15 +147,15 @@ bool damage_filter_check_unreadable(int fd, const char *dir, const char *name, c
         return true;
 }
 
-struct preserve_context {
+struct intact_version_search {
         struct scan *scan;
         struct damaged_file damage;
         bool found;
 };
 
-static bool mark_name_missing(void *user, const char *dir, const struct manifest_row *r)
+static bool mark_intact_version_as_lost(void *user, const char *dir, const struct manifest_row *r)
 {
-        struct preserve_context *p = user;
+        struct intact_version_search *p = user;
         struct content_record intact = {.version = p->scan->version};
         struct manifest_row next = *r;
 
@@ -167,7 +167,7 @@ static bool mark_name_missing(void *user, const char *dir, const struct manifest
         /* Replicas keep only versions that are older than the one recorded as lost. Add 1, so that they keep
          * the intact version too. */
         next.stamp.version++;
-        name_history_mark_missing(p->scan, dir, &next);
+        name_history_mark_version_lost(p->scan, dir, &next);
         return true;
 }
 
@@ -176,14 +176,14 @@ static bool mark_name_missing(void *user, const char *dir, const struct manifest
  * their copies (mirror rule M9), and returns true. */
 static bool preserve_intact_version(struct scan *l, uint64_t inode, const struct item *is)
 {
-        struct preserve_context p = {.scan = l};
+        struct intact_version_search p = {.scan = l};
 
         if (!damage_get(inode, &p.damage) ||
             (is && memcmp(p.damage.recorded, is->hash, MIRROR_HASH_SIZE) == 0))
                 return false;
         bool logged = manifest_content_get(l->manifest, CONTENT_MISSING, p.damage.recorded,
                                            &(struct content_record){0});
-        manifest_find_by_inode(l->manifest, inode, mark_name_missing, &p);
+        manifest_find_by_inode(l->manifest, inode, mark_intact_version_as_lost, &p);
         if (p.found && !logged)
                 log_warning(
                         "%s/%s was changed or removed while it was damaged. Any new version might still contain the damage, so the replicas keep their previous versions in quarantine (see 'haven files')",
@@ -191,8 +191,8 @@ static bool preserve_intact_version(struct scan *l, uint64_t inode, const struct
         return p.found;
 }
 
-bool damage_filter_must_withhold(struct scan *l, const struct manifest_row *old, const struct stat *st,
-                                 const struct item *is)
+bool damage_filter_must_delay_change(struct scan *l, const struct manifest_row *old, const struct stat *st,
+                                     const struct item *is)
 {
         if (!l->timeline || damage_count() == 0)
                 return false;
@@ -202,7 +202,7 @@ bool damage_filter_must_withhold(struct scan *l, const struct manifest_row *old,
                 supersedes |= preserve_intact_version(l, old->inode, is);
         if (!supersedes || l->is_initial)
                 return false;
-        l->needs_timeline = true;
+        l->needs_new_timeline = true;
         return true;
 }
 
@@ -212,7 +212,7 @@ struct removal_check {
         bool present;              /* the damaged file still has another name */
 };
 
-static bool classify_name(void *user, const char *dir, const struct manifest_row *r)
+static bool check_if_hard_link_removed(void *user, const char *dir, const struct manifest_row *r)
 {
         struct removal_check *x = user;
         size_t n = strlen(x->path);
@@ -228,9 +228,9 @@ static bool classify_name(void *user, const char *dir, const struct manifest_row
 static void check_removed_inode(struct scan *l, struct removal_check *x, uint64_t inode)
 {
         x->affected = x->present = false;
-        manifest_find_by_inode(l->manifest, inode, classify_name, x);
+        manifest_find_by_inode(l->manifest, inode, check_if_hard_link_removed, x);
         if (x->affected && !x->present && preserve_intact_version(l, inode, NULL) && !l->is_initial)
-                l->needs_timeline = true;
+                l->needs_new_timeline = true;
 }
 
 void damage_filter_check_deletion(struct scan *l, const char *dir, const struct manifest_row *r)

@@ -19,10 +19,10 @@ bool damage_filter_check_unreadable(int fd, const char *dir, const char *name, c
  * until the primary has begun a new timeline. The new content may include the damage, so the replicas must
  * quarantine their intact versions. Replicas learn which versions to keep only when a timeline begins (mirror
  * rule M9). `old` is the file's manifest row, or NULL. */
-bool damage_filter_must_withhold(struct scan *l, const struct manifest_row *old, const struct stat *st,
-                                 const struct item *is);
+bool damage_filter_must_delay_change(struct scan *l, const struct manifest_row *old, const struct stat *st,
+                                     const struct item *is);
 /* Called when a scan finds that the entry `r` has disappeared. If that was the last known name of a damaged
  * file, the file may have been renamed and changed without the scan having read it yet. The replicas must
- * then keep their intact versions. The function therefore sets `l->needs_timeline`, which delays the deletion
+ * then keep their intact versions. The function therefore sets `l->needs_new_timeline`, which delays the deletion
  * until a new timeline begins. */
 void damage_filter_check_deletion(struct scan *l, const char *dir, const struct manifest_row *r);

@@ -22,7 +22,7 @@
 /* ms that a full comparison with the primary waits for files in transfer before it counts them as missing */
 #define IN_FLIGHT_WAIT_MS 5000
 
-enum repair_action { ACTION_NONE, ACTION_RESTORE, ACTION_PUBLISH };
+enum repair_action { ACTION_NONE, ACTION_RESTORE_INTACT_COPY, ACTION_RESEND_TO_REPLICAS };
 
 struct repair_batch {
         enum mirror_goal role;
@@ -39,27 +39,28 @@ static struct {
         _Atomic(struct repair_batch *) batch;
         atomic_bool done;
         /* `requested` and `compared` are the ticket numbers of the last requested and the last completed full
-         * comparison (repair_request_comparison()). `missing` counts the entries that the completed one could
+         * comparison (repair_request_full_comparison()). `missing` counts the entries that the completed one could
          * not bring up to date. */
         _Atomic uint64_t requested, compared, missing;
 } repair_state = {.submitter = PTHREAD_MUTEX_INITIALIZER};
 
 /* --- Submitting repairs --- */
 
-static enum repair_action choose_action(const struct damaged_file *d, enum mirror_goal role, bool requested,
-                                        const char **ret_why)
+static enum repair_action choose_repair_action(const struct damaged_file *d, enum mirror_goal role,
+                                               bool requested, const char **ret_why)
 {
         *ret_why = NULL;
         if (role == MIRROR_GOAL_PRIMARY && d->kind == DAMAGE_AMBIGUOUS)
                 *ret_why = "haven cannot tell which version is right";
-        else if (role == MIRROR_GOAL_REPLICA && d->kind == DAMAGE_UNRECORDED && !requested)
+        else if (role == MIRROR_GOAL_REPLICA && d->kind == DAMAGE_MANIFEST_WRONG && !requested)
                 *ret_why = "this replica might have the right version";
         if (*ret_why || (!requested && !d->automatic))
                 return ACTION_NONE;
-        return role == MIRROR_GOAL_PRIMARY && d->kind == DAMAGE_UNRECORDED ? ACTION_PUBLISH : ACTION_RESTORE;
+        return role == MIRROR_GOAL_PRIMARY && d->kind == DAMAGE_MANIFEST_WRONG ? ACTION_RESEND_TO_REPLICAS
+                                                                               : ACTION_RESTORE_INTACT_COPY;
 }
 
-static bool withdraw_batch(struct repair_batch *b)
+static bool cancel_submitted_repairs(struct repair_batch *b)
 {
         return atomic_compare_exchange_strong(&repair_state.batch, &b, NULL);
 }
@@ -75,7 +76,8 @@ static bool submit_batch(struct checker *c, struct repair_batch *b)
         if (b->count > 0)
                 repair_state.batch = b;
         while (taken && !repair_state.done) {
-                if ((!checker_report_progress(c, 0) || mirror_now_ms() > deadline) && withdraw_batch(b))
+                if ((!checker_report_progress(c, 0) || mirror_now_ms() > deadline) &&
+                    cancel_submitted_repairs(b))
                         taken = false;
                 usleep(POLL_US);
         }
@@ -83,7 +85,7 @@ static bool submit_batch(struct checker *c, struct repair_batch *b)
                 if (!taken && !c->stopped)
                         damage_set_repair_error(
                                 b->inode[i], "replication is interrupted or busy; repeat the repair later");
-                repair_drop_replacement(&c->tree, b->inode[i]);
+                repair_remove_replacement_file(&c->tree, b->inode[i]);
         }
         b->count = b->bytes = 0;
         return taken;
@@ -100,7 +102,7 @@ static void submit_repairs(struct checker *c, struct repair_batch *b, const stru
 
         while (b->count < DAMAGE_ENTRIES_MAX && checker_report_progress(c, 0) && damage_next(d.inode, &d)) {
                 const char *obstacle;
-                enum repair_action action = choose_action(&d, b->role, requested, &obstacle);
+                enum repair_action action = choose_repair_action(&d, b->role, requested, &obstacle);
 
                 if (!request_path_is_below(d.path, path))
                         continue;
@@ -108,15 +110,15 @@ static void submit_repairs(struct checker *c, struct repair_batch *b, const stru
                         damage_set_repair_error(d.inode, obstacle);
                 if (action != b->action)
                         continue;
-                if (b->role == MIRROR_GOAL_PRIMARY && action == ACTION_RESTORE &&
+                if (b->role == MIRROR_GOAL_PRIMARY && action == ACTION_RESTORE_INTACT_COPY &&
                     !repair_fetch_replacement(c, node->desired.peers, &d, why)) {
                         damage_set_repair_error(d.inode, why);
                         continue;
                 }
                 b->inode[b->count++] = d.inode;
                 b->bytes += d.size;
-                if (action == ACTION_RESTORE && (b->count == BATCH_FILES_MAX || b->bytes > BATCH_BYTES_MAX) &&
-                    !submit_batch(c, b))
+                if (action == ACTION_RESTORE_INTACT_COPY &&
+                    (b->count == BATCH_FILES_MAX || b->bytes > BATCH_BYTES_MAX) && !submit_batch(c, b))
                         return;
         }
         (void)submit_batch(c, b);
@@ -133,11 +135,11 @@ void repair_files(struct checker *c, const char *path, bool requested)
         }
         request_get_node_state(&node);
         struct repair_batch b = {.role = node.role,
-                                 .action = ACTION_RESTORE,
+                                 .action = ACTION_RESTORE_INTACT_COPY,
                                  .inode = calloc(DAMAGE_ENTRIES_MAX, sizeof(*b.inode))};
         if (b.inode && b.role != MIRROR_GOAL_IDLE) {
                 submit_repairs(c, &b, &node, path, requested);
-                b.action = ACTION_PUBLISH;
+                b.action = ACTION_RESEND_TO_REPLICAS;
                 if (requested || mirror_now_ms() >= repair_state.publish_at)
                         submit_repairs(c, &b, &node, path, requested);
         }
@@ -145,7 +147,7 @@ void repair_files(struct checker *c, const char *path, bool requested)
         pthread_mutex_unlock(&repair_state.submitter);
 }
 
-uint64_t repair_request_comparison(void)
+uint64_t repair_request_full_comparison(void)
 {
         return ++repair_state.requested;
 }
@@ -162,7 +164,7 @@ bool repair_is_comparison_done(uint64_t ticket, uint64_t *ret_missing)
 
 /* Takes the batch of repairs that another thread has submitted, or returns NULL. If the node has changed
  * between primary and replica since the batch was prepared, the batch is marked as done without any work. */
-static const struct repair_batch *take_batch(enum mirror_goal role)
+static const struct repair_batch *take_submitted_repairs(enum mirror_goal role)
 {
         const struct repair_batch *b = atomic_exchange(&repair_state.batch, NULL);
 
@@ -211,7 +213,7 @@ static void restore_on_primary(struct mirror_primary *l, const struct repair_bat
 /* Arranges for the batch's files, whose recorded checksums are wrong, to be sent to the replicas again. This
  * needs a new timeline, because replicas learn which old versions to keep only when a timeline begins (mirror
  * rule M9). */
-static void republish_batch(struct mirror_primary *l, const struct repair_batch *b)
+static void resend_files_in_new_timeline(struct mirror_primary *l, const struct repair_batch *b)
 {
         struct mirror *m = l->mirror;
         struct damaged_file d;
@@ -224,7 +226,7 @@ static void republish_batch(struct mirror_primary *l, const struct repair_batch 
         manifest_begin(m->manifest);
         for (size_t i = 0; i < b->count; i++)
                 if (damage_get(b->inode[i], &d))
-                        repair_republish(&l->scan, &d);
+                        repair_mark_file_for_resend(&l->scan, &d);
         int error = manifest_commit(m->manifest);
         for (size_t i = 0; i < b->count; i++)
                 if (damage_get(b->inode[i], &d))
@@ -242,11 +244,11 @@ void repair_on_primary(struct mirror_primary *l)
                 repair_state.missing = 0;
                 repair_state.compared = ticket;
         }
-        const struct repair_batch *b = take_batch(MIRROR_GOAL_PRIMARY);
+        const struct repair_batch *b = take_submitted_repairs(MIRROR_GOAL_PRIMARY);
         if (!b)
                 return;
-        if (b->action == ACTION_PUBLISH)
-                republish_batch(l, b);
+        if (b->action == ACTION_RESEND_TO_REPLICAS)
+                resend_files_in_new_timeline(l, b);
         else
                 restore_on_primary(l, b);
         repair_state.done = true;
@@ -312,7 +314,7 @@ static void compare_with_primary(struct mirror_replica *f)
 int repair_on_replica(struct mirror_replica *f)
 {
         compare_with_primary(f);
-        const struct repair_batch *b = take_batch(MIRROR_GOAL_REPLICA);
+        const struct repair_batch *b = take_submitted_repairs(MIRROR_GOAL_REPLICA);
         struct damaged_file d;
         int error = 0;
 

@@ -18,8 +18,8 @@
 void repair_files(struct checker *c, const char *path, bool requested);
 /* Requests a full scan of the tree and, on a replica, a comparison of all entries with the primary's. Returns
  * a ticket number for repair_is_comparison_done(). */
-uint64_t repair_request_comparison(void);
-/* Returns true if the comparison that repair_request_comparison() requested under this ticket has ended.
+uint64_t repair_request_full_comparison(void);
+/* Returns true if the comparison that repair_request_full_comparison() requested under this ticket has ended.
  * `*ret_missing` is the number of entries that the replica could not bring up to date. */
 bool repair_is_comparison_done(uint64_t ticket, uint64_t *ret_missing);
 
@@ -40,7 +40,7 @@ int repair_on_replica(struct mirror_replica *f);
  * mounts. */
 int repair_create_replacement(const struct mirror_tree *t, const struct damaged_file *d);
 int repair_open_replacement(const struct mirror_tree *t, const struct damaged_file *d);
-void repair_drop_replacement(const struct mirror_tree *t, uint64_t inode);
+void repair_remove_replacement_file(const struct mirror_tree *t, uint64_t inode);
 /* Puts the replacement, which is open as `fd`, in place of the damaged file under each of that file's names.
  * On the primary, the names are added to `rescan` for the next scan; a replica passes NULL. Returns NULL on
  * success, or the reason for the failure. */
@@ -49,7 +49,7 @@ const char *repair_install_replacement(struct applier *c, const struct damaged_f
 /* Handles a file that is intact although it differs from its recorded checksum. When the primary begins its
  * next timeline, it sends the file's current content, and the replicas quarantine their versions. Must be
  * called in a manifest transaction. */
-void repair_republish(struct scan *l, const struct damaged_file *d);
+void repair_mark_file_for_resend(struct scan *l, const struct damaged_file *d);
 
 /* --- repair_fetch.c --- */
 

@@ -35,10 +35,10 @@ static bool send_keepalive(void *user, uint64_t bytes)
         if (mirror_now_ms() < s->sent_ms + KEEPALIVE_INTERVAL_MS)
                 return true;
         s->sent_ms = mirror_now_ms();
-        return request_reply(s->request, json_object());
+        return request_send_reply_row(s->request, json_object());
 }
 
-static bool collect_candidate(void *user, const char *dir, const struct manifest_row *r)
+static bool collect_path_with_hash(void *user, const char *dir, const struct manifest_row *r)
 {
         struct path_set *candidates = user;
 
@@ -69,7 +69,7 @@ static int find_intact_file(struct checker *c, const uint8_t hash[static MIRROR_
         int fd = -1;
 
         manifest_begin(c->manifest);
-        manifest_find_by_hash(c->manifest, hash, collect_candidate, &candidates);
+        manifest_find_by_hash(c->manifest, hash, collect_path_with_hash, &candidates);
         (void)manifest_commit(c->manifest);
         for (size_t i = 0; i < candidates.count && fd == -1; i++)
                 fd = open_if_intact(c, candidates.dir[i], hash);
@@ -93,9 +93,9 @@ static void send_content(struct checker *c, struct mirror_request *r, int fd, ui
                         return;
                 }
                 if (!sparse_is_all_zero(c->buffer, (size_t)n))
-                        request_reply(r, json_pack("{s:I, s:s}", "offset", (json_int_t)at, "data",
-                                                   sodium_bin2base64(text, sizeof(text), c->buffer, (size_t)n,
-                                                                     BASE64_VARIANT)));
+                        request_send_reply_row(r, json_pack("{s:I, s:s}", "offset", (json_int_t)at, "data",
+                                                            sodium_bin2base64(text, sizeof(text), c->buffer,
+                                                                              (size_t)n, BASE64_VARIANT)));
                 at += (uint64_t)n;
         }
 }
@@ -128,7 +128,7 @@ void repair_handle_content_request(struct mirror_request *r)
 
 /* --- On the primary --- */
 
-static bool wait_for_row(struct checker *c, struct channel *call)
+static bool wait_for_reply_data(struct checker *c, struct channel *call)
 {
         for (int waited = 0; waited < RECEIVE_TIMEOUT_MS && checker_report_progress(c, 0); waited += POLL_MS)
                 if (channel_wait_readable(call, POLL_MS))
@@ -136,7 +136,7 @@ static bool wait_for_row(struct checker *c, struct channel *call)
         return false;
 }
 
-static int write_row(struct checker *c, const json_t *row, int fd, uint64_t size)
+static int write_received_block(struct checker *c, const json_t *row, int fd, uint64_t size)
 {
         const char *data = json_string_value(json_object_get(row, "data"));
         uint64_t offset = (uint64_t)json_integer_value(json_object_get(row, "offset"));
@@ -160,11 +160,11 @@ static int receive_content(struct checker *c, struct channel *call, const struct
         uint8_t hash[MIRROR_HASH_SIZE];
 
         for (bool more = true; more && !error;) {
-                if (!wait_for_row(c, call))
+                if (!wait_for_reply_data(c, call))
                         return -ESTALE;
                 json_t *row = request_next_remote_row(call, NULL, why);
                 more = row != NULL;
-                error = write_row(c, row, fd, d->size);
+                error = write_received_block(c, row, fd, d->size);
                 json_decref(row);
         }
         if (error || why[0])
@@ -180,7 +180,7 @@ static int fetch_from_node(struct checker *c, const char *address, const struct 
         json_t *request = json_pack("{s:s, s:s, s:I}", "operation", "content", "checksum",
                                     sodium_bin2hex(hex, sizeof(hex), d->recorded, MIRROR_HASH_SIZE), "size",
                                     (json_int_t)d->size);
-        struct channel *call = request_open_remote(c->mirror, address, request, why);
+        struct channel *call = request_send_to_node(c->mirror, address, request, why);
         int error = call ? receive_content(c, call, d, fd) : -EHOSTUNREACH;
 
         channel_close(call);
@@ -215,6 +215,6 @@ bool repair_fetch_replacement(struct checker *c, const char *addresses, const st
                             "the replica at %s is offline or runs an earlier release of haven", unreachable);
         else
                 text_copy(why, DAMAGE_REASON_SIZE, "no replica has an intact copy");
-        repair_drop_replacement(&c->tree, d->inode);
+        repair_remove_replacement_file(&c->tree, d->inode);
         return false;
 }

@@ -18,7 +18,7 @@ struct name_search {
         struct path_set found;
 };
 
-static bool collect_name(void *user, const char *dir, const struct manifest_row *r)
+static bool collect_damaged_file_path(void *user, const char *dir, const struct manifest_row *r)
 {
         struct name_search *n = user;
 
@@ -27,11 +27,11 @@ static bool collect_name(void *user, const char *dir, const struct manifest_row 
         return true;
 }
 
-static struct path_set find_names(struct manifest *m, const struct damaged_file *d)
+static struct path_set find_damaged_file_paths(struct manifest *m, const struct damaged_file *d)
 {
         struct name_search n = {.damage = d};
 
-        manifest_find_by_inode(m, d->inode, collect_name, &n);
+        manifest_find_by_inode(m, d->inode, collect_damaged_file_path, &n);
         return n.found;
 }
 
@@ -50,7 +50,7 @@ static int open_replacement(const struct mirror_tree *t, uint64_t inode, int fla
         return fd == -1 ? -errno : fd;
 }
 
-void repair_drop_replacement(const struct mirror_tree *t, uint64_t inode)
+void repair_remove_replacement_file(const struct mirror_tree *t, uint64_t inode)
 {
         char name[NAME_SIZE];
 
@@ -59,7 +59,7 @@ void repair_drop_replacement(const struct mirror_tree *t, uint64_t inode)
 
 int repair_create_replacement(const struct mirror_tree *t, const struct damaged_file *d)
 {
-        repair_drop_replacement(t, d->inode);
+        repair_remove_replacement_file(t, d->inode);
         return open_replacement(t, d->inode, O_RDWR | O_CREAT | O_EXCL);
 }
 
@@ -89,7 +89,7 @@ static const char *check_replaceable(const struct applier *c, const char *dir, c
         return obstacle;
 }
 
-static int replace_name(struct applier *c, const char *dir, const struct manifest_row *r, int fd)
+static int replace_damaged_hard_link(struct applier *c, const char *dir, const struct manifest_row *r, int fd)
 {
         struct queued_change w = {.item = r->item,
                                   .stamp = r->stamp,
@@ -107,7 +107,7 @@ static int replace_name(struct applier *c, const char *dir, const struct manifes
                             ? -errno
                             : apply_install_entry(c, &w, c->next_work_number++, fd, 0, &placed);
         if (!error) {
-                apply_record_entry(c, &w, &placed);
+                apply_record_in_manifest(c, &w, &placed);
                 (void)apply_file_mtime(parent, item_timespec_ns(&st.st_mtim));
         }
         close(parent);
@@ -145,8 +145,8 @@ static void record_replacement(struct applier *c, const char *dir, const char *n
 /* Replaces each hard link of the damaged file with the intact file `fd`. The ctime in the manifest rows is
  * cleared first, so that the damaged file no longer matches them. It is therefore quarantined (mirror rule
  * M13), and is not mistaken for a hard link to the new file. */
-static int replace_names(struct applier *c, const struct damaged_file *d, const struct path_set *names,
-                         int fd, struct path_set *rescan)
+static int replace_all_damaged_hard_links(struct applier *c, const struct damaged_file *d,
+                                          const struct path_set *names, int fd, struct path_set *rescan)
 {
         size_t placed = 0;
         int error = 0;
@@ -162,11 +162,11 @@ static int replace_names(struct applier *c, const struct damaged_file *d, const 
                         error = -EIO;
                         break;
                 }
-                error = replace_name(c, dir, &r, fd);
+                error = replace_damaged_hard_link(c, dir, &r, fd);
                 placed += !error;
                 manifest_row_destroy(&r);
         }
-        repair_drop_replacement(c->tree, d->inode);
+        repair_remove_replacement_file(c->tree, d->inode);
         for (size_t i = 0; i < names->count; i++) {
                 if (rescan)
                         path_set_add_name(rescan, names->dir[i], path_set_entry_name(names->dir[i]));
@@ -183,7 +183,7 @@ static int replace_names(struct applier *c, const struct damaged_file *d, const 
 /* Returns true if all names of the damaged file still refer to the inode in the manifest. Checking the file's
  * ctime is not enough: a directory above one of the names may have been replaced since the last scan, which
  * does not change the file. */
-static bool has_all_names(const struct applier *c, const struct path_set *names)
+static bool all_paths_have_recorded_inode(const struct applier *c, const struct path_set *names)
 {
         bool has = true;
         struct manifest_row r;
@@ -205,7 +205,7 @@ const char *repair_install_replacement(struct applier *c, const struct damaged_f
                                        struct path_set *rescan)
 {
         manifest_begin(c->manifest);
-        struct path_set names = find_names(c->manifest, d);
+        struct path_set names = find_damaged_file_paths(c->manifest, d);
         const char *failure = FILE_CHANGED_MESSAGE;
         struct stat old = {0};
         struct manifest_row r;
@@ -217,10 +217,10 @@ const char *repair_install_replacement(struct applier *c, const struct damaged_f
                                                       &old);
                 manifest_row_destroy(&r);
         }
-        if (!failure && !has_all_names(c, &names))
+        if (!failure && !all_paths_have_recorded_inode(c, &names))
                 failure = FILE_CHANGED_MESSAGE;
         c->expected = rescan ? &old : NULL;
-        int error = failure ? 0 : replace_names(c, d, &names, fd, rescan);
+        int error = failure ? 0 : replace_all_damaged_hard_links(c, d, &names, fd, rescan);
         c->expected = NULL;
         path_set_clear(&names);
         c->needs_rescan |= manifest_commit(c->manifest) < 0;
@@ -229,9 +229,9 @@ const char *repair_install_replacement(struct applier *c, const struct damaged_f
                                                     : failure;
 }
 
-void repair_republish(struct scan *l, const struct damaged_file *d)
+void repair_mark_file_for_resend(struct scan *l, const struct damaged_file *d)
 {
-        struct path_set names = find_names(l->manifest, d);
+        struct path_set names = find_damaged_file_paths(l->manifest, d);
         struct manifest_row r;
 
         for (size_t i = 0; i < names.count; i++) {
@@ -241,7 +241,7 @@ void repair_republish(struct scan *l, const struct damaged_file *d)
                 /* Replicas keep only versions that are older than the one recorded as lost. Add 1, so that
                  * they also keep the version that they have now. */
                 r.stamp.version++;
-                name_history_mark_missing(l, names.dir[i], &r);
+                name_history_mark_version_lost(l, names.dir[i], &r);
                 manifest_row_destroy(&r);
         }
         path_set_clear(&names);

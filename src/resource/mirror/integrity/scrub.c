@@ -20,8 +20,8 @@
 #define RETRY_MIN_MS        5000
 #define RETRY_MAX_MS        600000
 /* after an idle period, a worker may run ahead of the rate limit by at most this many microseconds */
-#define BURST_US            100000
-#define SUSPECTS_MAX        16
+#define RATE_LIMIT_BURST_US 100000
+#define SUSPECT_FILES_MAX   16
 #define FETCH_COUNTER_SLOTS 256
 
 static struct {
@@ -104,16 +104,16 @@ static bool throttle_reads(void *user, uint64_t bytes)
         struct scrub_worker *w = user;
         int64_t now = mirror_now_ms() * 1000;
 
-        if (w->throttled_until_us < now - BURST_US)
-                w->throttled_until_us = now - BURST_US;
+        if (w->throttled_until_us < now - RATE_LIMIT_BURST_US)
+                w->throttled_until_us = now - RATE_LIMIT_BURST_US;
         if (w->rate > 0)
                 w->throttled_until_us += (int64_t)(bytes * 1000000 / w->rate);
         for (; may_continue(w); now = mirror_now_ms() * 1000) {
                 if (w->throttled_until_us <= now)
                         return true;
-                usleep((useconds_t)(w->throttled_until_us - now < BURST_US
+                usleep((useconds_t)(w->throttled_until_us - now < RATE_LIMIT_BURST_US
                                             ? w->throttled_until_us - now + 1000
-                                            : BURST_US));
+                                            : RATE_LIMIT_BURST_US));
         }
         return false;
 }
@@ -140,7 +140,7 @@ bool scrub_is_due(const struct scrub_progress *p, int64_t interval_s, int64_t no
 
 /* Runs or resumes the verification of all files. The saved cursor advances only after a file has been
  * checked, so a restart skips no file. */
-static void run_pass(struct checker *c, struct scrub_progress *p)
+static void run_verification_pass(struct checker *c, struct scrub_progress *p)
 {
         int64_t saved_ms = mirror_now_ms();
         struct checker_cursor next = p->cursor;
@@ -188,10 +188,10 @@ static void *run_scrub_thread(void *user)
                         p.running = true;
                         p.began = time(NULL);
                         manifest_check_integrity(w.checker.manifest);
-                        (void)repair_request_comparison();
+                        (void)repair_request_full_comparison();
                 }
                 w.checker.auto_repair = true;
-                run_pass(&w.checker, &p);
+                run_verification_pass(&w.checker, &p);
                 checker_close(&w.checker);
                 (void)save_state_file("scrub", scrub_progress_to_json(&p));
         }
@@ -219,12 +219,12 @@ void scrub_record_fetch(const char *dir, const char *name, uint64_t size)
         if (!scrub.m || fetches[i].count < 4 || (fetches[i].count & (fetches[i].count - 1)) != 0)
                 return;
         pthread_mutex_lock(&scrub.lock);
-        if (scrub.suspects.count < SUSPECTS_MAX)
+        if (scrub.suspects.count < SUSPECT_FILES_MAX)
                 path_set_add_name(&scrub.suspects, dir, name);
         pthread_mutex_unlock(&scrub.lock);
 }
 
-static void check_path(struct checker *c, const char *path, bool automatic)
+static void verify_file_at_path(struct checker *c, const char *path, bool automatic)
 {
         struct checker_cursor at;
         struct damaged_file d;
@@ -242,7 +242,7 @@ static void check_path(struct checker *c, const char *path, bool automatic)
         manifest_row_destroy(&r);
 }
 
-static void check_suspects(void)
+static void verify_repeatedly_fetched_files(void)
 {
         struct path_set suspects = {0};
         char path[ITEM_PATH_SIZE];
@@ -254,7 +254,7 @@ static void check_suspects(void)
         if (suspects.count > 0 && open_worker(&w, 0)) {
                 for (size_t i = 0; i < suspects.count; i++)
                         if (item_path_join(suspects.dir[i], path_set_entry_name(suspects.dir[i]), path))
-                                check_path(&w.checker, path, true);
+                                verify_file_at_path(&w.checker, path, true);
                 checker_close(&w.checker);
         }
         path_set_clear(&suspects);
@@ -308,7 +308,7 @@ void scrub_recheck_damaged_files(struct checker *c)
                 /* Verify the file again even if the manifest now has a different checksum for it. The file
                  * may only have been appended to, which leaves the damaged part in place. */
                 if (s.found)
-                        check_path(c, s.path, !s.same_checksum && d.automatic);
+                        verify_file_at_path(c, s.path, !s.same_checksum && d.automatic);
         }
 }
 
@@ -359,7 +359,7 @@ static void *run_repair_thread(void *user)
         struct auto_repair_state a = {.saved = damage_generation()};
 
         for (;; sleep(1)) {
-                check_suspects();
+                verify_repeatedly_fetched_files();
                 recheck_and_repair(&a);
                 report_and_save_damage(&a, false);
         }

@@ -44,7 +44,7 @@ void change_queue_remove(struct manifest *m, const char *dir, const char *name)
         manifest_exec(m, manifest_prepare(m, SQL_QUEUE_REMOVE, "tt", dir, name));
 }
 
-void change_queue_delete_unlisted(struct manifest *m, struct version_stamp s)
+void change_queue_add_implied_deletions(struct manifest *m, struct version_stamp s)
 {
         manifest_exec(m, manifest_prepare(m, SQL_QUEUE_DELETE_UNLISTED, "ii", (int64_t)s.timeline,
                                           (int64_t)s.version));
@@ -69,7 +69,7 @@ static bool has_row(struct manifest *m, sqlite3_stmt *s)
         return has;
 }
 
-bool change_queue_has_tombstone(struct manifest *m, const char *dir, const char *name)
+bool change_queue_has_explicit_deletion(struct manifest *m, const char *dir, const char *name)
 {
         return has_row(m, manifest_prepare(m, SQL_QUEUE_HAS_TOMBSTONE, "tt", dir, name));
 }

@@ -14,7 +14,7 @@
 extern XXH_errorcode XXH3_128bits_update_dispatch(XXH3_state_t *state, const void *bytes, size_t n)
         __attribute__((weak));
 
-struct saved_state {
+struct saved_hash_state {
         uint8_t hash[MIRROR_HASH_SIZE];
         /* value of the counter `hasher.clock` when the state was stored; the lowest is evicted first */
         uint64_t last_used;
@@ -23,7 +23,7 @@ struct saved_state {
 
 struct hasher {
         XXH3_state_t *state;
-        struct saved_state *saved; /* array of SAVED_STATES_MAX states, or NULL */
+        struct saved_hash_state *saved; /* array of SAVED_STATES_MAX states, or NULL */
         size_t saved_count;
         uint64_t clock;
         uint8_t secret[192]; /* `state` points to this secret */
@@ -87,7 +87,7 @@ void hash_end(struct hasher *h, uint8_t ret_hash[static MIRROR_HASH_SIZE])
         XXH128_canonicalFromHash((XXH128_canonical_t *)ret_hash, XXH3_128bits_digest(h->state));
 }
 
-static struct saved_state *find_saved_state(const struct hasher *h, const uint8_t *hash)
+static struct saved_hash_state *find_saved_state(const struct hasher *h, const uint8_t *hash)
 {
         for (size_t i = 0; hash && i < h->saved_count; i++)
                 if (memcmp(h->saved[i].hash, hash, MIRROR_HASH_SIZE) == 0)
@@ -96,7 +96,7 @@ static struct saved_state *find_saved_state(const struct hasher *h, const uint8_
 }
 
 /* Returns an unused cache slot, or else the oldest one. Returns NULL if out of memory. */
-static struct saved_state *acquire_slot(struct hasher *h)
+static struct saved_hash_state *get_hash_state_cache_slot(struct hasher *h)
 {
         if (!h->saved)
                 h->saved = calloc(SAVED_STATES_MAX, sizeof(*h->saved));
@@ -106,7 +106,7 @@ static struct saved_state *acquire_slot(struct hasher *h)
                 h->saved[h->saved_count].state = XXH3_createState();
                 return h->saved[h->saved_count].state ? &h->saved[h->saved_count++] : NULL;
         }
-        struct saved_state *oldest = h->saved;
+        struct saved_hash_state *oldest = h->saved;
         for (size_t i = 1; i < SAVED_STATES_MAX; i++)
                 if (h->saved[i].last_used < oldest->last_used)
                         oldest = &h->saved[i];
@@ -118,9 +118,9 @@ void hash_save_state(struct hasher *h, const uint8_t *former)
         uint8_t hash[MIRROR_HASH_SIZE];
 
         hash_end(h, hash);
-        struct saved_state *k = find_saved_state(h, hash);
+        struct saved_hash_state *k = find_saved_state(h, hash);
         k = k ? k : find_saved_state(h, former);
-        k = k ? k : acquire_slot(h);
+        k = k ? k : get_hash_state_cache_slot(h);
         if (!k)
                 return;
         memcpy(k->hash, hash, MIRROR_HASH_SIZE);
@@ -130,7 +130,7 @@ void hash_save_state(struct hasher *h, const uint8_t *former)
 
 bool hash_restore_state(struct hasher *h, const uint8_t hash[static MIRROR_HASH_SIZE])
 {
-        const struct saved_state *k = find_saved_state(h, hash);
+        const struct saved_hash_state *k = find_saved_state(h, hash);
 
         if (k)
                 XXH3_copyState(h->state, k->state);

@@ -29,7 +29,7 @@
  *   unpublished  1 while changes have been unpublished for several seconds.
  *   boot, epoch  The machine's boot ID and the group's epoch when the timeline began.
  *   opened       The newest timeline that this node began; 0 once it has replicated another.
- *   rebuilt      1 while history_is_rebuilt() is true.
+ *   rebuilt      1 while history_is_manifest_rebuilt() is true.
  *   seen         The newest timeline that this node has begun or replicated (mirror rule M10). */
 
 bool mirror_init_hash_seed(struct mirror *m, const uint8_t *seed)
@@ -72,7 +72,7 @@ static bool mark_content_missing(void *user, const struct content_record *c)
  * when that primary stopped; they may exist nowhere. CONTENT_MISSING_ON_PRIMARY has the versions that the
  * previous primary had itself lost. Both lists are then emptied, because their version numbers refer to that
  * primary's timeline. */
-static void inherit_missing_contents(struct manifest *m)
+static void inherit_lost_file_versions(struct manifest *m)
 {
         manifest_content_for_each(m, CONTENT_VANISHED, mark_content_missing, m);
         manifest_content_prune(m, CONTENT_VANISHED, INT64_MAX);
@@ -80,9 +80,9 @@ static void inherit_missing_contents(struct manifest *m)
         manifest_content_prune(m, CONTENT_MISSING_ON_PRIMARY, INT64_MAX);
 }
 
-static bool mark_name_missing(void *user, const char *dir, const struct manifest_row *r)
+static bool mark_path_version_as_lost(void *user, const char *dir, const struct manifest_row *r)
 {
-        name_history_mark_missing(user, dir, r);
+        name_history_mark_version_lost(user, dir, r);
         return true;
 }
 
@@ -95,12 +95,12 @@ static void mark_skipped_files_missing(struct mirror *m, const struct timelines 
 {
         struct scan l = {.hash = m->hash, .manifest = m->manifest};
 
-        manifest_for_each_vm_image(m->manifest, mark_name_missing, &l);
+        manifest_for_each_vm_image(m->manifest, mark_path_version_as_lost, &l);
         for (size_t i = 0; i < mine->count; i++)
                 manifest_for_each_change(m->manifest,
                                          (struct version_stamp){.timeline = mine->entries[i].timeline,
                                                                 .version = VERSION_SKIPPED - 1},
-                                         mark_name_missing, &l);
+                                         mark_path_version_as_lost, &l);
 }
 
 static bool has_rebooted(struct manifest *m)
@@ -124,11 +124,11 @@ static struct version_stamp add_timeline_to_history(struct manifest *m, uint64_t
         uint64_t floor = manifest_get_number(m, "floor");
 
         if (floor > 0 && end.version >= floor)
-                timelines_set(mine, end);
+                timelines_set_version(mine, end);
         return end;
 }
 
-struct verification {
+struct reboot_verification {
         struct scan scan;
         uint64_t lost;
         char first_lost_path[ITEM_PATH_SIZE];
@@ -136,7 +136,7 @@ struct verification {
 
 /* Returns true if the file has survived a reboot. It must still have the content recorded in the manifest row
  * `r`, or must have been modified later and be at least as large. */
-static bool is_intact(struct scan *l, int fd, const struct manifest_row *r)
+static bool is_file_intact_after_reboot(struct scan *l, int fd, const struct manifest_row *r)
 {
         struct stat st;
 
@@ -152,14 +152,15 @@ static bool is_intact(struct scan *l, int fd, const struct manifest_row *r)
         return item_timespec_ns(&st.st_mtim) > r->item.mtime || content_starts_with(l, fd, r->name, &r->item);
 }
 
-static bool verify_row(void *user, const char *dir, const struct manifest_row *r)
+static bool verify_file_after_reboot(void *user, const char *dir, const struct manifest_row *r)
 {
-        struct verification *v = user;
+        struct reboot_verification *v = user;
 
         if (r->item.type == ITEM_DELETED || r->item.type == ITEM_SKIPPED || r->missing)
                 return true;
         int fd = tree_open_directory(v->scan.tree, dir);
-        if (!is_intact(&v->scan, fd, r) && !snapshot_is_database_intact(&v->scan, fd, r) && v->lost++ == 0)
+        if (!is_file_intact_after_reboot(&v->scan, fd, r) && !snapshot_is_database_intact(&v->scan, fd, r) &&
+            v->lost++ == 0)
                 (void)item_path_join(dir, r->name, v->first_lost_path);
         if (fd >= 0)
                 close(fd);
@@ -168,11 +169,11 @@ static bool verify_row(void *user, const char *dir, const struct manifest_row *r
 
 static void verify_unsynced_files(struct mirror *m, uint64_t line)
 {
-        struct verification v = {.scan = {.tree = &m->tree, .hash = m->hash}};
+        struct reboot_verification v = {.scan = {.tree = &m->tree, .hash = m->hash}};
         uint64_t synced = manifest_get_number(m->manifest, "synced");
 
         manifest_for_each_change(m->manifest, (struct version_stamp){.timeline = line, .version = synced},
-                                 verify_row, &v);
+                                 verify_file_after_reboot, &v);
         if (v.lost == 0) {
                 manifest_set_number(m->manifest, "synced", manifest_get_number(m->manifest, "version"));
                 return;
@@ -263,14 +264,14 @@ int history_rebuild_manifest(struct mirror *m)
         return error ? error : manifest_sync(k);
 }
 
-bool history_is_rebuilt(struct mirror *m)
+bool history_is_manifest_rebuilt(struct mirror *m)
 {
         return manifest_get_number(m->manifest, "rebuilt") != 0;
 }
 
 void history_reset_if_rebuilt(struct mirror *m, struct timelines *history)
 {
-        if (!history_is_rebuilt(m))
+        if (!history_is_manifest_rebuilt(m))
                 return;
         *history = (struct timelines){0};
         manifest_set_timelines(m->manifest, "mine", history);
@@ -280,7 +281,7 @@ void history_reset_if_rebuilt(struct mirror *m, struct timelines *history)
 void history_clear_rebuilt_flag(struct mirror *m)
 {
         manifest_begin(m->manifest);
-        if (history_is_rebuilt(m))
+        if (history_is_manifest_rebuilt(m))
                 manifest_set_number(m->manifest, "rebuilt", 0);
         (void)manifest_commit(m->manifest);
 }
@@ -291,11 +292,11 @@ void history_clear_rebuilt_flag(struct mirror *m)
  * successful flush, and all newer entries are marked to be read again. */
 static void sync_and_close_timeline(struct mirror *m, uint64_t line, struct timelines *mine)
 {
-        bool whole = !has_rebooted(m->manifest) && tree_sync(&m->tree) == 0;
+        bool whole = !has_rebooted(m->manifest) && tree_sync_file_system(&m->tree) == 0;
         struct version_stamp end = add_timeline_to_history(m->manifest, line, whole, mine);
 
         if (!whole)
-                manifest_invalidate_after(m->manifest, end);
+                manifest_invalidate_newer_entries(m->manifest, end);
         manifest_set_timelines(m->manifest, "mine", mine);
         manifest_set_number(m->manifest, "line", 0);
 }
@@ -308,7 +309,7 @@ static void close_previous_timeline(struct mirror *m, bool same, struct timeline
         if (line)
                 sync_and_close_timeline(m, line, ret_mine);
         if (line && !same)
-                inherit_missing_contents(m->manifest);
+                inherit_lost_file_versions(m->manifest);
         (void)manifest_commit(m->manifest);
 }
 
@@ -329,12 +330,13 @@ int history_begin_timeline(struct mirror *m, uint64_t heard, uint64_t *ret_line,
         if (!*ret_before) {
                 /* As a replica, this node received the previous primary's lists of vanished and lost files.
                  * Add them to this node's own list of lost files. */
-                inherit_missing_contents(m->manifest);
+                inherit_lost_file_versions(m->manifest);
                 mark_skipped_files_missing(m, &mine);
         }
         uint64_t seen = manifest_get_number(m->manifest, "seen");
         uint64_t line = timelines_next_id(&mine, seen > heard ? seen : heard, (uint16_t)randombytes_random());
-        manifest_restamp(m->manifest, &mine, (struct version_stamp){.timeline = line, .version = 1});
+        manifest_stamp_unknown_versions(m->manifest, &mine,
+                                        (struct version_stamp){.timeline = line, .version = 1});
         boot_id_read(boot);
         manifest_set_bytes(m->manifest, "boot", boot, strlen(boot));
         manifest_set_bytes(m->manifest, "epoch", m->epoch, strlen(m->epoch));

@@ -23,13 +23,13 @@ void manifest_content_remove(struct manifest *m, enum content_list list,
         manifest_exec(m, manifest_prepare(m, SQL_CONTENT_REMOVE, "ih", (int64_t)list, hash));
 }
 
-void manifest_build_reusable_list(struct manifest *m)
+void manifest_build_rename_source_list(struct manifest *m)
 {
         manifest_exec(m, manifest_prepare(m, SQL_REUSABLE_CLEAR, ""));
         manifest_exec(m, manifest_prepare(m, SQL_REUSABLE_BUILD, ""));
 }
 
-static bool read_reusable(struct manifest *m, sqlite3_stmt *s, struct reusable_file *ret_file)
+static bool read_rename_source_row(struct manifest *m, sqlite3_stmt *s, struct rename_source *ret_file)
 {
         bool found = manifest_step(m, s) &&
                      manifest_column_text(s, 0, ret_file->dir, sizeof(ret_file->dir)) &&
@@ -46,31 +46,31 @@ static bool read_reusable(struct manifest *m, sqlite3_stmt *s, struct reusable_f
         return found;
 }
 
-static bool find_reusable_by_mtime(struct manifest *m, const struct item *is, uint64_t shared, int64_t from,
-                                   int64_t to, struct reusable_file *ret_file)
+static bool find_rename_source_by_mtime(struct manifest *m, const struct item *is, uint64_t shared,
+                                        int64_t from, int64_t to, struct rename_source *ret_file)
 {
-        return read_reusable(
+        return read_rename_source_row(
                 m, manifest_prepare(m, SQL_REUSABLE_FIND, "hiii", is->hash, (int64_t)shared, from, to),
                 ret_file);
 }
 
-bool manifest_find_reusable(struct manifest *m, const struct item *is, struct reusable_file *ret_file)
+bool manifest_find_rename_source(struct manifest *m, const struct item *is, struct rename_source *ret_file)
 {
         return (is->hard_link_id &&
-                find_reusable_by_mtime(m, is, is->hard_link_id, is->mtime, is->mtime, ret_file)) ||
-               find_reusable_by_mtime(m, is, 0, is->mtime, is->mtime, ret_file) ||
-               find_reusable_by_mtime(m, is, 0, INT64_MIN, INT64_MAX, ret_file);
+                find_rename_source_by_mtime(m, is, is->hard_link_id, is->mtime, is->mtime, ret_file)) ||
+               find_rename_source_by_mtime(m, is, 0, is->mtime, is->mtime, ret_file) ||
+               find_rename_source_by_mtime(m, is, 0, INT64_MIN, INT64_MAX, ret_file);
 }
 
-bool manifest_find_shorter_reusable(struct manifest *m, uint64_t least, uint64_t than,
-                                    struct reusable_file *ret_file)
+bool manifest_find_shorter_rename_source(struct manifest *m, uint64_t least, uint64_t than,
+                                         struct rename_source *ret_file)
 {
-        return read_reusable(
+        return read_rename_source_row(
                 m, manifest_prepare(m, SQL_REUSABLE_FIND_SHORTER, "ii", (int64_t)least, (int64_t)than),
                 ret_file);
 }
 
-void manifest_remove_reusable(struct manifest *m, const char *dir, const char *name)
+void manifest_remove_rename_source(struct manifest *m, const char *dir, const char *name)
 {
         manifest_exec(m, manifest_prepare(m, SQL_REUSABLE_REMOVE, "tt", dir, name));
 }

@@ -7,7 +7,7 @@
 /* maximum number of rename records that the manifest keeps */
 #define RENAMES_MAX 100000
 /* number of the most recent rename records that a replica receives when it begins to follow a timeline */
-#define INITIAL_RENAMES_SENT 20000
+#define INITIAL_RENAME_RECORDS_MAX 20000
 
 /* --- Content lists --- */
 
@@ -80,7 +80,7 @@ void manifest_add_rename(struct manifest *m, const struct rename_record *f)
                                           (int64_t)f->stamp.timeline, (int64_t)f->stamp.version));
 }
 
-void manifest_resolve_renames(struct manifest *m, const struct rename_record *f, uint64_t inode)
+void manifest_record_renames_of_inode(struct manifest *m, const struct rename_record *f, uint64_t inode)
 {
         /* Check first whether the inode had another name. Most files had none, and this SELECT costs much
          * less than an INSERT ... SELECT that inserts nothing. */
@@ -101,10 +101,10 @@ void manifest_resolve_renames(struct manifest *m, const struct rename_record *f,
 void manifest_for_each_rename(struct manifest *m, struct version_stamp after, rename_record_fn *on_former,
                               void *user)
 {
-        sqlite3_stmt *s =
-                after.timeline ? manifest_prepare(m, SQL_RENAME_SINCE, "ii", (int64_t)after.timeline,
-                                                  (int64_t)after.version)
-                               : manifest_prepare(m, SQL_RENAME_NEWEST, "i", (int64_t)INITIAL_RENAMES_SENT);
+        sqlite3_stmt *s = after.timeline ? manifest_prepare(m, SQL_RENAME_SINCE, "ii",
+                                                            (int64_t)after.timeline, (int64_t)after.version)
+                                         : manifest_prepare(m, SQL_RENAME_NEWEST, "i",
+                                                            (int64_t)INITIAL_RENAME_RECORDS_MAX);
         bool more = true;
 
         while (more && manifest_step(m, s)) {
@@ -136,7 +136,7 @@ void manifest_remove_held_file(struct manifest *m, uint64_t number)
         manifest_exec(m, manifest_prepare(m, SQL_HELD_REMOVE, "i", (int64_t)number));
 }
 
-void manifest_hold_all_until(struct manifest *m, uint64_t version)
+void manifest_keep_held_files_until(struct manifest *m, uint64_t version)
 {
         manifest_exec(m, manifest_prepare(m, SQL_HELD_SET_RELEASE_VERSION, "i", (int64_t)version));
 }
@@ -155,7 +155,7 @@ static bool read_held_file(struct manifest *m, sqlite3_stmt *s, struct held_file
         return there;
 }
 
-bool manifest_find_releasable_file(struct manifest *m, uint64_t until, struct held_file *ret_held)
+bool manifest_find_expired_held_file(struct manifest *m, uint64_t until, struct held_file *ret_held)
 {
         return read_held_file(m, manifest_prepare(m, SQL_HELD_FIND_RELEASABLE, "i", (int64_t)until),
                               ret_held);

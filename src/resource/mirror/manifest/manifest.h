@@ -113,8 +113,8 @@ uint64_t manifest_count_links(struct manifest *m, uint64_t inode, uint64_t share
  * stamps and `hard_link_id` of the rows stay unchanged. */
 void manifest_update_hard_links(struct manifest *m, uint64_t inode, const struct item *is, int64_t ctime);
 /* Gets the path of another name of the file. Returns false if the manifest has none. */
-bool manifest_find_other_name(struct manifest *m, uint64_t inode, const char *dir, const char *name,
-                              char path[static ITEM_PATH_SIZE]);
+bool manifest_find_other_hard_link(struct manifest *m, uint64_t inode, const char *dir, const char *name,
+                                   char path[static ITEM_PATH_SIZE]);
 /* Returns true if the manifest lists this inode, under a name other than `dir`/`name`, as the disk image of a
  * running virtual machine. */
 bool manifest_is_active_vm_image(struct manifest *m, uint64_t inode, const char *dir, const char *name);
@@ -136,13 +136,13 @@ uint64_t manifest_count_files(struct manifest *m);
 
 /* Assigns the timeline and version `s` to every entry whose own version is not part of the history `l`, such
  * as a local change. */
-void manifest_restamp(struct manifest *m, const struct timelines *l, struct version_stamp s);
+void manifest_stamp_unknown_versions(struct manifest *m, const struct timelines *l, struct version_stamp s);
 /* Moves the entries of files that the primary has stopped replicating (VERSION_SKIPPED) from the timeline
  * `from` to the timeline `to`. Used when the same primary has begun a new timeline after a restart. */
-void manifest_carry_over_skipped(struct manifest *m, uint64_t from, uint64_t to);
+void manifest_move_skipped_to_timeline(struct manifest *m, uint64_t from, uint64_t to);
 /* Makes the next scan reread the entries of the timeline `after.timeline` whose version is higher than
  * `after.version`. */
-void manifest_invalidate_after(struct manifest *m, struct version_stamp after);
+void manifest_invalidate_newer_entries(struct manifest *m, struct version_stamp after);
 /* Removes the rows of deleted entries, except those of the timeline `line`. */
 void manifest_delete_old_tombstones(struct manifest *m, uint64_t line);
 /* Removes the oldest rows of deleted entries in the timeline, keeping `keep` of them. Returns the newest
@@ -165,14 +165,14 @@ uint64_t manifest_prune_tombstones(struct manifest *m, uint64_t line, unsigned k
  * another one yet. It covers this node's current and previous run as primary. `origin` is the inode.
  * `version` says when the name was lost, or is 0 if that was before the end of this run's first scan.
  *
- * CONTENT_REPLACING has the contents that replaced a shorter file instead of being appended to it (mirror
+ * CONTENT_REPLACED_NOT_APPENDED has the contents that replaced a shorter file instead of being appended to it (mirror
  * rule M25). */
 enum content_list {
         CONTENT_VANISHED,
         CONTENT_MISSING,
         CONTENT_MISSING_ON_PRIMARY,
         CONTENT_UNLINKED_NAMES,
-        CONTENT_REPLACING
+        CONTENT_REPLACED_NOT_APPENDED
 };
 struct content_record {
         uint8_t hash[MIRROR_HASH_SIZE];
@@ -213,7 +213,7 @@ void manifest_add_rename(struct manifest *m, const struct rename_record *f);
 /* Records that the file `inode` has reappeared at the path with the hash `f->new_path_hash`. Each former path
  * that CONTENT_UNLINKED_NAMES lists for this inode is recorded as renamed to the new path, and is removed
  * from that list. */
-void manifest_resolve_renames(struct manifest *m, const struct rename_record *f, uint64_t inode);
+void manifest_record_renames_of_inode(struct manifest *m, const struct rename_record *f, uint64_t inode);
 typedef bool rename_record_fn(void *user, const struct rename_record *f);
 /* Calls `on_former` for each rename in the timeline `after.timeline` whose version is higher than
  * `after.version`. If `after` is {0}, reports the newest renames of all timelines. */
@@ -234,10 +234,10 @@ void manifest_add_held_file(struct manifest *m, const struct held_file *h);
 void manifest_remove_held_file(struct manifest *m, uint64_t number);
 /* Sets the `release_version` of all replaced files that the replica keeps temporarily (struct held_file) to
  * `version`. */
-void manifest_hold_all_until(struct manifest *m, uint64_t version);
+void manifest_keep_held_files_until(struct manifest *m, uint64_t version);
 /* Finds a temporarily kept old file that may now be discarded, because its `release_version` is at most
  * `until`. Returns false if there is none. */
-bool manifest_find_releasable_file(struct manifest *m, uint64_t until, struct held_file *ret_held);
+bool manifest_find_expired_held_file(struct manifest *m, uint64_t until, struct held_file *ret_held);
 bool manifest_find_held_by_hash(struct manifest *m, const uint8_t hash[static MIRROR_HASH_SIZE],
                                 struct held_file *ret_held);
 
@@ -271,12 +271,12 @@ void change_queue_reorder(struct manifest *m, const char *dir, const char *name,
 void change_queue_remove(struct manifest *m, const char *dir, const char *name);
 /* Queues a deletion for each local entry that has no queued change. Call this function after the primary has
  * sent its full file list, because the queue then contains every entry that should exist. */
-void change_queue_delete_unlisted(struct manifest *m, struct version_stamp s);
+void change_queue_add_implied_deletions(struct manifest *m, struct version_stamp s);
 uint64_t change_queue_count(struct manifest *m);
 /* Returns true if the primary has explicitly sent the deletion of this name. Deletions that
- * change_queue_delete_unlisted() has added do not count. */
-bool change_queue_has_tombstone(struct manifest *m, const char *dir, const char *name);
-/* Returns true if the name is to be removed, including by change_queue_delete_unlisted(). */
+ * change_queue_add_implied_deletions() has added do not count. */
+bool change_queue_has_explicit_deletion(struct manifest *m, const char *dir, const char *name);
+/* Returns true if the name is to be removed, including by change_queue_add_implied_deletions(). */
 bool change_queue_has_deletion(struct manifest *m, const char *dir, const char *name);
 /* A batch makes only one attempt to apply each entry (mirror rule M16). change_queue_begin_batch() resets all
  * entries to CHANGE_WAITING. */
@@ -293,7 +293,7 @@ void change_queue_for_each(struct manifest *m, enum batch_phase part, enum queue
 /* A file in the tree that a replica can hard-link to a new name instead of copying it (mirror rule M26).
  * Either the batch deletes or replaces the file's current name, or the file has gained hard links on the
  * primary. */
-struct reusable_file {
+struct rename_source {
         char dir[ITEM_PATH_SIZE], name[ITEM_NAME_SIZE];
         uint8_t hash[MIRROR_HASH_SIZE];
         uint64_t size;
@@ -303,13 +303,13 @@ struct reusable_file {
         bool deleted;
 };
 /* Finds the local files that the queued changes delete, replace or hard-link, and lists them as candidates
- * for a rename (struct reusable_file). The following functions search that list. */
-void manifest_build_reusable_list(struct manifest *m);
+ * for a rename (struct rename_source). The following functions search that list. */
+void manifest_build_rename_source_list(struct manifest *m);
 /* Finds a local file that can be reused for a rename and has the content of `is`, preferably with the same
  * mtime. */
-bool manifest_find_reusable(struct manifest *m, const struct item *is, struct reusable_file *ret_file);
+bool manifest_find_rename_source(struct manifest *m, const struct item *is, struct rename_source *ret_file);
 /* Finds the largest reusable file that has at least `least` and fewer than `than` bytes. Only files whose
  * name is deleted or is replaced by a smaller file are considered, as when a log is rotated. */
-bool manifest_find_shorter_reusable(struct manifest *m, uint64_t least, uint64_t than,
-                                    struct reusable_file *ret_file);
-void manifest_remove_reusable(struct manifest *m, const char *dir, const char *name);
+bool manifest_find_shorter_rename_source(struct manifest *m, uint64_t least, uint64_t than,
+                                         struct rename_source *ret_file);
+void manifest_remove_rename_source(struct manifest *m, const char *dir, const char *name);

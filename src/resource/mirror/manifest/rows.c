@@ -157,8 +157,8 @@ void manifest_find_hard_links(struct manifest *m, const struct item *is, manifes
                      user);
 }
 
-bool manifest_find_other_name(struct manifest *m, uint64_t inode, const char *dir, const char *name,
-                              char path[static ITEM_PATH_SIZE])
+bool manifest_find_other_hard_link(struct manifest *m, uint64_t inode, const char *dir, const char *name,
+                                   char path[static ITEM_PATH_SIZE])
 {
         sqlite3_stmt *s = manifest_prepare(m, SQL_ROW_OTHER_NAME, "itt", (int64_t)inode, dir, name);
         char other_dir[ITEM_PATH_SIZE], other[ITEM_NAME_SIZE];
@@ -257,7 +257,7 @@ static bool collect_if_not_in_history(void *user, const char *dir, const struct 
         return !f->failed;
 }
 
-void manifest_restamp(struct manifest *m, const struct timelines *l, struct version_stamp s)
+void manifest_stamp_unknown_versions(struct manifest *m, const struct timelines *l, struct version_stamp s)
 {
         struct restamp_list f = {.history = l};
 
@@ -277,13 +277,13 @@ void manifest_restamp(struct manifest *m, const struct timelines *l, struct vers
         }
 }
 
-void manifest_carry_over_skipped(struct manifest *m, uint64_t from, uint64_t to)
+void manifest_move_skipped_to_timeline(struct manifest *m, uint64_t from, uint64_t to)
 {
         manifest_exec(m, manifest_prepare(m, SQL_ROW_CARRY_OVER_SKIPPED, "iii", (int64_t)to, (int64_t)from,
                                           (int64_t)VERSION_SKIPPED));
 }
 
-void manifest_invalidate_after(struct manifest *m, struct version_stamp after)
+void manifest_invalidate_newer_entries(struct manifest *m, struct version_stamp after)
 {
         manifest_exec(m, manifest_prepare(m, SQL_ROW_INVALIDATE, "ii", (int64_t)after.timeline,
                                           (int64_t)after.version));

@@ -4,7 +4,7 @@
 #include <assert.h>
 #include <string.h>
 
-#define RANDOM_BITS 16
+#define TIMELINE_ID_RANDOM_BITS 16
 
 static size_t lower_bound(const struct timelines *l, uint64_t line)
 {
@@ -35,7 +35,7 @@ int timelines_compare_stamps(struct version_stamp a, struct version_stamp b)
         return (a.version > b.version) - (a.version < b.version);
 }
 
-void timelines_set(struct timelines *l, struct version_stamp s)
+void timelines_set_version(struct timelines *l, struct version_stamp s)
 {
         size_t i = lower_bound(l, s.timeline);
 
@@ -77,7 +77,7 @@ uint64_t timelines_next_id(const struct timelines *l, uint64_t heard, uint16_t r
         uint64_t newest = timelines_newest(l).timeline;
 
         newest = newest > heard ? newest : heard;
-        return ((newest >> RANDOM_BITS) + 1) << RANDOM_BITS | random;
+        return ((newest >> TIMELINE_ID_RANDOM_BITS) + 1) << TIMELINE_ID_RANDOM_BITS | random;
 }
 
 void timelines_encode(struct writer *w, const struct timelines *l)

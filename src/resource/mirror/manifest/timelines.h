@@ -43,7 +43,7 @@ struct version_stamp timelines_newest(const struct timelines *l);
 int timelines_compare_stamps(struct version_stamp a, struct version_stamp b);
 /* Records in the history `l` that the timeline `s.timeline` ends at `s.version`. The timeline is added if it
  * is not there yet. */
-void timelines_set(struct timelines *l, struct version_stamp s);
+void timelines_set_version(struct timelines *l, struct version_stamp s);
 /* Reduces the history `l` to the changes that are also in `other`. Used when a replica switches to a new
  * primary, whose history is `other` (mirror rule M18). */
 void timelines_intersect(struct timelines *l, const struct timelines *other);

@@ -37,7 +37,7 @@
 #define LARGE_FRAME_MAX    (LENGTH_FIELD_SIZE + LARGE_HEADER_SIZE + CHANNEL_LARGE_MESSAGE_MAX + GCM_TAG_SIZE)
 #define SPEED_SAMPLE_BYTES (1 << 20) /* number of bytes over which the speed is measured */
 /* a connection counts as fast if sending SPEED_SAMPLE_BYTES takes less than this many microseconds */
-#define FAST_SAMPLE_MAX_US 500000
+#define FAST_CONNECTION_SAMPLE_MAX_US 500000
 
 _Static_assert(CHANNEL_HELLO_SIZE == 16 + 4 + KEY_SIZE + MAC_SIZE + 16, "what it is made of");
 _Static_assert(crypto_kx_PUBLICKEYBYTES == KEY_SIZE && crypto_kx_SESSIONKEYBYTES == KEY_SIZE,
@@ -363,7 +363,7 @@ static void measure_speed(struct channel *w, size_t n)
         if (w->sample_bytes < SPEED_SAMPLE_BYTES)
                 return;
         int64_t now = clock_now_us(CLOCK_MONOTONIC);
-        w->fast = now - w->sample_began < FAST_SAMPLE_MAX_US;
+        w->fast = now - w->sample_began < FAST_CONNECTION_SAMPLE_MAX_US;
         w->sample_began = now;
         w->sample_bytes = 0;
 }
@@ -446,14 +446,14 @@ static bool ensure_large_buffers(struct large_buffers **buffers)
         return *buffers != NULL;
 }
 
-uint8_t *channel_large_buffer(struct channel *w)
+uint8_t *channel_get_large_message_buffer(struct channel *w)
 {
         return ensure_large_buffers(&w->large_send)
                        ? w->large_send->plain + LENGTH_FIELD_SIZE + LARGE_HEADER_SIZE
                        : NULL;
 }
 
-int channel_send_large(struct channel *w, uint8_t tag, size_t n)
+int channel_send_large_message(struct channel *w, uint8_t tag, size_t n)
 {
         struct large_buffers *l = w->large_send;
         size_t content = LENGTH_FIELD_SIZE + LARGE_HEADER_SIZE;

@@ -11,11 +11,11 @@
 #define CHUNK_SIZE_MIN     (16U << 10)
 #define CHUNK_SIZE_AVERAGE (64U << 10)
 #define BUFFER_SIZE        (4 * CHUNK_SIZE_MAX)
-/* A chunk ends where the masked bits of the rolling hash are all zero. MASK_STRICT applies while the chunk is
- * shorter than CHUNK_SIZE_AVERAGE, and MASK_LOOSE after that. The masks use the upper bits, because those
+/* A chunk ends where the masked bits of the rolling hash are all zero. BOUNDARY_MASK_STRICT applies while the chunk is
+ * shorter than CHUNK_SIZE_AVERAGE, and BOUNDARY_MASK_LOOSE after that. The masks use the upper bits, because those
  * depend on the most input bytes. */
-#define MASK_STRICT (((1ULL << 18) - 1) << 46)
-#define MASK_LOOSE  (((1ULL << 14) - 1) << 50)
+#define BOUNDARY_MASK_STRICT (((1ULL << 18) - 1) << 46)
+#define BOUNDARY_MASK_LOOSE  (((1ULL << 14) - 1) << 50)
 
 struct chunker {
         uint64_t gear[256];
@@ -47,12 +47,12 @@ static size_t find_chunk_boundary(const uint64_t gear[static 256], const uint8_t
                 return n;
         for (; i < normal; i++) {
                 print = (print << 1) + gear[bytes[i]];
-                if (!(print & MASK_STRICT))
+                if (!(print & BOUNDARY_MASK_STRICT))
                         return i + 1;
         }
         for (; i < most; i++) {
                 print = (print << 1) + gear[bytes[i]];
-                if (!(print & MASK_LOOSE))
+                if (!(print & BOUNDARY_MASK_LOOSE))
                         return i + 1;
         }
         return most;

@@ -155,7 +155,7 @@ static void start_connection_thread(struct listener *d, int fd, bool handed)
 }
 
 /* Binds the Unix socket and listens on it. Returns 0 or a negative errno. */
-static int listen_for_handoffs(struct listener *d)
+static int listen_for_passed_connections(struct listener *d)
 {
         struct sockaddr_un name;
         socklen_t size = make_handoff_address(d, d->id, &name);
@@ -187,7 +187,8 @@ static void *run_handoff_listener(void *user)
 {
         struct listener *d = user;
 
-        for (bool warned = false; !d->handoff_listening && listen_for_handoffs(d) < 0; warned = true) {
+        for (bool warned = false; !d->handoff_listening && listen_for_passed_connections(d) < 0;
+             warned = true) {
                 if (!warned)
                         log_warning(
                                 "another program uses the Unix socket @" SOCKET_NAME
@@ -270,7 +271,7 @@ int mirror_listener_open(const struct ip *ip, uint16_t port, uint32_t id, mirror
                                .handoff_fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0),
                                .on_connection = on_connection,
                                .user = user};
-        int error = d->handoff_fd == -1 ? -errno : listen_for_handoffs(d);
+        int error = d->handoff_fd == -1 ? -errno : listen_for_passed_connections(d);
         if (error == -EADDRINUSE && !is_other_instance_running(d))
                 error = 0;
         error = error ? error : start_detached_thread(run_handoff_listener, d);

@@ -7,7 +7,7 @@
 #include <string.h>
 
 /* Writes a file name as raw bytes, because it need not be valid text. */
-static void put_name(struct writer *w, const char *name)
+static void encode_name(struct writer *w, const char *name)
 {
         size_t n = strlen(name);
 
@@ -15,7 +15,7 @@ static void put_name(struct writer *w, const char *name)
         writer_put_bytes(w, name, n);
 }
 
-static void get_name(struct reader *r, char *name, size_t size)
+static void decode_name(struct reader *r, char *name, size_t size)
 {
         size_t n = reader_get_u16(r);
         const uint8_t *bytes = reader_get_bytes(r, n);
@@ -71,8 +71,8 @@ void proto_decode_text(struct reader *r, char *text, size_t size)
 
 void proto_send_welcome(struct channel *w, const struct proto_welcome *s)
 {
-        struct writer *to =
-                channel_begin_message(w, PROTO_WELCOME, 64 + TIMELINES_ENCODED_MAX + MIRROR_EXCLUDE_BYTES);
+        struct writer *to = channel_begin_message(w, PROTO_WELCOME,
+                                                  64 + TIMELINES_ENCODED_MAX + MIRROR_EXCLUDE_BYTES_MAX);
 
         writer_put_u64(to, s->timeline);
         writer_put_u64(to, s->base_version);
@@ -80,7 +80,7 @@ void proto_send_welcome(struct channel *w, const struct proto_welcome *s)
         timelines_encode(to, &s->history);
         writer_put_u8(to, s->supports_chunks);
         writer_put_u64(to, s->continued_timeline);
-        put_name(to, s->exclude);
+        encode_name(to, s->exclude);
         channel_end_message(w);
 }
 
@@ -94,7 +94,7 @@ void proto_decode_welcome(struct reader *r, struct proto_welcome *ret)
         ret->continued_timeline = reader_remaining(r) ? reader_get_u64(r) : 0;
         ret->exclude[0] = '\0';
         if (reader_remaining(r))
-                get_name(r, ret->exclude, sizeof(ret->exclude));
+                decode_name(r, ret->exclude, sizeof(ret->exclude));
         r->failed |= ret->timeline == 0 || ret->timeline > INT64_MAX;
         if (!r->failed)
                 memcpy(ret->seed, seed, HASH_SEED_SIZE);
@@ -151,7 +151,7 @@ void proto_send_owner_name(struct channel *w, const struct identity *i)
 
         writer_put_u8(to, i->is_group);
         writer_put_u32(to, i->id);
-        put_name(to, i->name);
+        encode_name(to, i->name);
         channel_end_message(w);
 }
 
@@ -159,7 +159,7 @@ void proto_decode_owner_name(struct reader *r, struct identity *ret)
 {
         ret->is_group = reader_get_u8(r) != 0;
         ret->id = reader_get_u32(r);
-        get_name(r, ret->name, sizeof(ret->name));
+        decode_name(r, ret->name, sizeof(ret->name));
 }
 
 void proto_send_ready(struct channel *w)
@@ -197,8 +197,8 @@ void proto_send_entry(struct channel *w, const char *dir, const struct manifest_
 {
         struct writer *to = channel_begin_message(w, PROTO_ENTRY, ITEM_ENCODED_MAX);
 
-        put_name(to, dir);
-        put_name(to, r->name);
+        encode_name(to, dir);
+        encode_name(to, r->name);
         item_encode(to, &r->item);
         writer_put_u64(to, r->stamp.timeline);
         writer_put_u64(to, r->stamp.version);
@@ -211,8 +211,8 @@ void proto_send_entry(struct channel *w, const char *dir, const struct manifest_
 
 void proto_decode_entry(struct reader *r, struct queued_change *ret)
 {
-        get_name(r, ret->dir, sizeof(ret->dir));
-        get_name(r, ret->name, sizeof(ret->name));
+        decode_name(r, ret->dir, sizeof(ret->dir));
+        decode_name(r, ret->name, sizeof(ret->name));
         r->failed |= !is_valid_path(ret->dir, ret->name);
         if (r->failed)
                 ret->name[0] = '\0';
@@ -237,7 +237,7 @@ void proto_send_changes_end(struct channel *w, const struct proto_changes_end *t
         writer_put_u64(to, t->resolved_version);
         writer_put_u8(to, t->full_listing);
         writer_put_u32(to, t->unpublished_ms);
-        put_name(to, t->unpublished_reason);
+        encode_name(to, t->unpublished_reason);
         channel_end_message(w);
 }
 
@@ -250,7 +250,7 @@ void proto_decode_changes_end(struct reader *r, struct proto_changes_end *ret)
         ret->unpublished_reason[0] = '\0';
         if (reader_remaining(r)) {
                 ret->unpublished_ms = reader_get_u32(r);
-                get_name(r, ret->unpublished_reason, sizeof(ret->unpublished_reason));
+                decode_name(r, ret->unpublished_reason, sizeof(ret->unpublished_reason));
         }
         r->failed |= ret->version > INT64_MAX || ret->resolved_version > INT64_MAX;
 }
@@ -260,8 +260,8 @@ static struct writer *begin_file_request(struct channel *w, enum proto_tag tag,
 {
         struct writer *to = channel_begin_message(w, (uint8_t)tag, ITEM_PATH_SIZE + ITEM_NAME_SIZE + 64);
 
-        put_name(to, g->dir);
-        put_name(to, g->name);
+        encode_name(to, g->dir);
+        encode_name(to, g->name);
         writer_put_u64(to, g->size);
         writer_put_u64(to, g->offset);
         return to;
@@ -295,8 +295,8 @@ void proto_send_chunk_list(struct channel *w, const uint8_t *chunks, size_t coun
 
 void proto_decode_file_request(struct reader *r, struct proto_file_request *ret)
 {
-        get_name(r, ret->dir, sizeof(ret->dir));
-        get_name(r, ret->name, sizeof(ret->name));
+        decode_name(r, ret->dir, sizeof(ret->dir));
+        decode_name(r, ret->name, sizeof(ret->name));
         ret->size = reader_get_u64(r);
         ret->offset = reader_get_u64(r);
         r->failed |= !is_valid_path(ret->dir, ret->name) || ret->size > INT64_MAX || ret->offset > ret->size;

@@ -86,7 +86,7 @@ struct proto_welcome {
         /* if haven-mirror on the primary has only restarted, the timeline that it had before; otherwise 0 */
         uint64_t continued_timeline;
         /* the primary's `exclude` patterns; earlier releases neither send nor read them */
-        char exclude[MIRROR_EXCLUDE_BYTES];
+        char exclude[MIRROR_EXCLUDE_BYTES_MAX];
 };
 struct proto_changes_request {
         /* send the changes after this version */

@@ -11,10 +11,10 @@
 
 #define PROBLEM_CODE "mirror-file-busy"
 /* a replication delay below this is never reported, because it is normal for any file */
-#define LAG_THRESHOLD_MIN_MS 500
-#define MARGIN_MS            3000
-#define PROBLEM_HOLD_MS      60000
-#define PATH_DISPLAY_MAX     100 /* trailing bytes of a path to show, so that the reason still fits */
+#define LAG_THRESHOLD_MIN_MS       500
+#define MARGIN_MS                  3000
+#define PROBLEM_CLEAR_DELAY_MAX_MS 60000
+#define PATH_DISPLAY_MAX           100 /* trailing bytes of a path to show, so that the reason still fits */
 
 static const char *shorten_path(const char *path)
 {
@@ -23,7 +23,7 @@ static const char *shorten_path(const char *path)
         return n > PATH_DISPLAY_MAX ? path + n - PATH_DISPLAY_MAX : path;
 }
 
-static void raise_busy_problem(const char *path, const struct snapshot_file *f)
+static void raise_busy_file_problem(const char *path, const struct snapshot_file *f)
 {
         int error = f && (f->read_failed || !f->current) ? f->error : 0;
         bool is_sqlite = f && f->is_sqlite;
@@ -61,7 +61,7 @@ struct unsendable_search {
 
 /* Sets `found` to the first file that was announced to the replicas but cannot be sent: making its snapshot
  * has failed, and a replica has recently failed to fetch the file itself. */
-static void find_unsendable(void *user, struct snapshot_file *f)
+static void find_unsendable_file(void *user, struct snapshot_file *f)
 {
         struct unsendable_search *s = user;
 
@@ -81,20 +81,21 @@ void busy_problem_update(struct scan *l, int64_t loss_ms, int64_t *until_ms)
                 limit = loss_ms > LAG_THRESHOLD_MIN_MS ? loss_ms : LAG_THRESHOLD_MIN_MS, cycle = limit;
         int64_t took = snapshots_take_max_latency(l->snapshots, slowest);
 
-        snapshots_for_each(l->snapshots, find_unsendable, &unsendable);
+        snapshots_for_each(l->snapshots, find_unsendable_file, &unsendable);
         if (oldest && now - oldest->since_ms > limit) {
-                raise_busy_problem(oldest->path, snapshots_find(l->snapshots, oldest->path));
+                raise_busy_file_problem(oldest->path, snapshots_find(l->snapshots, oldest->path));
         } else if (unsendable.found) {
-                raise_busy_problem(unsendable.found->path, unsendable.found);
+                raise_busy_file_problem(unsendable.found->path, unsendable.found);
         } else if (took > limit) {
-                raise_busy_problem(slowest, NULL);
+                raise_busy_file_problem(slowest, NULL);
                 cycle = took;
         } else {
                 if (*until_ms && now >= *until_ms)
                         busy_problem_clear(until_ms);
                 return;
         }
-        *until_ms = now + (cycle < PROBLEM_HOLD_MS ? cycle : PROBLEM_HOLD_MS) + MARGIN_MS;
+        *until_ms =
+                now + (cycle < PROBLEM_CLEAR_DELAY_MAX_MS ? cycle : PROBLEM_CLEAR_DELAY_MAX_MS) + MARGIN_MS;
 }
 
 void busy_problem_clear(int64_t *until_ms)

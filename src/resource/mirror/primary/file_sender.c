@@ -48,12 +48,12 @@ int file_sender_open_file(const struct mirror_tree *t, struct snapshot_reader *s
 
 /* Sends some of the bytes from `at` to `end`, and returns their number. Returns 0 if the file cannot be read
  * or the connection has ended. */
-static size_t send_bytes(const struct file_sender *c, int fd, uint64_t at, uint64_t end)
+static size_t send_file_data_message(const struct file_sender *c, int fd, uint64_t at, uint64_t end)
 {
         static _Thread_local uint8_t ordinary[NORMAL_PAYLOAD_SIZE];
         bool is_large =
                 c->allow_large_messages && end - at > NORMAL_PAYLOAD_SIZE && channel_is_fast(c->channel);
-        uint8_t *large = is_large ? channel_large_buffer(c->channel) : NULL;
+        uint8_t *large = is_large ? channel_get_large_message_buffer(c->channel) : NULL;
         size_t most = large ? LARGE_PAYLOAD_SIZE - (size_t)(at % LARGE_PAYLOAD_SIZE) : NORMAL_PAYLOAD_SIZE;
         ssize_t n = pread(fd, large ? large + 8 : ordinary, end - at < most ? (size_t)(end - at) : most,
                           (off_t)at);
@@ -67,7 +67,7 @@ static size_t send_bytes(const struct file_sender *c, int fd, uint64_t at, uint6
         }
         writer_init(&to, large, 8);
         writer_put_u64(&to, at);
-        return channel_send_large(c->channel, PROTO_FILE_DATA, 8 + (size_t)n) == 0 ? (size_t)n : 0;
+        return channel_send_large_message(c->channel, PROTO_FILE_DATA, 8 + (size_t)n) == 0 ? (size_t)n : 0;
 }
 
 /* Sends the file's data and skips its holes. */
@@ -80,7 +80,7 @@ static bool send_file(const struct file_sender *c, int fd, uint64_t from, uint64
                 }
                 if (at == size)
                         break;
-                size_t n = send_bytes(c, fd, at, end);
+                size_t n = send_file_data_message(c, fd, at, end);
                 if (n == 0)
                         return false;
                 *c->active_ms = mirror_now_ms();

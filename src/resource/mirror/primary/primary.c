@@ -34,8 +34,8 @@
 #define SCANNED_FILES_PER_MS  250 /* estimated files per ms for a scan that reads no contents */
 #define SCAN_PAUSE_FACTOR     10  /* pause after a full scan, as a multiple of the scan's duration */
 /* pause after a full scan, as a multiple of its duration, if the kernel provides change notifications */
-#define SCAN_PAUSE_FACTOR_EVENTS 500
-/* upper limit in ms for the pause between full scans that results from SCAN_PAUSE_FACTOR_EVENTS; see
+#define SCAN_PAUSE_FACTOR_WITH_EVENTS 500
+/* upper limit in ms for the pause between full scans that results from SCAN_PAUSE_FACTOR_WITH_EVENTS; see
  * haven-mirror(5) */
 #define SCAN_PAUSE_MAX_MS 1800000
 /* a database directory younger than this many ms counts as still being created */
@@ -44,17 +44,17 @@
  * files */
 #define TOMBSTONES_MAX 100000
 
-#define SWEEP_INTERVAL_MS 200 /* ms between two checks of the files that change continuously */
+#define SNAPSHOT_SWEEP_INTERVAL_MS 200 /* ms between two checks of the files that change continuously */
 
 /* the first scan cannot tell when a change was made, so the replication lag assumes this age, in ms */
-#define UNKNOWN_AGE_MS UINT32_MAX
+#define UNKNOWN_CHANGE_AGE_MS UINT32_MAX
 
 static int64_t min_time(int64_t a, int64_t b)
 {
         return a < b ? a : b;
 }
 
-int64_t primary_unpublished_since(const struct mirror_primary *l)
+int64_t primary_oldest_unpublished_time(const struct mirror_primary *l)
 {
         const struct pending_file *oldest = pending_oldest(&l->scan.pending);
 
@@ -69,7 +69,7 @@ static void report_unpublished_age(struct mirror_primary *l, bool idle)
 {
         const struct pending_file *oldest = pending_oldest(&l->scan.pending);
         int64_t since =
-                min_time(primary_unpublished_since(l), idle ? NOTHING_UNPUBLISHED : l->events_read_ms);
+                min_time(primary_oldest_unpublished_time(l), idle ? NOTHING_UNPUBLISHED : l->events_read_ms);
         char why[TREE_ERROR_SIZE];
 
         if (oldest && oldest->since_ms == since)
@@ -81,7 +81,7 @@ static void report_unpublished_age(struct mirror_primary *l, bool idle)
                 text_copy(
                         why, sizeof(why),
                         "the primary has not scanned the mirrored directory for recently changed files yet");
-        mirror_server_set_unpublished(l->mirror->server, since, why);
+        mirror_server_set_unpublished_since(l->mirror->server, since, why);
 }
 
 static void read_events(struct mirror_primary *l)
@@ -114,7 +114,7 @@ static void update_status(struct mirror_primary *l)
 /* Records that the primary knows, for every file that disappeared up to `version`, whether it was renamed or
  * deleted (mirror rule M6). If such a file had been renamed, a scan would have found it by now. The replicas
  * may then discard the old files that they kept in case of a rename (rule M14). */
-static void advance_resolved_version(struct mirror_primary *l, uint64_t version)
+static void mark_vanished_files_resolved(struct mirror_primary *l, uint64_t version)
 {
         if (version <= l->resolved_version)
                 return;
@@ -139,7 +139,7 @@ static void schedule_early_full_scan(struct mirror_primary *l)
 /* Runs up to two more scans after a renamed file was found, because the deletion of its old name takes
  * further scans to confirm (mirror rule M6). These scans belong to the caller's transaction, so that the new
  * name and the deletion reach the replicas together (mirror rule M26). */
-static void scan_for_old_names(struct mirror_primary *l)
+static void rescan_to_confirm_renames(struct mirror_primary *l)
 {
         struct scan *k = &l->scan;
 
@@ -160,12 +160,12 @@ static void scan_for_old_names(struct mirror_primary *l)
 
 /* Scans the paths that are queued as changed. If `l->skip_deferred` is set, the paths that an earlier scan
  * postponed are left out. Returns false if no path was queued. */
-static bool scan_once(struct mirror_primary *l)
+static bool scan_changed_paths_once(struct mirror_primary *l)
 {
         struct mirror *m = l->mirror;
         struct scan *k = &l->scan;
         uint64_t before = k->version, sight = l->resolved_version;
-        int64_t since = min_time(primary_unpublished_since(l), l->events_read_ms),
+        int64_t since = min_time(primary_oldest_unpublished_time(l), l->events_read_ms),
                 after = k->changes_since_ms;
         unsigned deferred = l->skip_deferred ? 0 : PENDING_RESCAN;
         struct path_set marks = {0};
@@ -191,19 +191,19 @@ static bool scan_once(struct mirror_primary *l)
         manifest_begin(m->manifest);
         pending_scan_begin(&k->pending, deferred);
         scan_dirty_paths(k, &marks);
-        scan_for_old_names(l);
+        rescan_to_confirm_renames(l);
         pending_scan_end(&k->pending);
         k->changes_since_ms = after;
         if (!l->skip_deferred && m->file_events && k->deferred == 0 && k->errors == 0 &&
             !k->rescan_paths.needs_full_scan && l->next_full_scan_ms != 0 && !l->in_full_scan)
-                advance_resolved_version(l, before);
+                mark_vanished_files_resolved(l, before);
         if (k->version != before ||
             /* A full scan in progress may also have increased the version. Store it in that case too;
              * otherwise the entries with higher versions would be sent to the replicas repeatedly. */
             l->in_full_scan)
                 manifest_set_number(m->manifest, "version", k->version);
         /* If the commit fails, the scan's results are lost. Schedule a full scan, and undo
-         * advance_resolved_version(), because the moved files that this scan found are not recorded. */
+         * mark_vanished_files_resolved(), because the moved files that this scan found are not recorded. */
         if (manifest_commit(m->manifest) < 0) {
                 l->next_full_scan_ms = 0;
                 l->resolved_version = sight;
@@ -235,11 +235,11 @@ static void publish_changes(struct mirror_primary *l)
 /* Clears the list of file versions that this primary has lost, once every replica has caught up completely
  * (mirror rule M9). The list tells the replicas which older files to keep. By then, each replica has checked
  * all its older files against the list, and has only files that came from this primary. */
-static void expire_missing_list(struct mirror_primary *l)
+static void clear_lost_versions_if_caught_up(struct mirror_primary *l)
 {
         struct manifest *m = l->mirror->manifest;
 
-        if (!l->has_missing_content || !l->serving || l->scan.needs_timeline ||
+        if (!l->has_missing_content || !l->serving || l->scan.needs_new_timeline ||
             !mirror_server_all_caught_up_once(l->mirror->server))
                 return;
         manifest_begin(m);
@@ -249,10 +249,10 @@ static void expire_missing_list(struct mirror_primary *l)
 
 bool primary_scan_and_publish(struct mirror_primary *l)
 {
-        bool any = scan_once(l);
+        bool any = scan_changed_paths_once(l);
 
         publish_changes(l);
-        expire_missing_list(l);
+        clear_lost_versions_if_caught_up(l);
         return any;
 }
 
@@ -278,7 +278,7 @@ static bool on_full_scan_yield(void *user)
 static int64_t full_scan_pause_ms(const struct mirror_primary *l)
 {
         int64_t pause = SCAN_PAUSE_FACTOR * l->full_scan_duration_ms,
-                told = SCAN_PAUSE_FACTOR_EVENTS * l->full_scan_duration_ms;
+                told = SCAN_PAUSE_FACTOR_WITH_EVENTS * l->full_scan_duration_ms;
 
         /* After a read error, use the shorter pause, because only the next full scan can clear the error from
          * the status. */
@@ -289,7 +289,7 @@ static int64_t full_scan_pause_ms(const struct mirror_primary *l)
 
 /* Returns the pause after a full scan with read errors. Replicas lag until a scan succeeds (mirror rule M20).
  * A read error may be transient, so the first retry comes soon. */
-static int64_t pause_after_error(struct mirror_primary *l, int64_t pause)
+static int64_t full_scan_pause_after_error_ms(struct mirror_primary *l, int64_t pause)
 {
         bool first = l->retry_ms == 0;
 
@@ -321,7 +321,7 @@ bool primary_scan_full(struct mirror_primary *l)
         text_copy(l->read_error, sizeof(l->read_error), l->scan.errors > 0 ? l->scan.error_text : "");
         manifest_begin(m->manifest);
         if (whole && l->scan.errors == 0 && l->scan.deferred == 0)
-                advance_resolved_version(l, before);
+                mark_vanished_files_resolved(l, before);
         manifest_set_number(m->manifest, "version", l->scan.version);
         if (l->scan.version != before) {
                 uint64_t pruned = manifest_prune_tombstones(m->manifest, l->scan.timeline, TOMBSTONES_MAX);
@@ -350,7 +350,7 @@ bool primary_scan_full(struct mirror_primary *l)
                                                        : m->file_events ? FULL_SCAN_INTERVAL_MS
                                                                         : POLL_SCAN_INTERVAL_MS;
         if (l->scan.errors > 0)
-                pause = least = pause_after_error(l, pause);
+                pause = least = full_scan_pause_after_error_ms(l, pause);
         else
                 l->retry_ms = 0;
         l->next_full_scan_ms = atomic_load(&m->stop) ? 0 : now + (pause > least ? pause : least);
@@ -361,9 +361,9 @@ static void check_busy_files(struct mirror_primary *l)
 {
         if (mirror_now_ms() < l->next_sweep_ms)
                 return;
-        l->next_sweep_ms = mirror_now_ms() + SWEEP_INTERVAL_MS;
+        l->next_sweep_ms = mirror_now_ms() + SNAPSHOT_SWEEP_INTERVAL_MS;
         busy_problem_update(&l->scan, atomic_load(&l->mirror->loss_ms), &l->busy_problem_until_ms);
-        snapshot_sweep(&l->scan);
+        snapshot_free_unneeded(&l->scan);
 }
 
 /* Performs the first scan. No replica is served until the whole tree has been read, without errors and
@@ -381,7 +381,7 @@ static bool run_initial_scan(struct mirror_primary *l)
                      !atomic_load(&m->stop);
                      i++) {
                         mirror_wait_for_event(m, RESCAN_DELAY_MS);
-                        scan_once(l);
+                        scan_changed_paths_once(l);
                         check_busy_files(l);
                         whole = l->scan.errors == 0 && l->next_full_scan_ms != 0;
                 }
@@ -438,11 +438,11 @@ int primary_begin_timeline(struct mirror_primary *l)
         l->resolved_version = l->synced_version = l->checkpoint_version = 0;
         l->next_sync_ms = 0;
         l->events_read_ms = mirror_now_ms();
-        l->unscanned_ms = l->events_read_ms - UNKNOWN_AGE_MS;
+        l->unscanned_ms = l->events_read_ms - UNKNOWN_CHANGE_AGE_MS;
         if (error)
                 return error;
         mirror_server_announce_seed(m->server, m->seed);
-        l->scan.needs_timeline = false;
+        l->scan.needs_new_timeline = false;
         l->scan.is_initial = true;
         bool scanned = run_initial_scan(l);
         l->scan.is_initial = false;
@@ -458,7 +458,7 @@ int primary_begin_timeline(struct mirror_primary *l)
         if (!l->continued_timeline)
                 manifest_expire_unlinked_names(m->manifest);
         manifest_content_prune(m->manifest, CONTENT_VANISHED, INT64_MAX);
-        manifest_content_prune(m->manifest, CONTENT_REPLACING, INT64_MAX);
+        manifest_content_prune(m->manifest, CONTENT_REPLACED_NOT_APPENDED, INT64_MAX);
         manifest_set_number(m->manifest, "version", l->scan.version);
         manifest_set_number(m->manifest, "floor", l->scan.version);
         error = manifest_commit(m->manifest);
@@ -477,7 +477,7 @@ int primary_begin_timeline(struct mirror_primary *l)
 
 bool primary_end_timeline_if_needed(struct mirror_primary *l)
 {
-        if (!l->scan.needs_timeline)
+        if (!l->scan.needs_new_timeline)
                 return false;
         mirror_server_stop(
                 l->mirror->server,
@@ -555,7 +555,7 @@ static bool scan_rate_limited(struct mirror_primary *l)
                 usleep((useconds_t)early);
         bool waits = path_set_has_entries(&l->scan.rescan_paths);
         l->skip_deferred = mirror_now_ms() < l->next_rescan_ms;
-        if (scan_once(l))
+        if (scan_changed_paths_once(l))
                 l->last_scan_end = instant_now();
         if (!l->skip_deferred || (!waits && path_set_has_entries(&l->scan.rescan_paths)))
                 l->next_rescan_ms = mirror_now_ms() + RESCAN_DELAY_MS;
@@ -566,7 +566,7 @@ static bool scan_rate_limited(struct mirror_primary *l)
 /* Scans until the writes pause, and then announces all changes to the replicas together. Programs often write
  * many files in a row, and a replica needs only one disk flush for changes that arrive together. Each file is
  * still scanned as soon as it changes, so that little work is left when the writes end. */
-static void coalesce_and_publish(struct mirror_primary *l)
+static void scan_until_quiet_and_publish(struct mirror_primary *l)
 {
         struct mirror *m = l->mirror;
         instant began = instant_now(), looks;
@@ -636,10 +636,10 @@ static bool run_iteration(struct mirror_primary *l)
         if (mirror_now_ms() >= l->next_full_scan_ms && tree_is_available(&m->tree))
                 primary_scan_full(l);
         primary_process_requests(l);
-        coalesce_and_publish(l);
-        expire_missing_list(l);
+        scan_until_quiet_and_publish(l);
+        clear_lost_versions_if_caught_up(l);
         update_status(l);
-        primary_sync_when_due(l);
+        primary_flush_to_disk_if_due(l);
         check_busy_files(l);
         wait_for_events(l);
         return true;

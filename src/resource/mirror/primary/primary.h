@@ -41,7 +41,7 @@ struct mirror_primary {
         /* when these are due next: a full scan, a flush to disk, and a scan of the files that change
          * continuously */
         int64_t next_full_scan_ms, next_sync_ms, next_busy_scan_ms;
-        /* when snapshot_sweep() is due next, and until when the problem mirror-file-busy stays raised */
+        /* when snapshot_free_unneeded() is due next, and until when the problem mirror-file-busy stays raised */
         int64_t next_sweep_ms, busy_problem_until_ms;
         int64_t next_rescan_ms; /* when the postponed paths in `scan.rescan_paths` are due to be scanned */
         /* end of the last scan of changed paths, and start of the current series of such scans in quick
@@ -72,10 +72,10 @@ bool primary_scan_and_publish(struct mirror_primary *l);
 bool primary_scan_full(struct mirror_primary *l);
 /* Returns the time (mirror_now_ms()) up to which all local changes have been announced to the replicas, or
  * NOTHING_UNPUBLISHED if no change is waiting. File events that have not been read yet are not considered. */
-int64_t primary_unpublished_since(const struct mirror_primary *l);
+int64_t primary_oldest_unpublished_time(const struct mirror_primary *l);
 /* Flushes the mirrored directory to disk, and records in the manifest which version is now durable. */
-void primary_sync_tree(struct mirror_primary *l);
-void primary_sync_when_due(struct mirror_primary *l);
+void primary_flush_tree_to_disk(struct mirror_primary *l);
+void primary_flush_to_disk_if_due(struct mirror_primary *l);
 /* Ends the primary role in an orderly way. Announces the last changes, waits for the replicas to fetch them,
  * and records in `l->mirror->handover` how far they got. */
 void primary_shut_down(struct mirror_primary *l);

@@ -8,8 +8,8 @@
 
 /* number of scans that it takes until a vanished file is reported to the replicas as deleted (mirror rule
  * M6) */
-#define DELETION_SCANS 3
-#define RETRY_MS       1000 /* minimum pause after a failed full scan */
+#define SCANS_TO_CONFIRM_DELETION 3
+#define RETRY_MS                  1000 /* minimum pause after a failed full scan */
 /* pause after a failed full scan as a multiple of the scan's duration; applies if longer than RETRY_MS */
 #define RETRY_PAUSE_FACTOR 10
 
@@ -75,7 +75,7 @@ static int64_t scan_everything(struct mirror_primary *l)
         busy_files_end_cooldowns(l->mirror->busy_files);
         l->next_busy_scan_ms = 0;
         bool complete = primary_scan_full(l) && l->scan.errors == 0;
-        for (int i = 0; i < DELETION_SCANS; i++)
+        for (int i = 0; i < SCANS_TO_CONFIRM_DELETION; i++)
                 primary_scan_and_publish(l);
         l->scan.has_waiters = false;
         int64_t now = mirror_now_ms(), pause = RETRY_PAUSE_FACTOR * (now - began);
@@ -89,7 +89,7 @@ static void update_request_result(const struct mirror_primary *l, struct publish
         const struct pending_file *oldest = pending_oldest(&l->scan.pending);
 
         r->scanned |= scanned_ms >= r->requested_ms;
-        if (r->scanned && primary_unpublished_since(l) >= r->requested_ms)
+        if (r->scanned && primary_oldest_unpublished_time(l) >= r->requested_ms)
                 r->result = (struct version_stamp){.timeline = l->scan.timeline, .version = l->scan.version};
         else if (l->read_error[0])
                 text_format(r->pending_reason, sizeof(r->pending_reason), "on the primary: %s",

@@ -160,7 +160,7 @@ void mirror_server_publish(struct mirror_server *s, uint64_t version, uint64_t s
         pthread_mutex_unlock(&s->lock);
 }
 
-void mirror_server_set_unpublished(struct mirror_server *s, int64_t since_ms, const char *why)
+void mirror_server_set_unpublished_since(struct mirror_server *s, int64_t since_ms, const char *why)
 {
         pthread_mutex_lock(&s->lock);
         s->unpublished_ms = since_ms;
@@ -357,10 +357,10 @@ struct connection {
         struct snapshot_reader snapshots;
         uint32_t features; /* the replica's feature bits */
         struct id_map id_map;
-        char exclude[MIRROR_EXCLUDE_BYTES]; /* the primary's exclude patterns */
+        char exclude[MIRROR_EXCLUDE_BYTES_MAX]; /* the primary's exclude patterns */
 };
 
-static int acquire_slot(struct mirror_server *s, struct channel *w)
+static int acquire_replica_slot(struct mirror_server *s, struct channel *w)
 {
         int found = -1;
 
@@ -376,7 +376,7 @@ static int acquire_slot(struct mirror_server *s, struct channel *w)
         return found;
 }
 
-static void release_slot(struct mirror_server *s, int place)
+static void release_replica_slot(struct mirror_server *s, int place)
 {
         pthread_mutex_lock(&s->lock);
         s->channels[place] = NULL;
@@ -384,7 +384,7 @@ static void release_slot(struct mirror_server *s, int place)
         pthread_mutex_unlock(&s->lock);
 }
 
-static bool send_missing_content(void *user, const struct content_record *k)
+static bool send_lost_version_record(void *user, const struct content_record *k)
 {
         proto_send_content_record(user, PROTO_MISSING_CONTENT, k);
         return true;
@@ -448,13 +448,13 @@ static int perform_handshake(struct connection *c)
         text_copy(c->exclude, sizeof(c->exclude), w.exclude);
         proto_send_welcome(c->channel, &w);
         manifest_begin(c->manifest);
-        manifest_content_for_each(c->manifest, CONTENT_MISSING, send_missing_content, c->channel);
+        manifest_content_for_each(c->manifest, CONTENT_MISSING, send_lost_version_record, c->channel);
         (void)manifest_commit(c->manifest);
         proto_send_ready(c->channel);
         return channel_flush(c->channel);
 }
 
-static bool send_vanished_content(void *user, const struct content_record *k)
+static bool send_vanished_file_record(void *user, const struct content_record *k)
 {
         proto_send_content_record(user, PROTO_VANISHED_CONTENT, k);
         return true;
@@ -522,7 +522,7 @@ static void send_inline_content(struct connection *c, const char *dir, const str
 
 /* Sends the user and group names that the item needs. Returns the item, without its security attributes if
  * this replica does not accept them. The caller must release `*ret_copy`. */
-static struct item prepare_item(struct connection *c, const struct item *is, struct item *ret_copy)
+static struct item adapt_item_to_replica(struct connection *c, const struct item *is, struct item *ret_copy)
 {
         *ret_copy = (struct item){0};
         if (c->features & PROTO_FEATURE_OWNER_NAMES)
@@ -532,14 +532,14 @@ static struct item prepare_item(struct connection *c, const struct item *is, str
                        : *is;
 }
 
-static bool send_row(void *user, const char *dir, const struct manifest_row *r)
+static bool send_manifest_entry(void *user, const char *dir, const struct manifest_row *r)
 {
         struct connection *c = user;
         struct manifest_row sent = *r;
         struct item copy;
 
-        snapshot_reader_announce(&c->snapshots, dir, r->name, r->item.hash);
-        sent.item = prepare_item(c, &r->item, &copy);
+        snapshot_reader_pin_announced(&c->snapshots, dir, r->name, r->item.hash);
+        sent.item = adapt_item_to_replica(c, &r->item, &copy);
         proto_send_entry(c->channel, dir, &sent, scan_is_replacement(c->manifest, r));
         item_destroy(&copy);
         c->replica->active_ms = clock_now_ms(CLOCK_BOOTTIME);
@@ -565,7 +565,7 @@ static void send_root_attributes(struct connection *c, bool all)
         }
         item_destroy(&c->root);
         c->root = is;
-        struct item copy, sent = prepare_item(c, &is, &copy);
+        struct item copy, sent = adapt_item_to_replica(c, &is, &copy);
         proto_send_root_attributes(c->channel, &sent);
         item_destroy(&copy);
 }
@@ -606,20 +606,20 @@ static int send_changes(struct connection *c, const struct proto_changes_request
         if (c->features & PROTO_FEATURE_OWNER_NAMES)
                 id_map_send_changes(&c->id_map, c->channel, c->manifest);
         if (told.full_listing)
-                manifest_for_each_row(c->manifest, send_row, c);
+                manifest_for_each_row(c->manifest, send_manifest_entry, c);
         else
                 manifest_for_each_change(
                         c->manifest,
                         (struct version_stamp){.timeline = c->timeline, .version = a->after_version},
-                        send_row, c);
-        manifest_content_for_each(c->manifest, CONTENT_VANISHED, send_vanished_content, c->channel);
+                        send_manifest_entry, c);
+        manifest_content_for_each(c->manifest, CONTENT_VANISHED, send_vanished_file_record, c->channel);
         if (!c->external) {
                 struct version_stamp after = {.timeline = told.full_listing ? 0 : c->timeline,
                                               .version = told.full_listing ? 0 : a->after_version};
                 manifest_for_each_rename(c->manifest, after, send_rename, c->channel);
         }
         if (c->features & PROTO_FEATURE_PREFETCH && s->rate == 0 && !c->sent_final_reply)
-                upload_announce(c->channel, c->tree, c->manifest);
+                upload_offer_for_prefetch(c->channel, c->tree, c->manifest);
         int error = manifest_commit(c->manifest);
         if (told.full_listing)
                 manifest_release_memory(c->manifest);
@@ -688,7 +688,7 @@ void mirror_server_handle_connection(struct mirror_server *s, int fd)
 
         c.channel = channel_server_handshake(fd, s->config.secret, 1 + s->config.receiver_count, &who);
         c.external = who > 0 ? &s->config.receivers[who - 1] : NULL;
-        int place = c.channel ? acquire_slot(s, c.channel) : -1;
+        int place = c.channel ? acquire_replica_slot(s, c.channel) : -1;
         if (place != -1) {
                 c.replica = &s->replicas[place];
                 channel_set_rate_limit(c.channel, &s->rate);
@@ -697,7 +697,7 @@ void mirror_server_handle_connection(struct mirror_server *s, int fd)
                 manifest_close(c.manifest);
                 id_map_clear(&c.id_map);
                 item_destroy(&c.root);
-                release_slot(s, place);
+                release_replica_slot(s, place);
         }
         channel_close(c.channel);
 }

@@ -111,7 +111,7 @@ void mirror_server_publish(struct mirror_server *s, uint64_t version, uint64_t s
 void mirror_server_stop(struct mirror_server *s, const char *why);
 /* Records that changes made after `since_ms` may not have been announced yet, so that replicas include them
  * in their lag (mirror rule M20). To be called after mirror_server_publish(). */
-void mirror_server_set_unpublished(struct mirror_server *s, int64_t since_ms, const char *why);
+void mirror_server_set_unpublished_since(struct mirror_server *s, int64_t since_ms, const char *why);
 struct best_replica_progress mirror_server_best_progress(struct mirror_server *s);
 /* Sets the node that is to be the next primary. MIRROR_ANY_SUCCESSOR means any node, and "" means that there
  * is no switchover. */

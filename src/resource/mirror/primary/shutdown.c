@@ -21,7 +21,7 @@ static bool publish_final_changes(struct mirror_primary *l)
 
         l->scan.has_waiters = true;
         for (int i = 0; i < FINAL_SCANS_MAX && !atomic_load(&m->stop); i++) {
-                if (i == 0 || primary_unpublished_since(l) < began) {
+                if (i == 0 || primary_oldest_unpublished_time(l) < began) {
                         busy_files_end_cooldowns(m->busy_files);
                         l->next_busy_scan_ms = 0;
                 }
@@ -40,7 +40,7 @@ static bool publish_final_changes(struct mirror_primary *l)
                 mirror_wait_for_event(m, FINAL_SCAN_PAUSE_MS);
         }
         l->scan.has_waiters = false;
-        return primary_unpublished_since(l) >= began;
+        return primary_oldest_unpublished_time(l) >= began;
 }
 
 /* Returns true while the primary should keep waiting for the replicas. It waits up to `settle_ms` for the
@@ -75,11 +75,12 @@ void primary_shut_down(struct mirror_primary *l)
                 if (s.successor_active_ms < active_ms)
                         s.successor_active_ms = active_ms;
         }
-        m->handover = (struct mirror_handover){.line = l->scan.timeline,
-                                               .version = complete ? version : MIRROR_VERSION_UNPUBLISHED,
-                                               .heir = complete && s.successor_caught_up,
-                                               .all = complete && s.all_caught_up};
+        m->handover =
+                (struct mirror_handover_result){.line = l->scan.timeline,
+                                                .version = complete ? version : MIRROR_VERSION_UNPUBLISHED,
+                                                .heir = complete && s.successor_caught_up,
+                                                .all = complete && s.all_caught_up};
         if (!m->handover.heir)
                 /* Flush to disk, because this node may have the only copy of the last changes. */
-                primary_sync_tree(l);
+                primary_flush_tree_to_disk(l);
 }

@@ -17,23 +17,23 @@ static int persist_number(struct mirror_primary *l, const char *name, uint64_t v
         return error ? error : manifest_sync(m);
 }
 
-void primary_sync_tree(struct mirror_primary *l)
+void primary_flush_tree_to_disk(struct mirror_primary *l)
 {
         uint64_t version = l->scan.version;
 
         l->synced_ms = mirror_now_ms();
         l->next_sync_ms = l->synced_ms + SYNC_INTERVAL_MS;
-        if (version != l->synced_version && tree_sync(&l->mirror->tree) == 0 &&
+        if (version != l->synced_version && tree_sync_file_system(&l->mirror->tree) == 0 &&
             persist_number(l, "synced", version) == 0)
                 l->synced_version = version;
 }
 
-void primary_sync_when_due(struct mirror_primary *l)
+void primary_flush_to_disk_if_due(struct mirror_primary *l)
 {
         struct best_replica_progress best = mirror_server_best_progress(l->mirror->server);
         int64_t now = mirror_now_ms();
         bool shared = best.position > l->synced_version,
-             unpublished = primary_unpublished_since(l) < now - LAGGING_SYNC_INTERVAL_MS;
+             unpublished = primary_oldest_unpublished_time(l) < now - LAGGING_SYNC_INTERVAL_MS;
 
         if (unpublished != l->unpublished && persist_number(l, "unpublished", unpublished) == 0)
                 l->unpublished = unpublished;
@@ -42,7 +42,7 @@ void primary_sync_when_due(struct mirror_primary *l)
          * appear to have newer files (mirror rule M22). */
         bool lagging = unpublished || (shared && best.caught_up_ms < now - LAGGING_SYNC_INTERVAL_MS);
         if (now >= l->next_sync_ms || (lagging && now >= l->synced_ms + LAGGING_SYNC_INTERVAL_MS)) {
-                primary_sync_tree(l);
+                primary_flush_tree_to_disk(l);
         } else if (shared && l->checkpoint_version != l->scan.version &&
                    now >= l->checkpoint_ms + CHECKPOINT_INTERVAL_MS) {
                 l->checkpoint_ms = now;

@@ -9,7 +9,7 @@
 
 /* Only one unfinished file is offered for prefetching. If no scan has reported that file for this many ms,
  * another file may take its place. */
-#define REPLACE_AFTER_MS 100
+#define TRACK_OTHER_FILE_AFTER_MS 100
 /* An unfinished file is no longer offered for prefetching if no scan has reported it for this many ms. The
  * time is long, because the scan that hashes the finished file does not call upload_track_file(). */
 #define EXPIRE_AFTER_MS 60000
@@ -27,7 +27,7 @@ void upload_track_file(const char *dir, const char *name, uint64_t size)
         if (size < UPLOAD_SIZE_MIN)
                 return;
         pthread_mutex_lock(&upload.lock);
-        if (!upload.name[0] || now - upload.noted_ms > REPLACE_AFTER_MS ||
+        if (!upload.name[0] || now - upload.noted_ms > TRACK_OTHER_FILE_AFTER_MS ||
             (strcmp(upload.name, name) == 0 && strcmp(upload.dir, dir) == 0)) {
                 text_copy(upload.dir, sizeof(upload.dir), dir);
                 text_copy(upload.name, sizeof(upload.name), name);
@@ -38,7 +38,7 @@ void upload_track_file(const char *dir, const char *name, uint64_t size)
 
 /* Returns true if the manifest has an older version of the file, which the replicas will have too. A delta
  * transfer then probably costs less than prefetching the whole file. */
-static bool is_published(struct manifest *m, const struct proto_upload *u)
+static bool has_older_version_in_manifest(struct manifest *m, const struct proto_upload *u)
 {
         struct manifest_row r;
 
@@ -49,7 +49,7 @@ static bool is_published(struct manifest *m, const struct proto_upload *u)
         return published;
 }
 
-void upload_announce(struct channel *w, const struct mirror_tree *t, struct manifest *m)
+void upload_offer_for_prefetch(struct channel *w, const struct mirror_tree *t, struct manifest *m)
 {
         struct proto_upload u = {0};
         struct stat st;
@@ -60,7 +60,9 @@ void upload_announce(struct channel *w, const struct mirror_tree *t, struct mani
         text_copy(u.file.dir, sizeof(u.file.dir), upload.dir);
         text_copy(u.file.name, sizeof(u.file.name), upload.name);
         pthread_mutex_unlock(&upload.lock);
-        int dir = !u.file.name[0] || is_published(m, &u) ? -1 : tree_open_directory(t, u.file.dir);
+        int dir = !u.file.name[0] || has_older_version_in_manifest(m, &u)
+                          ? -1
+                          : tree_open_directory(t, u.file.dir);
         if (dir < 0)
                 return;
         if (tree_stat(t, dir, u.file.name, &st) == 0 && S_ISREG(st.st_mode) &&

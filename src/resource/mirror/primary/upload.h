@@ -15,4 +15,4 @@
 void upload_track_file(const char *dir, const char *name, uint64_t size);
 /* Sends PROTO_UPLOAD if a large new file is still being written (upload_track_file()). Must be called in the
  * same manifest transaction in which the changed entries were sent. */
-void upload_announce(struct channel *w, const struct mirror_tree *t, struct manifest *m);
+void upload_offer_for_prefetch(struct channel *w, const struct mirror_tree *t, struct manifest *m);

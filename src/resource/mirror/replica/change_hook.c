@@ -30,7 +30,7 @@
 struct change_hook {
         const struct mirror_settings *settings;
         char marker_path[sizeof(((struct mirror_settings *)0)->manifest) + 16];
-        char command[MIRROR_COMMAND_BYTES], *argv[MIRROR_COMMAND_BYTES + 1];
+        char command[MIRROR_COMMAND_BYTES_MAX], *argv[MIRROR_COMMAND_BYTES_MAX + 1];
 
         pthread_mutex_t lock; /* protects the following fields */
         pthread_cond_t cond;
@@ -49,7 +49,7 @@ struct last_output_line {
         bool ended;
 };
 
-static bool add_output(void *user, const char *bytes, size_t n)
+static bool keep_last_output_line(void *user, const char *bytes, size_t n)
 {
         struct last_output_line *o = user;
 
@@ -85,7 +85,7 @@ static bool run_command(const struct change_hook *o, char *why, size_t size)
                                 .limit = span_ms(TIMEOUT_MS),
                                 .prepare = prepare_command,
                                 .errors = true,
-                                .on_output = add_output,
+                                .on_output = keep_last_output_line,
                                 .user = &output};
         size_t n = 0;
 
@@ -108,7 +108,7 @@ static bool run_command(const struct change_hook *o, char *why, size_t size)
 
 /* --- Scheduling --- */
 
-static bool is_due(const struct change_hook *o, int64_t now)
+static bool is_hook_run_due(const struct change_hook *o, int64_t now)
 {
         if (o->overdue || o->in_batch)
                 return o->overdue;
@@ -121,7 +121,7 @@ static void wait_until_due(struct change_hook *o)
         pthread_mutex_lock(&o->lock);
         while (!o->first_change_ms && !o->retry_ms)
                 pthread_cond_wait(&o->cond, &o->lock);
-        while (!is_due(o, mirror_now_ms())) {
+        while (!is_hook_run_due(o, mirror_now_ms())) {
                 pthread_mutex_unlock(&o->lock);
                 usleep(POLL_MS * 1000);
                 pthread_mutex_lock(&o->lock);

@@ -69,20 +69,20 @@ struct range_list {
         size_t count, capacity;
         struct delta_range {
                 uint64_t offset, end;
-                /* offset in the older file, or SOURCE_FETCH to fetch the range, or SOURCE_ZEROS for zeros */
+                /* offset in the older file, or RANGE_SOURCE_PRIMARY to fetch the range, or RANGE_SOURCE_ZEROS for zeros */
                 uint64_t source;
         } * ranges;
 };
-#define SOURCE_FETCH UINT64_MAX
-#define SOURCE_ZEROS (UINT64_MAX - 1)
+#define RANGE_SOURCE_PRIMARY UINT64_MAX
+#define RANGE_SOURCE_ZEROS   (UINT64_MAX - 1)
 
 static bool can_extend_range(const struct delta_range *last, uint64_t offset, uint64_t end, uint64_t from)
 {
-        if (last->end != offset || (from == SOURCE_FETCH && end - last->offset > REQUEST_BYTES_MAX))
+        if (last->end != offset || (from == RANGE_SOURCE_PRIMARY && end - last->offset > REQUEST_BYTES_MAX))
                 return false;
-        return from >= SOURCE_ZEROS
+        return from >= RANGE_SOURCE_ZEROS
                        ? last->source == from
-                       : last->source < SOURCE_ZEROS && last->source + (offset - last->offset) == from;
+                       : last->source < RANGE_SOURCE_ZEROS && last->source + (offset - last->offset) == from;
 }
 
 static int add_range(struct range_list *p, uint64_t offset, uint64_t end, uint64_t from)
@@ -183,8 +183,8 @@ static bool on_old_chunk(void *user, const struct chunk *c)
 
 /* Returns true if the primary has the same block at this offset. Waits for the primary's hash of the
  * block. */
-static bool is_unchanged(struct chunk_comparison *k, struct hasher *hash, const uint8_t *bytes,
-                         struct chunk *block)
+static bool is_block_same_on_primary(struct chunk_comparison *k, struct hasher *hash, const uint8_t *bytes,
+                                     struct chunk *block)
 {
         size_t i = (size_t)(block->offset / PROTO_BLOCK_SIZE);
 
@@ -201,7 +201,7 @@ static bool is_unchanged(struct chunk_comparison *k, struct hasher *hash, const 
 static int copy_block_if_unchanged(struct chunk_comparison *k, struct hasher *hash, const uint8_t *bytes,
                                    struct chunk *block, int fd)
 {
-        bool unchanged = is_unchanged(k, hash, bytes, block);
+        bool unchanged = is_block_same_on_primary(k, hash, bytes, block);
 
         if (!on_old_chunk(k, block))
                 return -ENOENT;
@@ -226,7 +226,7 @@ static int copy_unchanged_blocks(struct chunk_comparison *k, int from, int fd)
                                       .size = size - at < PROTO_BLOCK_SIZE ? (uint32_t)(size - at)
                                                                            : PROTO_BLOCK_SIZE};
 
-                if (apply_is_stopped(&k->replica->applier) ||
+                if (apply_is_stop_requested(&k->replica->applier) ||
                     pread(from, bytes, block.size, (off_t)at) != (ssize_t)block.size)
                         error = -ENOENT;
                 else
@@ -238,7 +238,7 @@ static int copy_unchanged_blocks(struct chunk_comparison *k, int from, int fd)
         return error;
 }
 
-static bool is_in_place(const struct chunk_comparison *k, const struct chunk *c)
+static bool is_chunk_already_written(const struct chunk_comparison *k, const struct chunk *c)
 {
         bool all = k->in_place != NULL;
 
@@ -250,7 +250,7 @@ static bool is_in_place(const struct chunk_comparison *k, const struct chunk *c)
 
 /* Lists the ranges that must be written to the new file. `cloned` means that the new file starts as a reflink
  * of the older one. */
-static int plan_ranges(const struct chunk_comparison *k, bool cloned, struct range_list *ret_parts)
+static int list_ranges_to_write(const struct chunk_comparison *k, bool cloned, struct range_list *ret_parts)
 {
         int error = 0;
 
@@ -258,11 +258,11 @@ static int plan_ranges(const struct chunk_comparison *k, bool cloned, struct ran
                 const struct chunk *new = &k->new_chunks[i],
                                    *old = k->old_chunks.capacity ? find_chunk_slot(&k->old_chunks, new->hash)
                                                                  : NULL;
-                uint64_t from = !old || old->size != new->size ? SOURCE_FETCH
-                                : old->zero                    ? SOURCE_ZEROS
+                uint64_t from = !old || old->size != new->size ? RANGE_SOURCE_PRIMARY
+                                : old->zero                    ? RANGE_SOURCE_ZEROS
                                                                : old->offset;
-                bool there = from == SOURCE_ZEROS ? !cloned : cloned && from == new->offset;
-                if (!there && !is_in_place(k, new))
+                bool there = from == RANGE_SOURCE_ZEROS ? !cloned : cloned && from == new->offset;
+                if (!there && !is_chunk_already_written(k, new))
                         error = add_range(ret_parts, new->offset, new->offset + new->size, from);
         }
         return error;
@@ -308,16 +308,16 @@ static int write_ranges(struct mirror_replica *f, const struct queued_change *w,
         int error = 0;
 
         for (size_t i = 0; i < p->count && !error; i++)
-                if (p->ranges[i].source != SOURCE_FETCH)
-                        error = p->ranges[i].source == SOURCE_ZEROS
+                if (p->ranges[i].source != RANGE_SOURCE_PRIMARY)
+                        error = p->ranges[i].source == RANGE_SOURCE_ZEROS
                                         ? zero_range(fd, &p->ranges[i])
                                         : copy_range(from, fd, &p->ranges[i], &out);
         for (size_t i = 0; i < p->count && error != -ENOTCONN; i++) {
                 const struct delta_range *part = &p->ranges[i];
-                if (part->source != SOURCE_FETCH)
+                if (part->source != RANGE_SOURCE_PRIMARY)
                         continue;
                 for (; !error && asked < p->count && open < PIPELINE_REQUESTS_MAX; asked++)
-                        if (p->ranges[asked].source == SOURCE_FETCH) {
+                        if (p->ranges[asked].source == RANGE_SOURCE_PRIMARY) {
                                 error = replica_request_file(f, PROTO_GET_RANGE, w, p->ranges[asked].offset,
                                                              p->ranges[asked].end);
                                 open++;
@@ -344,7 +344,7 @@ struct delta_transfer {
         bool *in_place;
 };
 
-static int chunk_old_file(struct chunk_comparison *k, int from, uint64_t size)
+static int split_old_file_into_chunks(struct chunk_comparison *k, int from, uint64_t size)
 {
         struct hasher *hash = hash_new(k->replica->mirror->seed);
         bool known = hash && chunk_split_file(from, size, hash, &k->replica->mirror->stop, on_old_chunk, k);
@@ -364,24 +364,25 @@ static int find_changed_ranges(const struct delta_transfer *c, enum proto_tag re
         (void)channel_flush(c->replica->channel);
         int error = request == PROTO_GET_BLOCK_HASHES
                             ? copy_unchanged_blocks(&k, c->base_fd, c->cloned ? -1 : c->fd)
-                            : chunk_old_file(&k, c->base_fd, c->base_size);
+                            : split_old_file_into_chunks(&k, c->base_fd, c->base_size);
         while (!k.list_ended)
                 receive_chunk_hashes(&k);
         error = k.error ? k.error : error;
         ret_parts->count = 0;
         if (!error)
-                error = plan_ranges(&k, c->cloned, ret_parts);
+                error = list_ranges_to_write(&k, c->cloned, ret_parts);
         free(k.old_chunks.chunk);
         free(k.new_chunks);
         return error;
 }
 
-static uint64_t missing_bytes(const struct range_list *p)
+static uint64_t count_bytes_to_fetch(const struct range_list *p)
 {
         uint64_t bytes = 0;
 
         for (size_t i = 0; i < p->count; i++)
-                bytes += p->ranges[i].source == SOURCE_FETCH ? p->ranges[i].end - p->ranges[i].offset : 0;
+                bytes += p->ranges[i].source == RANGE_SOURCE_PRIMARY ? p->ranges[i].end - p->ranges[i].offset
+                                                                     : 0;
         return bytes;
 }
 
@@ -401,7 +402,7 @@ int replica_fetch_delta(void *user, const struct queued_change *w, int from, uin
         if (size == w->item.size && fstat(from, &st) == 0 && (uint64_t)st.st_blocks * 512 >= size / 2)
                 c.in_place = calloc((size_t)(size / PROTO_BLOCK_SIZE) + 1, sizeof(*c.in_place));
         int error = c.in_place ? find_changed_ranges(&c, PROTO_GET_BLOCK_HASHES, &parts) : 0;
-        if (!error && (!c.in_place || missing_bytes(&parts) > size / SHIFT_THRESHOLD_DIVISOR))
+        if (!error && (!c.in_place || count_bytes_to_fetch(&parts) > size / SHIFT_THRESHOLD_DIVISOR))
                 error = find_changed_ranges(&c, PROTO_GET_CHUNK_LIST, &parts);
         /* `copy->hash` covers the first `hashed_bytes` bytes of the new file. If some of those bytes are
          * about to be rewritten, start the hash over, because it must verify the final content (mirror rule

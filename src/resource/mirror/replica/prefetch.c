@@ -17,12 +17,12 @@
 #define SLICE_MS 100
 /* if the primary has not offered the prefetched file for this many ms, another file may be prefetched
  * instead */
-#define REPLACE_AFTER_MS 1000
+#define PREFETCH_OTHER_FILE_AFTER_MS 1000
 /* Prefetched data is dropped if the primary has not offered its file for this many ms. The time is long,
  * because the primary must hash the finished file before announcing it, perhaps under a new name. */
 #define EXPIRE_AFTER_MS 30000
 
-static void drop_data(struct prefetch *p)
+static void drop_prefetched_data(struct prefetch *p)
 {
         if (p->size > 0)
                 close(p->fd);
@@ -31,17 +31,17 @@ static void drop_data(struct prefetch *p)
 
 void prefetch_discard(struct prefetch *p)
 {
-        drop_data(p);
+        drop_prefetched_data(p);
         *p = (struct prefetch){0};
 }
 
 static void abandon_prefetch(struct prefetch *p)
 {
-        drop_data(p);
+        drop_prefetched_data(p);
         p->abandoned = true;
 }
 
-static bool has_name(const struct prefetch *p, const char *dir, const char *name)
+static bool is_prefetched_path(const struct prefetch *p, const char *dir, const char *name)
 {
         return strcmp(p->upload.file.name, name) == 0 && strcmp(p->upload.file.dir, dir) == 0;
 }
@@ -55,8 +55,8 @@ void prefetch_handle_announcement(struct mirror_replica *f, struct reader *r)
         proto_decode_upload(r, &u);
         if (r->failed || exclude_matches(&f->mirror->exclude, u.file.dir, u.file.name, false))
                 return;
-        if (!has_name(p, u.file.dir, u.file.name) || p->upload.inode != u.inode) {
-                if (p->size > 0 && now - p->announced_ms < REPLACE_AFTER_MS)
+        if (!is_prefetched_path(p, u.file.dir, u.file.name) || p->upload.inode != u.inode) {
+                if (p->size > 0 && now - p->announced_ms < PREFETCH_OTHER_FILE_AFTER_MS)
                         return;
                 prefetch_discard(p);
                 p->slice_size = SLICE_BYTES_MIN;
@@ -154,11 +154,11 @@ int prefetch_continue(struct mirror_replica *f)
         if (error)
                 p->abandoned = true;
         if (error && error != -ESTALE)
-                drop_data(p);
+                drop_prefetched_data(p);
         return error == -ENOTCONN ? error : 0;
 }
 
-int prefetch_take(void *user, const struct queued_change *w, uint64_t *ret_size)
+int prefetch_take_file(void *user, const struct queued_change *w, uint64_t *ret_size)
 {
         struct mirror_replica *f = user;
         struct prefetch *p = &f->prefetch;
@@ -166,7 +166,7 @@ int prefetch_take(void *user, const struct queued_change *w, uint64_t *ret_size)
          * name too, if the primary has stopped announcing the prefetched file and the sizes are similar. */
         bool renamed = !p->announced && p->size >= w->item.size / 2;
 
-        if (p->size == 0 || p->size > w->item.size || !(renamed || has_name(p, w->dir, w->name)))
+        if (p->size == 0 || p->size > w->item.size || !(renamed || is_prefetched_path(p, w->dir, w->name)))
                 return -ENOENT;
         int fd = p->fd;
         bool usable = hash_restore_state(f->applier.hash, p->hash) && ftruncate(fd, (off_t)p->size) == 0;

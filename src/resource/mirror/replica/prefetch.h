@@ -32,5 +32,5 @@ bool prefetch_is_due(const struct prefetch *p);
 int prefetch_continue(struct mirror_replica *f);
 /* Hands over the prefetched data for `w`, as content_source.take_prefetched describes. Returns a descriptor
  * that the caller must close, or -ENOENT. */
-int prefetch_take(void *user, const struct queued_change *w, uint64_t *ret_size);
+int prefetch_take_file(void *user, const struct queued_change *w, uint64_t *ret_size);
 void prefetch_discard(struct prefetch *p);

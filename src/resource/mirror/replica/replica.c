@@ -20,19 +20,19 @@
 #define LONG_POLL_MS       500  /* ms for which the primary may delay its reply to wait for changes */
 /* The long-poll time while applied changes have not been flushed to disk. It is short so that the flush is
  * not delayed much, but lets a batch that follows soon share the flush. */
-#define UNSYNCED_POLL_MS     50
-#define INLINE_BYTES_MAX     (4 << 20) /* maximum bytes of inline file content in one reply */
-#define RECONNECT_DELAY_MS   300       /* ms between connection attempts */
-#define DISK_FULL_RETRY_MS   3000      /* ms before a retry when the disk is full */
-#define ROLE_COMMAND_WAIT_MS 1000      /* ms to wait for haven-core to name a primary */
+#define UNFLUSHED_LONG_POLL_MS 50
+#define INLINE_BYTES_MAX       (4 << 20) /* maximum bytes of inline file content in one reply */
+#define RECONNECT_DELAY_MS     300       /* ms between connection attempts */
+#define DISK_FULL_RETRY_MS     3000      /* ms before a retry when the disk is full */
+#define ROLE_COMMAND_WAIT_MS   1000      /* ms to wait for haven-core to name a primary */
 /* ms after which a replica outside the cluster accepts a primary with older files than its own (mirror rule
  * M10) */
 #define STALE_PRIMARY_WAIT_MS 60000
 /* While any change is unapplied, the replica keeps the files that it has replaced, in case they were only
  * renamed. It keeps them at most this many ms, because some changes can never be applied. */
-#define HOLD_FILES_MAX_MS  60000
-#define RENAMES_PER_PRUNE  10000 /* old rename records are pruned each time this many new ones have arrived */
-#define LAG_DROP_NOTIFY_MS 2000  /* if the lag drops by more ms than this, haven-core is notified at once */
+#define KEEP_REPLACED_FILES_MAX_MS 60000
+#define RENAMES_PER_PRUNE          10000 /* old rename records are pruned each time this many new ones have arrived */
+#define LAG_DROP_NOTIFY_MS         2000 /* if the lag drops by more ms than this, haven-core is notified at once */
 
 /* --- Callbacks for struct content_source --- */
 
@@ -90,7 +90,7 @@ static int connect_to_primary(const struct mirror *m, const struct ip *owner)
         return fd;
 }
 
-static int receive_missing_list(struct mirror_replica *f)
+static int receive_lost_version_list(struct mirror_replica *f)
 {
         struct manifest *m = f->mirror->manifest;
         struct content_record c;
@@ -126,7 +126,8 @@ static int switch_timeline(struct mirror_replica *f, const struct proto_welcome 
         c->base_version = w->base_version;
         c->primary_history = w->history;
         f->oldest_target = f->newest_target = (struct lag_target){0};
-        f->all_applied_ms = mirror_now_ms(); /* Restart the HOLD_FILES_MAX_MS timer for the new timeline. */
+        f->all_applied_ms =
+                mirror_now_ms(); /* Restart the KEEP_REPLACED_FILES_MAX_MS timer for the new timeline. */
         apply_switch_timeline(c, again, w->continued_timeline && w->continued_timeline == seen);
         manifest_begin(f->mirror->manifest);
         manifest_set_number(f->mirror->manifest, "seen", w->timeline);
@@ -167,7 +168,7 @@ static int check_stale_primary(struct mirror_replica *f, bool older)
 /* A primary that is still scanning refuses the connection, but includes its hash seed in the refusal. Adopts
  * that seed, so that this replica can scan its own files meanwhile. A new seed resets the manifest, so only a
  * replica that has no replication position yet adopts it. */
-static void adopt_seed_from_refusal(struct mirror_replica *f, struct reader *r)
+static void adopt_hash_seed_from_refusal(struct mirror_replica *f, struct reader *r)
 {
         const uint8_t *seed =
                 reader_remaining(r) >= HASH_SEED_SIZE ? reader_get_bytes(r, HASH_SEED_SIZE) : NULL;
@@ -198,7 +199,7 @@ static int perform_handshake(struct mirror_replica *f)
                 return error;
         if (tag == PROTO_REFUSED) {
                 proto_decode_text(&r, why, sizeof(why));
-                adopt_seed_from_refusal(f, &r);
+                adopt_hash_seed_from_refusal(f, &r);
                 if (m->node_count == 0) {
                         mirror_set_status_text(m, "the primary %s", why);
                         return -EAGAIN;
@@ -223,7 +224,7 @@ static int perform_handshake(struct mirror_replica *f)
                 f->applier.local_history = (struct timelines){0};
                 f->applier.timeline = 0;
         }
-        error = receive_missing_list(f);
+        error = receive_lost_version_list(f);
         error = error ? error : replica_apply_excludes(f, w.exclude);
         if (error || !m->fully_scanned)
                 return error ? error : -EAGAIN;
@@ -233,7 +234,7 @@ static int perform_handshake(struct mirror_replica *f)
          * from this replica's position. */
         struct version_stamp newest = timelines_newest(&f->applier.local_history);
         f->received_version = newest.timeline == w.timeline ? newest.version : 0;
-        f->needs_full_listing |= f->received_version == 0 || history_is_rebuilt(m);
+        f->needs_full_listing |= f->received_version == 0 || history_is_manifest_rebuilt(m);
         manifest_begin(m->manifest);
         change_queue_clear(m->manifest);
         id_map_begin(&f->id_map, m->manifest, m->options.owners == MIRROR_OWNERS_NAME);
@@ -345,8 +346,8 @@ static int receive_changes(struct mirror_replica *f, struct proto_changes_end *r
         if (!error && links)
                 symlink_order_after_targets(m, f->mirror->tree.path);
         if (!error && ret_told->full_listing)
-                change_queue_delete_unlisted(m, (struct version_stamp){.timeline = f->applier.timeline,
-                                                                       .version = ret_told->version});
+                change_queue_add_implied_deletions(m, (struct version_stamp){.timeline = f->applier.timeline,
+                                                                             .version = ret_told->version});
         int failed = manifest_commit(m);
         return error ? error : failed;
 }
@@ -371,7 +372,7 @@ static void set_root_attributes(struct mirror_replica *f)
         f->root_is_new = error != 0;
 }
 
-static bool has_reached_target(const struct mirror_replica *f, const struct lag_target *d)
+static bool has_reached_target_version(const struct mirror_replica *f, const struct lag_target *d)
 {
         struct version_stamp newest = timelines_newest(&f->applier.local_history);
 
@@ -386,10 +387,10 @@ static void update_lag(struct mirror_replica *f)
 {
         struct lag_target reached = {0};
 
-        if (has_reached_target(f, &f->newest_target)) {
+        if (has_reached_target_version(f, &f->newest_target)) {
                 reached = f->newest_target;
                 f->oldest_target = f->newest_target = (struct lag_target){0};
-        } else if (has_reached_target(f, &f->oldest_target)) {
+        } else if (has_reached_target_version(f, &f->oldest_target)) {
                 reached = f->oldest_target;
                 f->oldest_target = f->newest_target;
         }
@@ -421,7 +422,7 @@ static int save_position(struct mirror_replica *f)
 
 /* Flushes the applied changes to disk and reports the resulting replication position, by which the cluster
  * compares the replicas if the primary has failed. */
-static int sync_and_report_position(struct mirror_replica *f)
+static int flush_and_report_position(struct mirror_replica *f)
 {
         struct mirror *m = f->mirror;
 
@@ -467,8 +468,8 @@ int replica_pull_changes(struct mirror_replica *f)
         struct proto_changes_request ask = {
                 .after_version = f->received_version,
                 .full_listing = f->needs_full_listing,
-                .long_poll_ms =
-                        owes && f->long_poll_ms > UNSYNCED_POLL_MS ? UNSYNCED_POLL_MS : f->long_poll_ms,
+                .long_poll_ms = owes && f->long_poll_ms > UNFLUSHED_LONG_POLL_MS ? UNFLUSHED_LONG_POLL_MS
+                                                                                 : f->long_poll_ms,
                 .inline_budget = f->inline_cache ? INLINE_BYTES_MAX : 0,
                 .unfinished = change_queue_count(f->mirror->manifest),
                 .position = newest.timeline == f->applier.timeline ? newest.version : 0};
@@ -487,8 +488,8 @@ int replica_pull_changes(struct mirror_replica *f)
         int error = channel_flush(f->channel);
         /* If the reply is late, the primary may have failed. Flush the applied changes to disk now, so that
          * the reported replication position is up to date for a failover. */
-        if (!error && owes && !channel_wait_readable(f->channel, 2 * UNSYNCED_POLL_MS))
-                error = sync_and_report_position(f);
+        if (!error && owes && !channel_wait_readable(f->channel, 2 * UNFLUSHED_LONG_POLL_MS))
+                error = flush_and_report_position(f);
         small_files_begin(&f->applier.small_files, &f->applier);
         error = error ? error : receive_changes(f, &told);
         if (!error)
@@ -503,12 +504,12 @@ int replica_pull_changes(struct mirror_replica *f)
         if (f->applier.unfinished == 0)
                 f->all_applied_ms = now;
         /* Keep the replaced files while some changes are unapplied, unless the disk is full or
-         * HOLD_FILES_MAX_MS has elapsed. A file that was renamed and changed may already be gone from its old
+         * KEEP_REPLACED_FILES_MAX_MS has elapsed. A file that was renamed and changed may already be gone from its old
          * name but not yet exist under its new name. */
         if (f->applier.unfinished == 0)
-                apply_release_held_files(&f->applier, f->applier.resolved_version);
-        else if (f->applier.disk_full || now - f->all_applied_ms > HOLD_FILES_MAX_MS)
-                apply_release_held_files(&f->applier, told.resolved_version);
+                apply_discard_held_files(&f->applier, f->applier.resolved_version);
+        else if (f->applier.disk_full || now - f->all_applied_ms > KEEP_REPLACED_FILES_MAX_MS)
+                apply_discard_held_files(&f->applier, told.resolved_version);
         /* If the manifest's disk is the full one, name the manifest in the error; the tree's disk may have
          * space. */
         if (f->applier.disk_full && !manifest_has_free_space(f->mirror->manifest))
@@ -551,11 +552,11 @@ int replica_pull_changes(struct mirror_replica *f)
 
 int replica_connect_primary(struct mirror_replica *f, int fd)
 {
-        mirror_register_socket(f->mirror, fd);
+        mirror_register_replica_socket(f->mirror, fd);
         f->channel = channel_client_handshake(fd, f->mirror->secret, f->mirror->id);
         if (!f->channel) {
                 int error = -errno;
-                mirror_register_socket(f->mirror, -1);
+                mirror_register_replica_socket(f->mirror, -1);
                 return error;
         }
         int error = perform_handshake(f);
@@ -570,7 +571,7 @@ void replica_disconnect_primary(struct mirror_replica *f)
 {
         if (atomic_exchange(&f->mirror->connected, false))
                 mirror_wake_main_thread(f->mirror);
-        mirror_register_socket(f->mirror, -1);
+        mirror_register_replica_socket(f->mirror, -1);
         prefetch_discard(&f->prefetch);
         channel_close(f->channel);
         f->channel = NULL;
@@ -595,7 +596,7 @@ void replica_role_init(struct mirror_replica *f, struct mirror *m)
                                                             .receive = receive_content,
                                                             .fetch_delta = replica_fetch_delta,
                                                             .get_inline = get_inline_content,
-                                                            .take_prefetched = prefetch_take,
+                                                            .take_prefetched = prefetch_take_file,
                                                             .user = f}},
                                      .scan = {.tree = &m->tree,
                                               .manifest = m->manifest,
@@ -613,7 +614,7 @@ void replica_role_init(struct mirror_replica *f, struct mirror *m)
 void replica_role_end(struct mirror_replica *f)
 {
         replica_disconnect_primary(f);
-        (void)sync_and_report_position(f);
+        (void)flush_and_report_position(f);
         id_map_end(&f->id_map);
         inline_cache_free(f->inline_cache);
         f->inline_cache = NULL;
@@ -639,7 +640,7 @@ static int connect_and_replicate(struct mirror_replica *f)
         while (!error && !atomic_load(&m->stop))
                 error = repair_on_replica(f) == 0 && replica_scan_tree(f) ? replica_pull_changes(f) : -EAGAIN;
         replica_disconnect_primary(f);
-        (void)sync_and_report_position(f);
+        (void)flush_and_report_position(f);
         return error;
 }
 

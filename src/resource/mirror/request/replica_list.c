@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-static size_t add_names(const char *names, struct configured_replica *to, size_t count)
+static size_t add_replicas_from_name_list(const char *names, struct configured_replica *to, size_t count)
 {
         for (size_t n; (n = strcspn(names, " ")) > 0 && count < MIRROR_REPLICAS_MAX;
              names += n + (names[n] == ' ')) {
@@ -22,7 +22,8 @@ size_t request_list_replicas(const struct mirror_request *r,
 {
         struct connected_replica connected[SERVER_REPLICAS_MAX];
         size_t connections = mirror_server_get_replicas(r->mirror->server, connected);
-        size_t count = add_names(r->settings->receivers, ret, add_names(r->node.desired.others, ret, 0));
+        size_t count = add_replicas_from_name_list(
+                r->settings->receivers, ret, add_replicas_from_name_list(r->node.desired.others, ret, 0));
 
         /* Use the newest connection, because a replica that has reconnected may still have its old one
          * too. */

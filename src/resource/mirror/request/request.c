@@ -18,12 +18,12 @@
 #define TAG_JSON 1
 /* XORed with the mirror ID to get the ID for request connections, which share the TCP port with
  * replication */
-#define REQUEST_ID_MASK    0x52455155U
-#define CLIENTS_MAX        64
-#define CONNECT_TIMEOUT_MS 3000
-#define POLL_MS            200
-#define SOCKET_CHECK_MS    2000
-#define RETRY_US           200000
+#define REQUEST_MIRROR_ID_XOR 0x52455155U
+#define CLIENTS_MAX           64
+#define CONNECT_TIMEOUT_MS    3000
+#define POLL_MS               200
+#define SOCKET_CHECK_MS       2000
+#define RETRY_US              200000
 
 _Static_assert(REQUEST_MESSAGE_MAX <= CHANNEL_MESSAGE_MAX, "a message must fit the connection between nodes");
 
@@ -89,7 +89,7 @@ bool request_fail(struct mirror_request *r, const char *format, ...)
         return false;
 }
 
-bool request_reply(struct mirror_request *r, json_t *row)
+bool request_send_reply_row(struct mirror_request *r, json_t *row)
 {
         json_t *message = json_pack("{s:o}", "row", row);
         int error = r->closed ? -EPIPE : send_json(r->channel, r->fd, message);
@@ -146,8 +146,8 @@ static int connect_to_node(const struct mirror *m, const char *address)
         return error;
 }
 
-struct channel *request_open_remote(const struct mirror *m, const char *address, const json_t *arguments,
-                                    char why[static MIRROR_REQUEST_ERROR_SIZE])
+struct channel *request_send_to_node(const struct mirror *m, const char *address, const json_t *arguments,
+                                     char why[static MIRROR_REQUEST_ERROR_SIZE])
 {
         int fd = connect_to_node(m, address);
 
@@ -158,7 +158,7 @@ struct channel *request_open_remote(const struct mirror *m, const char *address,
                         address, m->port, strerror(-fd));
                 return NULL;
         }
-        struct channel *call = channel_client_handshake(fd, m->secret, m->id ^ REQUEST_ID_MASK);
+        struct channel *call = channel_client_handshake(fd, m->secret, m->id ^ REQUEST_MIRROR_ID_XOR);
         if (call && send_json(call, -1, arguments) == 0)
                 return call;
         channel_close(call);
@@ -193,10 +193,10 @@ static void forward_request(struct mirror_request *r, const char *address, json_
 {
         json_object_del(arguments, "address");
         json_object_del(arguments, "primary");
-        struct channel *call = request_open_remote(r->mirror, address, arguments, r->error);
+        struct channel *call = request_send_to_node(r->mirror, address, arguments, r->error);
 
         for (json_t *row;
-             call && (row = request_next_remote_row(call, r, r->error)) && request_reply(r, row);)
+             call && (row = request_next_remote_row(call, r, r->error)) && request_send_reply_row(r, row);)
                 ;
         channel_close(call);
 }
@@ -367,7 +367,7 @@ void request_listen(struct mirror *m, const struct mirror_settings *settings)
                         settings->path);
         if (!is_node || !settings->address[0])
                 return;
-        for (int i = 0; i < 10 && (error = mirror_listener_open(NULL, m->port, m->id ^ REQUEST_ID_MASK,
+        for (int i = 0; i < 10 && (error = mirror_listener_open(NULL, m->port, m->id ^ REQUEST_MIRROR_ID_XOR,
                                                                 serve_remote_node, NULL)) == -EADDRINUSE;
              i++)
                 usleep(RETRY_US);

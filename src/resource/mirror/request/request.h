@@ -42,7 +42,7 @@ void request_get_node_state(struct request_node_state *ret_node);
 
 /* Sends one JSON object (a row) of the reply, and steals the reference to `row`. Returns false if the client
  * has disconnected. */
-bool request_reply(struct mirror_request *r, json_t *row);
+bool request_send_reply_row(struct mirror_request *r, json_t *row);
 /* Sets the error that is sent when the handler returns. Always returns false. */
 bool request_fail(struct mirror_request *r, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Returns true if the client has disconnected. A long operation should check this and stop. */
@@ -53,8 +53,8 @@ bool request_open_tree(struct mirror_request *r, struct mirror_tree *ret_tree);
 
 /* Sends `arguments` to the haven-mirror at `address`. The caller ends the call with channel_close(). On
  * failure, returns NULL with the reason in `why`. */
-struct channel *request_open_remote(const struct mirror *m, const char *address, const json_t *arguments,
-                                    char why[static MIRROR_REQUEST_ERROR_SIZE]);
+struct channel *request_send_to_node(const struct mirror *m, const char *address, const json_t *arguments,
+                                     char why[static MIRROR_REQUEST_ERROR_SIZE]);
 /* Returns the next JSON object (row) of another node's reply, which the caller must release. Returns NULL at
  * the end of the reply; `why` is then "" if the operation has succeeded. The wait ends early if `origin`,
  * which may be NULL, is cancelled. */

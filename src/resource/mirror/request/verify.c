@@ -29,7 +29,7 @@ static bool send_row(const struct verification *v, const char *type, json_t *row
 {
         json_object_set_new(row, "type", json_string(type));
         json_object_set_new(row, "node", json_string(v->request->settings->node));
-        return request_reply(v->request, row);
+        return request_send_reply_row(v->request, row);
 }
 
 static bool report_progress(void *user, uint64_t bytes)
@@ -50,9 +50,9 @@ static bool report_progress(void *user, uint64_t bytes)
 
 /* Requests a full scan and, on a replica, a comparison of all entries with the primary's, and waits for the
  * result. Returns false if this replica's entries could not be compared with the primary's. */
-static bool compare_entries(struct verification *v, uint64_t *ret_missing)
+static bool wait_for_full_comparison(struct verification *v, uint64_t *ret_missing)
 {
-        uint64_t ticket = repair_request_comparison();
+        uint64_t ticket = repair_request_full_comparison();
         int64_t deadline = mirror_now_ms() + DISCONNECT_TIMEOUT_MS;
 
         while (!repair_is_comparison_done(ticket, ret_missing)) {
@@ -67,7 +67,7 @@ static bool compare_entries(struct verification *v, uint64_t *ret_missing)
 }
 
 /* Verifies one file against its checksum, counts the result, and frees the manifest row `r`. */
-static void check_row(struct verification *v, const char *dir, struct manifest_row *r)
+static void verify_and_count_file(struct verification *v, const char *dir, struct manifest_row *r)
 {
         struct damaged_file d, listed;
         enum checker_result result = checker_verify_file(&v->checker, dir, r, &d);
@@ -92,21 +92,21 @@ static void check_row(struct verification *v, const char *dir, struct manifest_r
 
 /* Verifies the file `path` or all files below it. The directories below a path share it as a prefix, and are
  * therefore adjacent in the manifest. */
-static int check_files(struct verification *v, const char *path)
+static int verify_files_below_path(struct verification *v, const char *path)
 {
         struct checker_cursor at;
         struct manifest_row r;
         int found = checker_find_file(&v->checker, path, &at, &r);
 
         if (found > 0)
-                check_row(v, at.dir, &r);
+                verify_and_count_file(v, at.dir, &r);
         if (found != 0)
                 return found < 0 ? found : 0;
         memcpy(at.dir, path, strlen(path) + 1);
         at.name[0] = '\0';
         while (!v->checker.stopped && (found = checker_next_file(&v->checker, &at, &r)) > 0) {
                 if (request_path_is_below(at.dir, path))
-                        check_row(v, at.dir, &r);
+                        verify_and_count_file(v, at.dir, &r);
                 else
                         manifest_row_destroy(&r);
                 if (strncmp(at.dir, path, strlen(path)) != 0)
@@ -115,7 +115,7 @@ static int check_files(struct verification *v, const char *path)
         return found < 0 ? found : 0;
 }
 
-static void report_files(struct verification *v, json_t *summary)
+static void report_mismatched_files(struct verification *v, json_t *summary)
 {
         char reason[2 * DAMAGE_REASON_SIZE];
         json_int_t repaired = 0;
@@ -165,14 +165,14 @@ static void run_verification(struct verification *v)
                         "the manifest (file index) is damaged and is being rebuilt; run the command again");
                 return;
         }
-        bool compared = compare_entries(v, &missing);
+        bool compared = wait_for_full_comparison(v, &missing);
         if (!is_known_path(&v->checker, r->path)) {
                 request_fail(
                         r,
                         "the path does not exist or is not replicated; 'haven mirror list' shows the skipped paths");
                 return;
         }
-        int error = check_files(v, r->path);
+        int error = verify_files_below_path(v, r->path);
         if (error) {
                 request_fail(r, "cannot read the manifest (file index): %s", strerror(-error));
                 return;
@@ -186,7 +186,7 @@ static void run_verification(struct verification *v)
                                     "bytes", (json_int_t)v->bytes, "skipped", (json_int_t)v->skipped,
                                     "compared", compared, "missing", (json_int_t)(compared ? missing : 0),
                                     "last_scrub", (json_int_t)scrub_last_completion_time());
-        report_files(v, summary);
+        report_mismatched_files(v, summary);
         damage_report();
         (void)send_row(v, "summary", summary);
 }

@@ -103,8 +103,9 @@ static void send_results(const struct wait_context *w, bool timed_out, int64_t t
 
         for (size_t i = 0; i < w->count; i++) {
                 describe_replica(w, i, text, sizeof(text));
-                request_reply(w->request, json_pack("{s:s, s:b, s:s}", "node", w->replica[i].name, "current",
-                                                    w->progress[i].current, "text", text));
+                request_send_reply_row(w->request,
+                                       json_pack("{s:s, s:b, s:s}", "node", w->replica[i].name, "current",
+                                                 w->progress[i].current, "text", text));
                 if (!w->progress[i].current)
                         n += text_format(lagging + n, sizeof(lagging) - n, "%s%s %s", n ? "; " : "",
                                          w->replica[i].name, text);

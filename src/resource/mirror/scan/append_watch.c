@@ -18,7 +18,7 @@
  * producing events */
 #define EVENT_READS_MAX 64
 
-struct writers {
+struct writer_pid_set {
         pid_t pid[WRITERS_MAX];
         size_t count;
         bool unknown;
@@ -34,7 +34,7 @@ int append_watch_start(int file)
         return -1;
 }
 
-static void add_writer(struct writers *w, const struct fanotify_event_metadata *e)
+static void add_writer_pid(struct writer_pid_set *w, const struct fanotify_event_metadata *e)
 {
         w->unknown |= e->mask != FAN_MODIFY || e->pid <= 0 || w->count == WRITERS_MAX;
         for (size_t i = 0; i < w->count; i++)
@@ -44,7 +44,7 @@ static void add_writer(struct writers *w, const struct fanotify_event_metadata *
                 w->pid[w->count++] = e->pid;
 }
 
-static void read_writers(int watch, struct writers *w)
+static void collect_writer_pids_from_events(int watch, struct writer_pid_set *w)
 {
         struct fanotify_event_metadata e;
         char buffer[16384];
@@ -57,7 +57,7 @@ static void read_writers(int watch, struct writers *w)
                 }
                 for (size_t at = 0; at + sizeof(e) <= (size_t)n; at += e.event_len) {
                         memcpy(&e, buffer + at, sizeof(e));
-                        add_writer(w, &e);
+                        add_writer_pid(w, &e);
                         if (e.event_len < sizeof(e))
                                 break;
                 }
@@ -107,18 +107,18 @@ static bool is_append_only_writer(pid_t pid, uint64_t inode)
 
 bool append_watch_is_append_only(int watch, int file)
 {
-        struct writers w = {0};
+        struct writer_pid_set w = {0};
         struct stat st;
         size_t examined = 0;
 
         w.unknown = fstat(file, &st) == -1;
-        read_writers(watch, &w);
+        collect_writer_pids_from_events(watch, &w);
         /* is_append_only_writer() cannot see a descriptor that a process closes in the meantime. Closing it
          * causes an event, so read the events again after each round of checks. */
         while (!w.unknown && examined < w.count) {
                 for (; !w.unknown && examined < w.count; examined++)
                         w.unknown = !is_append_only_writer(w.pid[examined], st.st_ino);
-                read_writers(watch, &w);
+                collect_writer_pids_from_events(watch, &w);
         }
         return !w.unknown && w.count > 0;
 }

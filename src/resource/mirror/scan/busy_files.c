@@ -6,10 +6,10 @@
 
 #include <stdlib.h>
 
-#define SLOT_COUNT   4096
-#define PROBE_LENGTH 8 /* number of consecutive hash table slots that are searched for a file */
+#define SLOT_COUNT        4096
+#define HASH_PROBE_LENGTH 8 /* number of consecutive hash table slots that are searched for a file */
 /* a file that keeps changing is read anyway after it has been postponed for this many ns */
-#define DEFER_MAX_NS 300000000LL
+#define READ_DEFER_MAX_NS 300000000LL
 /* reading a new file that is still being written may be postponed longer, by this many ns per byte of its
  * size */
 #define NEW_FILE_NS_PER_BYTE 100
@@ -48,12 +48,12 @@ static uint32_t path_id(const char *dir, const char *name)
 }
 
 /* Returns the index of the slot that holds `id`. If there is none, returns the least recently used of the
- * PROBE_LENGTH slots in which `id` may be stored. */
+ * HASH_PROBE_LENGTH slots in which `id` may be stored. */
 static size_t find_slot_index(const struct busy_files *b, uint32_t id)
 {
         size_t oldest = id % SLOT_COUNT;
 
-        for (size_t i = 0; i < PROBE_LENGTH; i++) {
+        for (size_t i = 0; i < HASH_PROBE_LENGTH; i++) {
                 size_t at = (id + i) % SLOT_COUNT;
                 if (b->slot[at].id == id)
                         return at;
@@ -89,7 +89,7 @@ bool busy_files_record_deferral(struct busy_files *b, const char *dir, const cha
                 (int64_t)(size < NEW_FILE_DEFER_MAX_NS / NEW_FILE_NS_PER_BYTE ? size * NEW_FILE_NS_PER_BYTE
                                                                               : NEW_FILE_DEFER_MAX_NS);
 
-        return now_ns - acquire_slot(b, path_id(dir, name), now_ns)->since > DEFER_MAX_NS + more;
+        return now_ns - acquire_slot(b, path_id(dir, name), now_ns)->since > READ_DEFER_MAX_NS + more;
 }
 
 void busy_files_start_cooldown(struct busy_files *b, const char *dir, const char *name, int64_t now_ns,

@@ -25,9 +25,9 @@
  * (busy_files.h). */
 #define SLOW_READ_NS 10000000LL
 /* minimum size of a new file that is not read until its writer has finished */
-#define LARGE_FILE_BYTES (1 << 20)
-#define READAHEAD_BYTES  (1 << 17) /* bytes of readahead to request; the kernel continues from there */
-#define HOLE_STEP_BYTES  (1 << 30) /* maximum bytes of a hole to hash between checks of the stop flag */
+#define LARGE_FILE_BYTES     (1 << 20)
+#define READAHEAD_BYTES      (1 << 17) /* bytes of readahead to request; the kernel continues from there */
+#define HOLE_HASH_STEP_BYTES (1 << 30) /* maximum bytes of a hole to hash between checks of the stop flag */
 /* Number of pairs of test writes in content_detect_fine_timestamps(). A clock tick may fall between the two
  * writes of one pair by chance, but not between those of every pair. */
 #define TIMESTAMP_TEST_COUNT 100
@@ -95,7 +95,7 @@ static int hash_range(struct scan *l, int fd, uint64_t at, uint64_t size, uint64
                 at += (uint64_t)n;
                 if (sparse_is_all_zero(buffer, (size_t)n)) {
                         uint64_t hole = sparse_hole_end(fd, at, size) - at;
-                        hole = hole < HOLE_STEP_BYTES ? hole : HOLE_STEP_BYTES;
+                        hole = hole < HOLE_HASH_STEP_BYTES ? hole : HOLE_HASH_STEP_BYTES;
                         hash_add_zeros(l->hash, hole);
                         at += hole;
                 }
@@ -338,16 +338,16 @@ static bool is_partially_written(struct scan *l, int fd, const char *dir, const 
         return true;
 }
 
-enum content_result content_read_direct(struct scan *l, int file, const char *dir, const char *name,
-                                        uint64_t seen, int64_t size, struct item *ret_item,
-                                        int64_t *ret_ctime)
+enum content_result content_read_without_snapshot(struct scan *l, int file, const char *dir, const char *name,
+                                                  uint64_t seen, int64_t size, struct item *ret_item,
+                                                  int64_t *ret_ctime)
 {
         int64_t now = clock_now_ns(CLOCK_MONOTONIC);
         bool is_small = size >= 0 && size < LARGE_FILE_BYTES;
         bool grown = !is_small && read_appended_file(l, file, dir, name, seen, ret_item, ret_ctime);
         enum content_result r = grown ? CONTENT_OK
                                 : !is_small && is_partially_written(l, file, dir, name, now)
-                                        ? CONTENT_PARTIAL
+                                        ? CONTENT_STILL_BEING_WRITTEN
                                         : read_stable_file(l, file, seen, ret_item, ret_ctime);
         int64_t took = clock_now_ns(CLOCK_MONOTONIC) - now;
         if (r == CONTENT_OK && *ret_ctime == 0 && (grown || took > SLOW_READ_NS))
@@ -382,7 +382,7 @@ enum content_result content_read_file(struct scan *l, int fd, const char *dir, c
         }
         struct snapshot_target target = {
                 .dir_fd = fd, .fd = file, .dir = dir, .name = name, .expected_inode = seen};
-        enum content_result r = snapshot_read(l, &target, ret_item, ret_ctime);
+        enum content_result r = snapshot_read_file_or_copy(l, &target, ret_item, ret_ctime);
         if (r == CONTENT_OK && tree_get_xattrs(file, &ret_item->extra, &ret_item->extra_size) < 0)
                 r = CONTENT_ERROR;
         if (r == CONTENT_OK && l->timeline)

@@ -8,7 +8,7 @@ enum content_result {
         CONTENT_OK,
         CONTENT_DEFERRED, /* the file changed a moment ago or during the read */
         /* a large new file that is still being written; it does not count toward the replication lag yet */
-        CONTENT_PARTIAL,
+        CONTENT_STILL_BEING_WRITTEN,
         CONTENT_GONE,
         CONTENT_ACTIVE_VM_IMAGE, /* the disk image of a running virtual machine */
         CONTENT_ERROR            /* the error message is in scan->error_text */
@@ -42,9 +42,9 @@ int content_hash(struct scan *l, int fd, uint64_t size, uint8_t hash[static MIRR
 /* Works like content_read_file() for a file that is already open as `file`. Unlike content_read_file(), it
  * never reads a snapshot, and does not read the extended attributes. `size` is the file's recent size, or -1
  * if unknown. For a small size, the function skips the checks for a growing or partly written file. */
-enum content_result content_read_direct(struct scan *l, int file, const char *dir, const char *name,
-                                        uint64_t seen, int64_t size, struct item *ret_item,
-                                        int64_t *ret_ctime);
+enum content_result content_read_without_snapshot(struct scan *l, int file, const char *dir, const char *name,
+                                                  uint64_t seen, int64_t size, struct item *ret_item,
+                                                  int64_t *ret_ctime);
 
 /* Reads the hash and metadata of the file `name` into `*ret_item`. The file is in the directory `dir`, which
  * is open as `fd`. `seen` is the expected inode; the result is CONTENT_DEFERRED if another file has taken the

@@ -83,19 +83,20 @@ static void delete_excluded_rows(const struct exclude_patterns *e, struct manife
         manifest_rows_free(&rows);
 }
 
-static void read_patterns(struct manifest *m, const char *name, char ret[static MIRROR_EXCLUDE_BYTES])
+static void read_patterns(struct manifest *m, const char *name, char ret[static MIRROR_EXCLUDE_BYTES_MAX])
 {
-        ret[manifest_get_bytes(m, name, ret, MIRROR_EXCLUDE_BYTES - 1)] = '\0';
+        ret[manifest_get_bytes(m, name, ret, MIRROR_EXCLUDE_BYTES_MAX - 1)] = '\0';
 }
 
-void exclude_read_primary_patterns(struct manifest *m, char ret_patterns[static MIRROR_EXCLUDE_BYTES])
+void exclude_read_primary_patterns(struct manifest *m, char ret_patterns[static MIRROR_EXCLUDE_BYTES_MAX])
 {
         read_patterns(m, KEY_PRIMARY_PATTERNS, ret_patterns);
 }
 
 static bool still_excludes(const struct exclude_patterns *e, const char *before)
 {
-        return !before[0] || pattern_covers(e->local, before) || pattern_covers(e->primary, before);
+        return !before[0] || pattern_excludes_superset(e->local, before) ||
+               pattern_excludes_superset(e->primary, before);
 }
 
 int exclude_apply_patterns(struct exclude_patterns *e, struct manifest *m, const char *own,

@@ -10,8 +10,8 @@
 #include "resource/mirror/manifest/manifest.h"
 
 struct exclude_patterns {
-        char local[MIRROR_EXCLUDE_BYTES];
-        char primary[MIRROR_EXCLUDE_BYTES];
+        char local[MIRROR_EXCLUDE_BYTES_MAX];
+        char primary[MIRROR_EXCLUDE_BYTES_MAX];
 };
 
 /* Returns true if the path or one of its ancestors is excluded. `e` may be NULL. */
@@ -28,4 +28,4 @@ int exclude_apply_patterns(struct exclude_patterns *e, struct manifest *m, const
                            const char *primary);
 /* Reads the primary's `exclude` patterns from the manifest, where exclude_apply_patterns() has stored
  * them. */
-void exclude_read_primary_patterns(struct manifest *m, char ret_patterns[static MIRROR_EXCLUDE_BYTES]);
+void exclude_read_primary_patterns(struct manifest *m, char ret_patterns[static MIRROR_EXCLUDE_BYTES_MAX]);

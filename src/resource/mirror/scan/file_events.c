@@ -93,7 +93,7 @@ void file_events_free(struct file_events *w)
         free(w);
 }
 
-void file_events_include_self(struct file_events *w)
+void file_events_include_own_changes(struct file_events *w)
 {
         w->ignored_pid = 0;
 }

@@ -15,7 +15,7 @@ struct file_events;
 struct file_events *file_events_new(const struct mirror_tree *t);
 void file_events_free(struct file_events *w);
 /* Reports this process's own changes as well. For tests that change the tree themselves. */
-void file_events_include_self(struct file_events *w);
+void file_events_include_own_changes(struct file_events *w);
 /* Returns a descriptor that becomes readable when events are queued. */
 int file_events_fd(const struct file_events *w);
 /* Returns a number that grows with the amount of queued events. */

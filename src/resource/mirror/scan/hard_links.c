@@ -32,7 +32,7 @@ static bool reuse_hard_link_id(void *user, const char *dir, const struct manifes
         return !k->hard_link_id;
 }
 
-static bool mark_stale(void *user, const char *dir, const struct manifest_row *r)
+static bool queue_stale_hard_link_for_scan(void *user, const char *dir, const struct manifest_row *r)
 {
         struct link_search *k = user;
 
@@ -43,7 +43,7 @@ static bool mark_stale(void *user, const char *dir, const struct manifest_row *r
 
 /* Looks up the file's other names in the manifest. A file need not be read if it is recorded in its present
  * state under another name, for example after its directory was moved. */
-static void find_other_names(struct scan *l, const struct stat *st, struct link_search *ret_links)
+static void find_hard_links_in_manifest(struct scan *l, const struct stat *st, struct link_search *ret_links)
 {
         *ret_links = (struct link_search){.scan = l, .ctime = item_timespec_ns(&st->st_ctim)};
         manifest_find_by_inode_ctime(l->manifest, st->st_ino, ret_links->ctime, reuse_unchanged_row,
@@ -64,7 +64,7 @@ enum content_result hard_links_read_file(struct scan *l, int fd, const char *dir
 
         if (scan_should_defer_rename(l, dir, name, st))
                 return CONTENT_DEFERRED;
-        find_other_names(l, st, &links);
+        find_hard_links_in_manifest(l, st, &links);
         if (links.moved && links.item.size == (uint64_t)st->st_size) {
                 *i = links.item;
                 *ret_ctime = links.ctime;
@@ -77,7 +77,8 @@ enum content_result hard_links_read_file(struct scan *l, int fd, const char *dir
                  * for the next scan (mirror rule M5). This happens only when the file has stopped changing,
                  * and only for the first name that is read. */
                 if (r == CONTENT_OK && *ret_ctime != 0)
-                        manifest_find_by_inode(l->manifest, st->st_ino, mark_stale, &links);
+                        manifest_find_by_inode(l->manifest, st->st_ino, queue_stale_hard_link_for_scan,
+                                               &links);
         }
         i->hard_link_id = links.hard_link_id;
         return r;

@@ -15,7 +15,7 @@ static bool hash_name(struct scan *l, const char *dir, const char *name,
         return true;
 }
 
-void name_history_mark_missing(struct scan *l, const char *dir, const struct manifest_row *r)
+void name_history_mark_version_lost(struct scan *l, const char *dir, const struct manifest_row *r)
 {
         struct content_record c = {.version = r->stamp.version, .origin = r->stamp.timeline};
 
@@ -30,7 +30,7 @@ void name_history_record_new_name(struct scan *l, const char *dir, const struct 
         struct rename_record f = {.stamp = r->stamp};
 
         if (l->timeline && item_is_file(&r->item) && hash_name(l, dir, r->name, f.new_path_hash))
-                manifest_resolve_renames(l->manifest, &f, r->inode);
+                manifest_record_renames_of_inode(l->manifest, &f, r->inode);
 }
 
 /* If the manifest already has the file under another name, this records a rename to that name. The record is
@@ -45,7 +45,7 @@ void name_history_record_unlink(struct scan *l, const char *dir, const struct ma
 
         if (!hash_name(l, dir, r->name, c.hash))
                 return;
-        if (!manifest_find_other_name(l->manifest, r->inode, dir, r->name, path)) {
+        if (!manifest_find_other_hard_link(l->manifest, r->inode, dir, r->name, path)) {
                 manifest_content_add(l->manifest, CONTENT_UNLINKED_NAMES, &c);
                 return;
         }

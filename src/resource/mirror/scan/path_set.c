@@ -22,7 +22,7 @@ static int compare_by_path(const void *a, const void *b)
 }
 
 /* Returns true if the last entry of the set is this path, or stands for its whole directory. */
-static bool is_covered(const struct path_set *m, const char *dir, const char *name)
+static bool is_covered_by_last_entry(const struct path_set *m, const char *dir, const char *name)
 {
         const char *last = m->count > 0 ? m->dir[m->count - 1] : NULL;
 
@@ -38,7 +38,7 @@ void path_set_sort(struct path_set *m)
                 qsort(m->dir, count, sizeof(*m->dir), compare_by_path);
         m->count = 0;
         for (size_t i = 0; i < count; i++)
-                if (is_covered(m, m->dir[i], path_set_entry_name(m->dir[i])))
+                if (is_covered_by_last_entry(m, m->dir[i], path_set_entry_name(m->dir[i])))
                         free(m->dir[i]);
                 else
                         m->dir[m->count++] = m->dir[i];
@@ -64,7 +64,7 @@ void path_set_add_name(struct path_set *m, const char *dir, const char *name)
 {
         size_t n = strlen(dir) + 1, more = strlen(name) + 1;
 
-        if (is_covered(m, dir, name))
+        if (is_covered_by_last_entry(m, dir, name))
                 return;
         char *own = ensure_capacity(m) ? malloc(n + more) : NULL;
         if (!own) {

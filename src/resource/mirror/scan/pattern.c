@@ -202,7 +202,7 @@ bool pattern_excludes(const char *list, const char *path, bool is_directory)
         return pattern_excludes_entry(list, path, is_directory);
 }
 
-bool pattern_covers(const char *after, const char *before)
+bool pattern_excludes_superset(const char *after, const char *before)
 {
         while (*after && *before) {
                 const char *rest = before;

@@ -10,4 +10,4 @@ bool pattern_excludes_entry(const char *list, const char *path, bool is_director
 /* Returns true if the patterns exclude the entry or one of its ancestors. */
 bool pattern_excludes(const char *list, const char *path, bool is_directory);
 /* Returns true if the list `after` is certain to exclude every path that `before` excludes. */
-bool pattern_covers(const char *after, const char *before);
+bool pattern_excludes_superset(const char *after, const char *before);

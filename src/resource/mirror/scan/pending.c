@@ -60,7 +60,7 @@ void pending_remove(struct pending_files *p, const char *dir, const char *name)
                 remove_entry(p, at);
 }
 
-int64_t pending_since(struct pending_files *p, const char *path, int64_t otherwise)
+int64_t pending_get_change_time(struct pending_files *p, const char *path, int64_t otherwise)
 {
         const struct pending_file *f = *find_entry(p, path);
 

@@ -30,7 +30,7 @@ bool pending_add(struct pending_files *p, const char *dir, const char *name, enu
                  int64_t since_ms);
 void pending_remove(struct pending_files *p, const char *dir, const char *name);
 /* Returns `since_ms` of a listed file, or `otherwise` if it is not listed. */
-int64_t pending_since(struct pending_files *p, const char *path, int64_t otherwise);
+int64_t pending_get_change_time(struct pending_files *p, const char *path, int64_t otherwise);
 /* Call these two functions before and after a scan that retries all pending files of the types in the mask
  * `kinds`. If the scan does not call pending_add() for such a file again, pending_scan_end() removes the file
  * from the table. */

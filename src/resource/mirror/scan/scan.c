@@ -24,7 +24,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#define TIME_SLICE_NS   50000000LL /* ns for which a full scan runs before it lets other work proceed */
+#define FULL_SCAN_TIME_SLICE_NS                                                                              \
+        50000000LL         /* ns for which a full scan runs before it lets other work proceed */
 #define READAHEAD_FILES 64 /* number of new files to read ahead; the disk fetches many about as fast as one */
 
 static bool is_stopped(const struct scan *l)
@@ -41,14 +42,14 @@ static bool is_from_other_timeline(const struct scan *l, const struct manifest_r
 
 /* Returns true if the row dates from before the current timeline. Rows that were in the manifest when the
  * timeline began have an earlier timeline's stamp, or version 1. */
-static bool is_inherited(const struct scan *l, const struct manifest_row *r)
+static bool predates_current_timeline(const struct scan *l, const struct manifest_row *r)
 {
         return is_from_other_timeline(l, r) || r->stamp.version == 1;
 }
 
 /* Returns true if the file still begins with the content that its manifest row describes. Data was then only
  * appended, and nothing is lost. For example, a log may have grown while no primary was scanning it. */
-static bool has_grown(struct scan *l, const char *dir, const struct manifest_row *r)
+static bool starts_with_recorded_content(struct scan *l, const char *dir, const struct manifest_row *r)
 {
         int fd = tree_open_directory(l->tree, dir);
         bool grown = fd >= 0 && content_starts_with(l, fd, r->name, &r->item);
@@ -72,9 +73,10 @@ static void record_vanished_content(struct scan *l, const char *dir, const struc
         memcpy(c.hash, r->item.hash, MIRROR_HASH_SIZE);
         if (l->timeline)
                 manifest_content_add(l->manifest, CONTENT_VANISHED, &c);
-        if (!l->timeline || (l->after_promotion && is_inherited(l, r) && !has_grown(l, dir, r))) {
+        if (!l->timeline || (l->after_promotion && predates_current_timeline(l, r) &&
+                             !starts_with_recorded_content(l, dir, r))) {
                 manifest_content_add(l->manifest, CONTENT_MISSING, &c);
-                name_history_mark_missing(l, dir, r);
+                name_history_mark_version_lost(l, dir, r);
         }
 }
 
@@ -170,7 +172,7 @@ static void handle_vanished_name(struct scan *l, const char *dir, struct manifes
 {
         if (r->missing)
                 damage_filter_check_deletion(l, dir, r);
-        if ((r->missing && !l->needs_timeline) || !l->timeline) {
+        if ((r->missing && !l->needs_new_timeline) || !l->timeline) {
                 record_deletion(l, dir, r);
                 return;
         }
@@ -300,16 +302,17 @@ static enum content_result read_entry(struct scan *l, int fd, const char *dir, c
 }
 
 /* Works like read_entry(), but also keeps corrupted file content from being replicated (mirror rule M27). */
-static enum content_result read_entry_checked(struct scan *l, int fd, const char *dir, const char *name,
-                                              const struct manifest_row *old, const struct stat *st,
-                                              struct item *ret_item, int64_t *ret_ctime)
+static enum content_result read_entry_filtering_damage(struct scan *l, int fd, const char *dir,
+                                                       const char *name, const struct manifest_row *old,
+                                                       const struct stat *st, struct item *ret_item,
+                                                       int64_t *ret_ctime)
 {
         enum content_result r = read_entry(l, fd, dir, name, st, ret_item, ret_ctime);
 
         if (r != CONTENT_OK || ret_item->type != ITEM_FILE)
                 return r;
         damage_filter_check_content(l, fd, dir, name, st, *ret_ctime != 0, ret_item);
-        if (!damage_filter_must_withhold(l, old, st, ret_item))
+        if (!damage_filter_must_delay_change(l, old, st, ret_item))
                 return r;
         item_destroy(ret_item);
         return CONTENT_DEFERRED;
@@ -332,8 +335,8 @@ static bool is_new_directory(const struct manifest_row *old, const struct stat *
 /* If a database directory has just been created, tells the replicas to delete the files in it and returns
  * true. Database directories are not replicated, but some files may have been sent before the directory was
  * recognized as one. */
-static bool unpublish_new_database(struct scan *l, const char *dir, const char *name,
-                                   const struct manifest_row *old)
+static bool delete_new_database_on_replicas(struct scan *l, const char *dir, const char *name,
+                                            const struct manifest_row *old)
 {
         char path[ITEM_PATH_SIZE];
 
@@ -382,11 +385,11 @@ static void recheck_attributes(struct scan *l, int fd, const char *dir, const ch
 /* Used on a replica, where some properties may differ from the primary's without being a local change. For
  * example, adding an entry changes a directory's mtime. Copies these properties from the primary's item
  * `published` into the scanned item `is`. */
-static void keep_published_attributes(const struct item *published, struct item *is)
+static void keep_primary_attributes(const struct item *published, struct item *is)
 {
         is->hard_link_id = published->hard_link_id;
         is->mtime = is->type == ITEM_DIRECTORY ? published->mtime : is->mtime;
-        attributes_keep_published(published, is);
+        attributes_ignore_local_labels(published, is);
 }
 
 static bool scan_name(struct scan *l, int fd, const char *dir, const char *name);
@@ -441,12 +444,12 @@ static bool scan_entry(struct scan *l, int fd, const char *dir, const char *name
             busy_files_in_cooldown(l->busy_files, dir, name, clock_now_ns(CLOCK_MONOTONIC))) {
                 if (runs)
                         scan_report_skipped(l, dir, name, ACTIVE_VM_IMAGE_MESSAGE);
-                else if (snapshot_has_changed(l, fd, dir, name, has_changed(old, &st)))
+                else if (snapshot_source_has_changed(l, fd, dir, name, has_changed(old, &st)))
                         defer_change(l, dir, name, PENDING_BUSY);
                 path_set_add_name(&l->busy_paths, dir, name);
                 return false;
         }
-        switch (read_entry_checked(l, fd, dir, name, old, &st, &is, &ctime)) {
+        switch (read_entry_filtering_damage(l, fd, dir, name, old, &st, &is, &ctime)) {
         case CONTENT_ACTIVE_VM_IMAGE:
                 path_set_add_name(&l->busy_paths, dir, name);
                 /* Poll the disk image. When the VM closes the image, the file event may be reported for
@@ -455,7 +458,7 @@ static bool scan_entry(struct scan *l, int fd, const char *dir, const char *name
         case CONTENT_OK: break;
         case CONTENT_ERROR: l->errors++; return false;
         case CONTENT_DEFERRED: defer_change(l, dir, name, PENDING_RESCAN); __attribute__((fallthrough));
-        case CONTENT_PARTIAL:
+        case CONTENT_STILL_BEING_WRITTEN:
                 l->deferred++;
                 path_set_add_name(&l->rescan_paths, dir, name);
                 return false;
@@ -468,8 +471,8 @@ static bool scan_entry(struct scan *l, int fd, const char *dir, const char *name
         if (is.type == ITEM_FILE && ctime == 0 && detect_disk_image(fd, name))
                 scan_report_skipped(l, dir, name, IMAGE_IN_USE_MESSAGE);
         if (old && !l->timeline)
-                keep_published_attributes(&old->item, &is);
-        if (is.type == ITEM_SKIPPED && unpublish_new_database(l, dir, name, old))
+                keep_primary_attributes(&old->item, &is);
+        if (is.type == ITEM_SKIPPED && delete_new_database_on_replicas(l, dir, name, old))
                 return false;
         bool goes_on = is.type == ITEM_DIRECTORY && is_new_directory(old, &st);
         if (old && item_equal(&old->item, &is)) {
@@ -617,7 +620,7 @@ static void scan_paths_in_directory(struct scan *l, char *const *mark, size_t co
 
 /* For each file that has lost a hard link, queues the remaining names for the next scan. This is done once
  * per file, however many of its names are gone. */
-static void mark_remaining_names(struct scan *l)
+static void queue_remaining_hard_links(struct scan *l)
 {
         path_set_sort(&l->unlinked_inodes);
         if (l->unlinked_inodes.count > 0)
@@ -637,7 +640,7 @@ void scan_dirty_paths(struct scan *l, struct path_set *marks)
                         n++;
                 scan_paths_in_directory(l, marks->dir + i, n, verified);
         }
-        mark_remaining_names(l);
+        queue_remaining_hard_links(l);
         l->rescan_paths.needs_full_scan |= marks->needs_full_scan;
         path_set_clear(marks);
 }
@@ -655,14 +658,14 @@ bool scan_full_tree(struct scan *l, bool (*between)(void *user), void *user)
         }
         l->skipped_text[0] = '\0';
         backlog_pass_begin(BACKLOG_SCAN);
-        backlog_pass_begin(BACKLOG_SIDECARS);
+        backlog_pass_begin(BACKLOG_SQLITE_SIDECARS);
         l->attributes_reviewed &= !attributes_has_unreplicated();
         bool first = manifest_is_empty(l->manifest);
         if (first)
                 manifest_set_bulk_load(l->manifest, true);
         path_set_add_dir(&left, "");
         while (left.count > 0 && whole) {
-                int64_t until = clock_now_ns(CLOCK_MONOTONIC) + TIME_SLICE_NS;
+                int64_t until = clock_now_ns(CLOCK_MONOTONIC) + FULL_SCAN_TIME_SLICE_NS;
                 manifest_begin(l->manifest);
                 do {
                         char *dir = pop_path(&left);
@@ -671,14 +674,14 @@ bool scan_full_tree(struct scan *l, bool (*between)(void *user), void *user)
                                 scan_directory(l, dir, true, &left);
                         free(dir);
                 } while (left.count > 0 && clock_now_ns(CLOCK_MONOTONIC) < until);
-                mark_remaining_names(l);
+                queue_remaining_hard_links(l);
                 whole = manifest_commit(l->manifest) == 0 && !is_stopped(l) && !left.needs_full_scan &&
                         (!between || between(user));
         }
         path_set_clear(&left);
         if (whole) {
                 backlog_pass_end(BACKLOG_SCAN);
-                backlog_pass_end(BACKLOG_SIDECARS);
+                backlog_pass_end(BACKLOG_SQLITE_SIDECARS);
         }
         l->attributes_reviewed |= whole;
         if (first)

@@ -31,7 +31,7 @@ struct scan {
         bool is_initial;  /* the first scan of a timeline is running */
         /* a change must not be offered to the replicas until a new timeline begins (see
          * integrity/damage_filter.h) */
-        bool needs_timeline;
+        bool needs_new_timeline;
         bool found_rename;  /* a file was found under a new name (mirror rule M26) */
         bool defer_renames; /* this scan postpones large renamed files (scan_should_defer_rename()) */
         struct path_set rescan_paths;    /* the paths that the next scan must examine */

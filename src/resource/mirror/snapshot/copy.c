@@ -19,14 +19,16 @@
 #include <unistd.h>
 
 #define COPY_BLOCK_SIZE 65536
-#define PASSES_MIN      3   /* minimum number of passes over the file */
+#define COPY_PASSES_MIN 3   /* minimum number of passes over the file */
 #define RETRY_WINDOW_MS 150 /* an inconsistent copy is retried until this time has elapsed */
 /* How long to wait for a running SQLite commit to finish. After this time the database is copied anyway, and
  * the journal is used to undo the partial commit in the copy. */
-#define COMMIT_WAIT_MS  40
-#define RETRY_SLEEP_US  1000
-#define RESERVE_DIVISOR 20 /* a snapshot must leave 1/RESERVE_DIVISOR of the disk free for the applications */
-#define RESERVE_MAX     (1ULL << 30) /* upper limit of the disk space that snapshots leave free, in bytes */
+#define COMMIT_WAIT_MS 40
+#define RETRY_SLEEP_US 1000
+#define FREE_SPACE_RESERVE_DIVISOR                                                                           \
+        20 /* a snapshot must leave 1/RESERVE_DIVISOR of the disk free for the applications */
+#define FREE_SPACE_RESERVE_MAX                                                                               \
+        (1ULL << 30) /* upper limit of the disk space that snapshots leave free, in bytes */
 
 struct copy_attempt {
         const struct snapshot_job *job;
@@ -65,10 +67,10 @@ static bool has_free_space(int copy, const struct stat *file)
                 return false;
         if (own.st_blocks >= file->st_blocks || disk.f_blocks == 0)
                 return true;
-        uint64_t reserve = (uint64_t)disk.f_blocks * disk.f_frsize / RESERVE_DIVISOR;
+        uint64_t reserve = (uint64_t)disk.f_blocks * disk.f_frsize / FREE_SPACE_RESERVE_DIVISOR;
         return (uint64_t)disk.f_bavail * disk.f_frsize >=
                (uint64_t)(file->st_blocks - own.st_blocks) * 512 +
-                       (reserve < RESERVE_MAX ? reserve : RESERVE_MAX);
+                       (reserve < FREE_SPACE_RESERVE_MAX ? reserve : FREE_SPACE_RESERVE_MAX);
 }
 
 static bool is_unchanged(int fd, const struct stat *before)
@@ -81,7 +83,7 @@ static bool is_unchanged(int fd, const struct stat *before)
 
 /* Compares the file with its copy, and rewrites the blocks of the copy that differ. If `unchanged` is not
  * NULL, returns -EAGAIN as soon as the file's ctime or size differs from `*unchanged`. */
-static int update_blocks(struct copy_attempt *a, uint64_t size, const struct stat *unchanged)
+static int copy_changed_blocks(struct copy_attempt *a, uint64_t size, const struct stat *unchanged)
 {
         static _Thread_local uint8_t live[COPY_BLOCK_SIZE], own[COPY_BLOCK_SIZE];
         int fd = a->job->fd;
@@ -125,7 +127,7 @@ static int copy_once(struct copy_attempt *a, const struct stat *file, bool must_
         a->differed = own.st_size != file->st_size;
         if (a->differed && ftruncate(a->copy_fd, file->st_size) == -1)
                 return -errno;
-        int error = update_blocks(a, (uint64_t)file->st_size, must_rest && a->filled ? file : NULL);
+        int error = copy_changed_blocks(a, (uint64_t)file->st_size, must_rest && a->filled ? file : NULL);
         a->filled |= !error;
         return error;
 }
@@ -194,7 +196,7 @@ static int copy_with_retries(struct copy_attempt *a, struct sqlitedb *ret_state)
                         passed = now;
                 }
                 if (is_stopped(a->job) || now - passed > RETRY_WINDOW_MS ||
-                    (passes >= PASSES_MIN && now - began > RETRY_WINDOW_MS))
+                    (passes >= COPY_PASSES_MIN && now - began > RETRY_WINDOW_MS))
                         return -EAGAIN;
                 usleep(RETRY_SLEEP_US);
         }

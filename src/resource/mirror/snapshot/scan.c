@@ -14,8 +14,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#define QUIET_MS        10000 /* a file that has not changed for this long is sent without a snapshot again */
-#define WRITE_SETTLE_MS 2000  /* time after which a write is assumed to have ended */
+#define SNAPSHOT_IDLE_EXPIRY_MS                                                                              \
+        10000                /* a file that has not changed for this long is sent without a snapshot again */
+#define WRITE_SETTLE_MS 2000 /* time after which a write is assumed to have ended */
 /* after a replica has failed to fetch a file, the file is sent through snapshots for this long */
 #define FETCH_FAILURE_EXPIRY_MS 600000
 
@@ -30,7 +31,7 @@ struct read_context {
         int64_t *ctime;
 };
 
-static struct snapshot_source source_from_state(const struct sqlitedb *state)
+static struct snapshot_source make_snapshot_source(const struct sqlitedb *state)
 {
         return (struct snapshot_source){.inode = state->file.st_ino,
                                         .size = (uint64_t)state->file.st_size,
@@ -42,14 +43,14 @@ static struct snapshot_source source_from_state(const struct sqlitedb *state)
 
 static bool is_source_unchanged(const struct snapshot_file *f, const struct sqlitedb *state)
 {
-        struct snapshot_source now = source_from_state(state);
+        struct snapshot_source now = make_snapshot_source(state);
 
         return memcmp(&now, &f->source, sizeof(now)) == 0;
 }
 
-static int64_t unchanged_ms(const struct sqlitedb *state)
+static int64_t ms_since_last_change(const struct sqlitedb *state)
 {
-        struct snapshot_source s = source_from_state(state);
+        struct snapshot_source s = make_snapshot_source(state);
 
         return (clock_now_ns(CLOCK_REALTIME) - (s.ctime > s.log_ctime ? s.ctime : s.log_ctime)) / 1000000;
 }
@@ -101,7 +102,7 @@ static enum content_result fill_item_from_snapshot(struct read_context *r, const
         return CONTENT_OK;
 }
 
-static struct snapshot_file *add_entry(struct read_context *r)
+static struct snapshot_file *find_or_add_snapshot_entry(struct read_context *r)
 {
         struct snapshot_table *all = r->scan->snapshots;
         struct snapshot_file *f = snapshots_find(all, r->path);
@@ -121,10 +122,10 @@ static void publish_snapshot(struct read_context *r, struct snapshot_file *f, st
 {
         struct scan *l = r->scan;
 
-        s->since_ms =
-                l->has_waiters ? mirror_now_ms() : pending_since(&l->pending, r->path, l->changes_since_ms);
-        f->source = source_from_state(state);
-        f->stable = unchanged_ms(state) > WRITE_SETTLE_MS;
+        s->since_ms = l->has_waiters ? mirror_now_ms()
+                                     : pending_get_change_time(&l->pending, r->path, l->changes_since_ms);
+        f->source = make_snapshot_source(state);
+        f->stable = ms_since_last_change(state) > WRITE_SETTLE_MS;
         snapshots_set_current(l->snapshots, f, s);
 }
 
@@ -148,7 +149,7 @@ static bool take_snapshot(struct read_context *r)
                                    .name = t->name,
                                    .is_sqlite = r->is_sqlite,
                                    .stop = l->stop};
-        struct snapshot_file *f = add_entry(r);
+        struct snapshot_file *f = find_or_add_snapshot_entry(r);
         int64_t began = clock_now_ns(CLOCK_MONOTONIC);
         struct sqlitedb state;
 
@@ -175,7 +176,7 @@ static enum content_result handle_snapshot_failure(struct read_context *r)
 {
         struct scan *l = r->scan;
         const struct snapshot_target *t = r->target;
-        struct snapshot_file *f = add_entry(r);
+        struct snapshot_file *f = find_or_add_snapshot_entry(r);
         int64_t now = clock_now_ns(CLOCK_MONOTONIC);
 
         if (f)
@@ -197,10 +198,11 @@ static void record_direct_read(struct read_context *r, bool borrow)
                 if (f)
                         snapshots_remove(all, f);
                 if (r->error && r->error != -EAGAIN)
-                        (void)add_entry(r); /* The entry remembers the error for the operator. */
+                        (void)find_or_add_snapshot_entry(
+                                r); /* The entry remembers the error for the operator. */
                 return;
         }
-        f = add_entry(r);
+        f = find_or_add_snapshot_entry(r);
         int fd = f ? fcntl(r->target->fd, F_DUPFD_CLOEXEC, 0) : -1;
         struct snapshot *s = fd == -1 ? NULL : snapshot_new(fd);
         if (!s) {
@@ -229,7 +231,7 @@ static enum change_pattern classify_change_pattern(struct read_context *r)
 
         if ((!snapshots_find(l->snapshots, r->path) &&
              snapshots_fetch_failure_age(l->snapshots, r->path) > FETCH_FAILURE_EXPIRY_MS) ||
-            unchanged_ms(&r->state) > QUIET_MS)
+            ms_since_last_change(&r->state) > SNAPSHOT_IDLE_EXPIRY_MS)
                 return CHANGE_SLOW;
         if (!manifest_get(l->manifest, t->dir, t->name, &old))
                 return change;
@@ -260,8 +262,8 @@ static enum content_result read_file(struct read_context *r)
 
         if (change == CHANGE_IN_PLACE && take_snapshot(r))
                 return CONTENT_OK;
-        enum content_result result = content_read_direct(r->scan, t->fd, t->dir, t->name, t->expected_inode,
-                                                         r->state.file.st_size, r->item, r->ctime);
+        enum content_result result = content_read_without_snapshot(
+                r->scan, t->fd, t->dir, t->name, t->expected_inode, r->state.file.st_size, r->item, r->ctime);
         bool torn = result == CONTENT_OK && r->is_sqlite && !is_unchanged(r);
         if (result == CONTENT_OK && !torn) {
                 record_direct_read(r, change == CHANGE_REPLACED);
@@ -289,7 +291,7 @@ static enum content_result read_database(struct read_context *r, const struct sn
                 r->error = -ENODATA;
                 return busy_files_record_deferral(busy, t->dir, t->name, now, (uint64_t)db->file.st_size)
                                ? handle_snapshot_failure(r)
-                               : CONTENT_PARTIAL;
+                               : CONTENT_STILL_BEING_WRITTEN;
         }
         if (f && f->current && f->stable && !f->read_failed && is_source_unchanged(f, db))
                 return fill_item_from_snapshot(r, f->current, db);
@@ -333,10 +335,10 @@ static void update_sidecar_backlog(const char *dir, const char *name, enum sqlit
                                    const char *database)
 {
         if (type == SQLITEDB_SIDECAR || type == SQLITEDB_CLEARED_JOURNAL)
-                backlog_set(BACKLOG_SIDECARS, dir, name, BACKLOG_SKIPPED,
+                backlog_set(BACKLOG_SQLITE_SIDECARS, dir, name, BACKLOG_SKIPPED,
                             "belongs to the SQLite database %s, which is replicated as one file", database);
         else
-                backlog_clear(BACKLOG_SIDECARS, dir, name);
+                backlog_clear(BACKLOG_SQLITE_SIDECARS, dir, name);
 }
 
 bool snapshot_handle_sqlite_sidecar(struct scan *l, int dir_fd, const char *dir, const char *name,
@@ -368,8 +370,8 @@ bool snapshot_handle_sqlite_sidecar(struct scan *l, int dir_fd, const char *dir,
 
 /* --- Functions for the scan --- */
 
-enum content_result snapshot_read(struct scan *l, const struct snapshot_target *t, struct item *ret_item,
-                                  int64_t *ret_ctime)
+enum content_result snapshot_read_file_or_copy(struct scan *l, const struct snapshot_target *t,
+                                               struct item *ret_item, int64_t *ret_ctime)
 {
         struct read_context r = {.scan = l,
                                  .target = t,
@@ -382,8 +384,8 @@ enum content_result snapshot_read(struct scan *l, const struct snapshot_target *
         if (!l->timeline && r.is_sqlite)
                 (void)recover_database(l, t->dir_fd, t->dir, t->name);
         if (!l->snapshots || !item_path_join(t->dir, t->name, r.path))
-                return content_read_direct(l, t->fd, t->dir, t->name, t->expected_inode, -1, ret_item,
-                                           ret_ctime);
+                return content_read_without_snapshot(l, t->fd, t->dir, t->name, t->expected_inode, -1,
+                                                     ret_item, ret_ctime);
         const struct snapshot_file *f = snapshots_find(l->snapshots, r.path);
         if (f && f->read_failed &&
             busy_files_in_cooldown(l->busy_files, t->dir, t->name, clock_now_ns(CLOCK_MONOTONIC)))
@@ -417,7 +419,7 @@ void snapshot_drop_if_stale(struct scan *l, const char *dir, const char *name, c
                 snapshots_remove(l->snapshots, f);
 }
 
-bool snapshot_has_changed(struct scan *l, int dir_fd, const char *dir, const char *name, bool by_stat)
+bool snapshot_source_has_changed(struct scan *l, int dir_fd, const char *dir, const char *name, bool by_stat)
 {
         char path[ITEM_PATH_SIZE];
         struct sqlitedb state;
@@ -453,13 +455,13 @@ bool snapshot_is_database_intact(struct scan *l, int dir_fd, const struct manife
         return intact;
 }
 
-static void sweep_file(void *user, struct snapshot_file *f)
+static void free_snapshot_if_unneeded(void *user, struct snapshot_file *f)
 {
         struct scan *l = user;
         char dir[ITEM_PATH_SIZE];
         struct sqlitedb state = {0};
 
-        if (mirror_now_ms() - f->used_ms < QUIET_MS)
+        if (mirror_now_ms() - f->used_ms < SNAPSHOT_IDLE_EXPIRY_MS)
                 return;
         f->used_ms = mirror_now_ms();
         const char *name = item_path_split(f->path, dir);
@@ -481,9 +483,9 @@ static void sweep_file(void *user, struct snapshot_file *f)
                 snapshots_remove(l->snapshots, f);
 }
 
-void snapshot_sweep(struct scan *l)
+void snapshot_free_unneeded(struct scan *l)
 {
-        snapshots_for_each(l->snapshots, sweep_file, l);
+        snapshots_for_each(l->snapshots, free_snapshot_if_unneeded, l);
 }
 
 static void mark_for_rescan(void *user, struct snapshot_file *f)

@@ -35,7 +35,7 @@ struct snapshot_pin {
         char path[];
 };
 
-static uint32_t path_id(const char *path)
+static uint32_t nonzero_path_hash(const char *path)
 {
         uint32_t id = text_hash(path);
 
@@ -93,7 +93,7 @@ void snapshots_free(struct snapshot_table *s)
 /* Returns the link that points to the entry, or the NULL link at the end of its bucket. */
 static struct snapshot_file **find_entry(struct snapshot_table *s, const char *path)
 {
-        struct snapshot_file **at = &s->bucket[path_id(path) % SNAPSHOT_BUCKETS];
+        struct snapshot_file **at = &s->bucket[nonzero_path_hash(path) % SNAPSHOT_BUCKETS];
 
         while (*at && strcmp((*at)->path, path) != 0)
                 at = &(*at)->next;
@@ -193,7 +193,7 @@ bool snapshots_are_full(const struct snapshot_table *s)
 
 int64_t snapshots_fetch_failure_age(struct snapshot_table *s, const char *path)
 {
-        uint32_t id = path_id(path);
+        uint32_t id = nonzero_path_hash(path);
 
         pthread_mutex_lock(&s->lock);
         struct fetch_failure missed = s->fetch_failures[id % FETCH_FAILURE_SLOTS];
@@ -203,7 +203,7 @@ int64_t snapshots_fetch_failure_age(struct snapshot_table *s, const char *path)
 
 void snapshots_clear_fetch_failure(struct snapshot_table *s, const char *path)
 {
-        uint32_t id = path_id(path);
+        uint32_t id = nonzero_path_hash(path);
 
         pthread_mutex_lock(&s->lock);
         if (s->fetch_failures[id % FETCH_FAILURE_SLOTS].id == id)
@@ -257,11 +257,11 @@ void snapshot_reader_end_batch(struct snapshot_reader *r, bool complete)
 
 /* Pins the file's current snapshot for this batch. If `hash` is not NULL, the snapshot must have that
  * hash. */
-static struct snapshot_pin *add_pin(struct snapshot_reader *r, const char *path, const uint8_t *hash,
-                                    bool *ret_stuck)
+static struct snapshot_pin *pin_current_snapshot(struct snapshot_reader *r, const char *path,
+                                                 const uint8_t *hash, bool *ret_stuck)
 {
         struct snapshot_table *s = r->snapshots;
-        struct snapshot_pin *pin = NULL, **bucket = &r->pin[path_id(path) % SNAPSHOT_BUCKETS];
+        struct snapshot_pin *pin = NULL, **bucket = &r->pin[nonzero_path_hash(path) % SNAPSHOT_BUCKETS];
         size_t size = strlen(path) + 1;
 
         pthread_mutex_lock(&s->lock);
@@ -283,8 +283,8 @@ static struct snapshot_pin *add_pin(struct snapshot_reader *r, const char *path,
 /* This function also detects failed transfers, which a replica does not report by name. A transfer counts as
  * failed if the replica requested the file in a batch that it could not complete, and the file is now
  * announced again. */
-void snapshot_reader_announce(struct snapshot_reader *r, const char *dir, const char *name,
-                              const uint8_t hash[static MIRROR_HASH_SIZE])
+void snapshot_reader_pin_announced(struct snapshot_reader *r, const char *dir, const char *name,
+                                   const uint8_t hash[static MIRROR_HASH_SIZE])
 {
         struct snapshot_table *s = r->snapshots;
         char path[ITEM_PATH_SIZE];
@@ -292,7 +292,7 @@ void snapshot_reader_announce(struct snapshot_reader *r, const char *dir, const 
 
         if (!item_path_join(dir, name, path))
                 return;
-        uint32_t id = path_id(path);
+        uint32_t id = nonzero_path_hash(path);
         if (r->failed[id % SNAPSHOT_REQUEST_SLOTS] == id) {
                 r->failed[id % SNAPSHOT_REQUEST_SLOTS] = 0;
                 pthread_mutex_lock(&s->lock);
@@ -300,7 +300,7 @@ void snapshot_reader_announce(struct snapshot_reader *r, const char *dir, const 
                         (struct fetch_failure){.id = id, .at_ms = mirror_now_ms()};
                 pthread_mutex_unlock(&s->lock);
         }
-        (void)add_pin(r, path, hash, &stuck);
+        (void)pin_current_snapshot(r, path, hash, &stuck);
 }
 
 int snapshot_reader_open(struct snapshot_reader *r, const char *dir, const char *name)
@@ -310,13 +310,13 @@ int snapshot_reader_open(struct snapshot_reader *r, const char *dir, const char 
 
         if (!item_path_join(dir, name, path))
                 return -ENOENT;
-        uint32_t id = path_id(path);
+        uint32_t id = nonzero_path_hash(path);
         struct snapshot_pin *pin = r->pin[id % SNAPSHOT_BUCKETS];
         r->requested[id % SNAPSHOT_REQUEST_SLOTS] = id;
         while (pin && strcmp(pin->path, path) != 0)
                 pin = pin->next;
         if (!pin)
-                pin = add_pin(r, path, NULL, &stuck);
+                pin = pin_current_snapshot(r, path, NULL, &stuck);
         if (!pin)
                 return stuck ? -ESTALE : -ENOENT;
         pin->sent = true;

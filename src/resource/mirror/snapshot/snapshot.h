@@ -54,7 +54,7 @@ struct snapshot_file {
         /* result of the last copy attempt; -EAGAIN if the file changed too often, -ENODATA if it is
          * truncated */
         int error;
-        int64_t used_ms; /* when the file was last read by a scan or checked by snapshot_sweep() */
+        int64_t used_ms; /* when the file was last read by a scan or checked by snapshot_free_unneeded() */
         char path[];
 };
 
@@ -110,8 +110,8 @@ struct snapshot_reader {
 void snapshot_reader_end_batch(struct snapshot_reader *r, bool complete);
 /* Called when the file is announced to the replica with this hash. If the current snapshot has that hash, it
  * is pinned, so that the replica can fetch it until its batch ends. */
-void snapshot_reader_announce(struct snapshot_reader *r, const char *dir, const char *name,
-                              const uint8_t hash[static MIRROR_HASH_SIZE]);
+void snapshot_reader_pin_announced(struct snapshot_reader *r, const char *dir, const char *name,
+                                   const uint8_t hash[static MIRROR_HASH_SIZE]);
 /* Returns a new descriptor of the file's snapshot. Returns -ENOENT if the file has no snapshot and is to be
  * sent directly. Returns -ESTALE if nothing should be sent, normally because the file changes too fast and no
  * snapshot could be made. */

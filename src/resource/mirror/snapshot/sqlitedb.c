@@ -25,12 +25,12 @@
 #define LOCK_RANGE_SIZE     512
 #define SHARED_LOCK_OFFSET  (LOCK_RANGE_START + 2)
 
-#define SECTOR_SIZE_MAX 4096       /* largest sector size that SQLite uses on Linux */
-#define PAGE_NUMBER_MAX (1U << 24) /* limit for a plausible page number in a journal's first record */
-#define SHM_VERSION     3007000
-#define SHM_REGION_SIZE 32768
-#define SHM_LOCK_OFFSET 128 /* offset of the byte in the -shm file that every SQLite connection locks */
-#define SHM_ZEROS_MAX   (16 << 20)
+#define SECTOR_SIZE_MAX     4096       /* largest sector size that SQLite uses on Linux */
+#define PAGE_NUMBER_MAX     (1U << 24) /* limit for a plausible page number in a journal's first record */
+#define SHM_VERSION         3007000
+#define SHM_REGION_SIZE     32768
+#define SHM_LOCK_OFFSET     128 /* offset of the byte in the -shm file that every SQLite connection locks */
+#define ZEROED_SHM_SIZE_MAX (16 << 20)
 
 enum { SIDECAR_JOURNAL, SIDECAR_WAL };
 const char *const sqlitedb_suffixes[SQLITEDB_SIDECAR_COUNT] = {"-journal", "-wal", "-shm"};
@@ -85,7 +85,7 @@ bool sqlitedb_sidecar_name(const char *database, size_t suffix, char ret_name[st
 
 /* --- The write-ahead log --- */
 
-static void add_checksum(bool big, const uint8_t *bytes, size_t n, uint32_t sum[static 2])
+static void update_wal_checksum(bool big, const uint8_t *bytes, size_t n, uint32_t sum[static 2])
 {
         for (size_t i = 0; i < n; i += 8) {
                 sum[0] += (big ? load_be32(bytes + i) : load_le32(bytes + i)) + sum[1];
@@ -97,7 +97,7 @@ static bool is_wal_header(const uint8_t *header)
 {
         uint32_t sum[2] = {0};
 
-        add_checksum(header[3] & 1, header, 24, sum);
+        update_wal_checksum(header[3] & 1, header, 24, sum);
         return (load_be32(header) & ~1U) == WAL_MAGIC &&
                is_valid_block_size(load_be32(header + 8), PAGE_SIZE_MIN) &&
                sum[0] == load_be32(header + 24) && sum[1] == load_be32(header + 28);
@@ -110,8 +110,8 @@ struct wal_commit {
 
 /* Reads the WAL's valid frames, and stores the last commit in `*ret_last`. If `up_to` is not NULL, stops at
  * that commit and also writes the pages to `copy`. Returns 0 or a negative errno. */
-static int read_frames(const struct sqlitedb *db, uint8_t *frame, const struct wal_commit *up_to, int copy,
-                       struct wal_commit *ret_last)
+static int read_wal_frames(const struct sqlitedb *db, uint8_t *frame, const struct wal_commit *up_to,
+                           int copy, struct wal_commit *ret_last)
 {
         uint32_t size = load_be32(db->header + 8);
         uint32_t sum[2] = {load_be32(db->header + 24), load_be32(db->header + 28)};
@@ -123,8 +123,8 @@ static int read_frames(const struct sqlitedb *db, uint8_t *frame, const struct w
                 if (got <= 0)
                         return got;
                 uint32_t page = load_be32(frame), pages = load_be32(frame + 4);
-                add_checksum(db->header[3] & 1, frame, 8, sum);
-                add_checksum(db->header[3] & 1, frame + FRAME_HEADER_SIZE, size, sum);
+                update_wal_checksum(db->header[3] & 1, frame, 8, sum);
+                update_wal_checksum(db->header[3] & 1, frame + FRAME_HEADER_SIZE, size, sum);
                 if (page == 0 || memcmp(frame + 8, db->header + 16, 8) != 0 ||
                     sum[0] != load_be32(frame + 16) || sum[1] != load_be32(frame + 20))
                         break;
@@ -145,11 +145,11 @@ static int read_frames(const struct sqlitedb *db, uint8_t *frame, const struct w
 static int apply_wal(const struct sqlitedb *db, uint8_t *buffer, int copy)
 {
         struct wal_commit last, written;
-        int error = read_frames(db, buffer, NULL, -1, &last);
+        int error = read_wal_frames(db, buffer, NULL, -1, &last);
 
         if (error || last.frames == 0)
                 return error;
-        error = read_frames(db, buffer, &last, copy, &written);
+        error = read_wal_frames(db, buffer, &last, copy, &written);
         if (error || written.frames != last.frames)
                 return error ? error : -EAGAIN;
         return ftruncate(copy, (off_t)last.pages * load_be32(db->header + 8)) == -1 ? -errno : 0;
@@ -223,8 +223,8 @@ static bool has_super_journal(const struct sqlitedb *db)
 
 /* Opens the database's journal or WAL if it has a valid header. Returns a descriptor or a negative errno.
  * `ret_stat` is zeroed if the file is missing. */
-static int open_log(int dir, const char *database, size_t sidecar, struct stat *ret_stat,
-                    uint8_t ret_header[static WAL_HEADER_SIZE])
+static int open_journal_or_wal(int dir, const char *database, size_t sidecar, struct stat *ret_stat,
+                               uint8_t ret_header[static WAL_HEADER_SIZE])
 {
         char name[ITEM_NAME_SIZE];
         int fd = sqlitedb_sidecar_name(database, sidecar, name) ? open_regular(dir, name, O_RDONLY, ret_stat)
@@ -245,7 +245,7 @@ bool sqlitedb_has_log(int dir, const char *database, size_t suffix)
 {
         uint8_t header[WAL_HEADER_SIZE];
         struct stat st;
-        int fd = suffix <= SIDECAR_WAL ? open_log(dir, database, suffix, &st, header) : -ENOENT;
+        int fd = suffix <= SIDECAR_WAL ? open_journal_or_wal(dir, database, suffix, &st, header) : -ENOENT;
 
         if (fd >= 0)
                 close(fd);
@@ -267,7 +267,7 @@ bool sqlitedb_is_database(int dir, const char *name, int fd)
         if (fstat(fd, &st) == -1 || st.st_size % PAGE_SIZE_MIN != 0)
                 return false;
         for (size_t sidecar = SIDECAR_JOURNAL; sidecar <= SIDECAR_WAL; sidecar++) {
-                int own = open_log(dir, name, sidecar, &log, header);
+                int own = open_journal_or_wal(dir, name, sidecar, &log, header);
                 if (own < 0)
                         continue;
                 close(own);
@@ -315,7 +315,7 @@ int sqlitedb_read_state(int dir, const char *name, int fd, struct sqlitedb *ret_
         *db = (struct sqlitedb){.log_fd = -1};
         if (fstat(fd, &db->file) == -1)
                 return -errno;
-        int log = open_log(dir, name, SIDECAR_JOURNAL, &db->log_file, db->header);
+        int log = open_journal_or_wal(dir, name, SIDECAR_JOURNAL, &db->log_file, db->header);
         struct stat journal = db->log_file;
         if (log >= 0) {
                 db->log_fd = log;
@@ -324,7 +324,7 @@ int sqlitedb_read_state(int dir, const char *name, int fd, struct sqlitedb *ret_
                 return 0;
         }
         if (log == -ENOENT)
-                log = open_log(dir, name, SIDECAR_WAL, &db->log_file, db->header);
+                log = open_journal_or_wal(dir, name, SIDECAR_WAL, &db->log_file, db->header);
         if (log >= 0) {
                 db->log_fd = log;
                 db->log_type = SQLITEDB_WAL;
@@ -392,7 +392,7 @@ static enum sqlitedb_sidecar_type classify_journal(const uint8_t *start, size_t 
 /* Returns true if the file is SQLite's shared memory file (-shm). Besides a valid header, two signs are
  * accepted. One is SQLite's lock, which is taken before the header is written. The other is a file of only
  * zeros, which a power failure can leave because the file is never flushed to disk. */
-static bool is_shared_memory(int fd, off_t size)
+static bool is_sqlite_shm_file(int fd, off_t size)
 {
         struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET, .l_start = SHM_LOCK_OFFSET, .l_len = 1};
         uint32_t block[1024];
@@ -404,13 +404,13 @@ static bool is_shared_memory(int fd, off_t size)
         if (block[0] == SHM_VERSION)
                 return true;
         for (off_t at = 0; at < size; at += (off_t)sizeof(block))
-                if (at >= SHM_ZEROS_MAX || read_at(fd, block, sizeof(block), (uint64_t)at) != 1 ||
+                if (at >= ZEROED_SHM_SIZE_MAX || read_at(fd, block, sizeof(block), (uint64_t)at) != 1 ||
                     !sparse_is_all_zero((const uint8_t *)block, sizeof(block)))
                         return false;
         return true;
 }
 
-static enum sqlitedb_sidecar_type classify_content(int fd, size_t sidecar, off_t size)
+static enum sqlitedb_sidecar_type classify_sidecar_content(int fd, size_t sidecar, off_t size)
 {
         uint8_t start[SECTOR_SIZE_MAX + 4];
         ssize_t n = pread(fd, start, sizeof(start), 0);
@@ -420,11 +420,11 @@ static enum sqlitedb_sidecar_type classify_content(int fd, size_t sidecar, off_t
         if (sidecar == SIDECAR_JOURNAL)
                 return classify_journal(start, (size_t)n);
         bool is = sidecar == SIDECAR_WAL ? n >= WAL_HEADER_SIZE && is_wal_header(start)
-                                         : is_shared_memory(fd, size);
+                                         : is_sqlite_shm_file(fd, size);
         return is ? SQLITEDB_SIDECAR : SQLITEDB_UNRELATED;
 }
 
-static enum sqlitedb_sidecar_type classify_file(int dir, const char *name, size_t sidecar)
+static enum sqlitedb_sidecar_type classify_sidecar_file(int dir, const char *name, size_t sidecar)
 {
         struct stat st = {0};
         int fd = open_regular(dir, name, O_RDONLY, &st);
@@ -432,7 +432,7 @@ static enum sqlitedb_sidecar_type classify_file(int dir, const char *name, size_
         if (fd < 0)
                 return fd == -ENOENT && (!st.st_mode || S_ISREG(st.st_mode)) ? SQLITEDB_ABSENT
                                                                              : SQLITEDB_UNRELATED;
-        enum sqlitedb_sidecar_type type = classify_content(fd, sidecar, st.st_size);
+        enum sqlitedb_sidecar_type type = classify_sidecar_content(fd, sidecar, st.st_size);
         close(fd);
         return type;
 }
@@ -456,7 +456,7 @@ enum sqlitedb_sidecar_type sqlitedb_classify_sidecar(int dir, const char *name,
                 return SQLITEDB_UNRELATED;
         bool is_database = sqlitedb_is_database(dir, ret_database, fd);
         close(fd);
-        return is_database ? classify_file(dir, name, sidecar) : SQLITEDB_UNRELATED;
+        return is_database ? classify_sidecar_file(dir, name, sidecar) : SQLITEDB_UNRELATED;
 }
 
 /* --- Recovery --- */
@@ -466,13 +466,13 @@ static bool remove_sidecar(int dir, const char *database, size_t sidecar)
         char name[ITEM_NAME_SIZE];
 
         return !sqlitedb_sidecar_name(database, sidecar, name) ||
-               classify_file(dir, name, sidecar) != SQLITEDB_SIDECAR || unlinkat(dir, name, 0) == 0 ||
+               classify_sidecar_file(dir, name, sidecar) != SQLITEDB_SIDECAR || unlinkat(dir, name, 0) == 0 ||
                errno == ENOENT;
 }
 
 /* Applies the journal or WAL, if there is one, to the database file and then removes that log. The database
  * is flushed to disk first, so that the recovery can be repeated after a crash. */
-static bool merge_log(int dir, const char *name, int fd)
+static bool merge_log_into_database(int dir, const char *name, int fd)
 {
         struct sqlitedb db;
         bool done = sqlitedb_read_state(dir, name, fd, &db) == 0 && !db.committing;
@@ -486,13 +486,13 @@ static bool merge_log(int dir, const char *name, int fd)
         return done;
 }
 
-static bool recover_locked(int dir, const char *name, int fd)
+static bool recover_locked_database(int dir, const char *name, int fd)
 {
         bool done = true;
 
         /* A database can have both a journal and a WAL. */
         for (size_t log = SIDECAR_JOURNAL; done && log <= SIDECAR_WAL; log++)
-                done = merge_log(dir, name, fd);
+                done = merge_log_into_database(dir, name, fd);
         for (size_t i = 0; done && i < SQLITEDB_SIDECAR_COUNT; i++)
                 done = remove_sidecar(dir, name, i);
         return done && fsync(dir) == 0;
@@ -515,7 +515,7 @@ bool sqlitedb_recover(int dir, const char *name)
         if (fd < 0)
                 return false;
         bool done = sqlitedb_is_database(dir, name, fd) && fcntl(fd, F_OFD_SETLK, &lock) == 0 &&
-                    recover_locked(dir, name, fd);
+                    recover_locked_database(dir, name, fd);
         close(fd);
         return done;
 }

@@ -15,15 +15,15 @@
 #include <unistd.h>
 #include <xxhash.h>
 
-#define PROBLEM_CODE        "mirror-mass-deletion"
-#define PROBLEM_LIFETIME_MS 3600000
+#define MASS_DELETION_PROBLEM "mirror-mass-deletion"
+#define PROBLEM_LIFETIME_MS   3600000
 /* minimum time for which a received entry is remembered as the possible new name of a renamed file */
 #define RENAME_WINDOW_MS 2000
 /* used instead of RENAME_WINDOW_MS while removed files still wait in the work area (mirror rule M14) */
-#define RENAME_WINDOW_HELD_MS 60000
-#define COUNT_INTERVAL_MS     1000 /* minimum interval between counts of the tree's files */
+#define RENAME_WINDOW_HELD_MS  60000
+#define FILE_COUNT_INTERVAL_MS 1000 /* minimum interval between counts of the tree's files */
 /* after counting the tree's files, wait this many times as long as the count took */
-#define COUNT_PAUSE_FACTOR 100
+#define FILE_COUNT_PAUSE_FACTOR 100
 /* Maximum number of files with the same content to examine in search of a deleted file's new name. If there
  * are more, the file is assumed to have been renamed. */
 #define RENAME_CANDIDATES_MAX 100
@@ -34,7 +34,7 @@ struct deletion_tracker {
         int64_t keep_ms;
         struct arrivals arrivals;
         int64_t arrivals_expired_ms, next_count_ms, warn_ms;
-        uint64_t deleted, arrived; /* files deleted and received since the last count_files() */
+        uint64_t deleted, arrived; /* files deleted and received since the last check_for_mass_deletion() */
         uint64_t dropped;     /* deleted files that could not be kept in the trash, since the last warning */
         pthread_mutex_t lock; /* protects `mass_deletion` */
         struct mass_deletion mass_deletion;
@@ -70,7 +70,7 @@ static uint64_t inode_key(uint64_t inode)
         return XXH3_64bits(&inode, sizeof(inode));
 }
 
-void deletions_record_arrival(struct applier *c, const struct queued_change *w, uint64_t inode)
+void deletions_record_received_file(struct applier *c, const struct queued_change *w, uint64_t inode)
 {
         struct deletion_tracker *d = c->deletions;
         char path[ITEM_PATH_SIZE];
@@ -102,7 +102,7 @@ static bool check_rename_candidate(void *user, const char *dir, const struct man
         s->found = ++s->rows > RENAME_CANDIDATES_MAX ||
                    (content_key(&r->item) == s->key && item_path_join(dir, r->name, path) &&
                     strcmp(path, s->path) != 0 &&
-                    !change_queue_has_tombstone(s->applier->manifest, dir, r->name));
+                    !change_queue_has_explicit_deletion(s->applier->manifest, dir, r->name));
         return !s->found;
 }
 
@@ -188,7 +188,7 @@ void deletions_release_held_file(struct applier *c, const struct held_file *h)
         unlinkat(at, file, 0);
 }
 
-void deletions_record_directory(struct applier *c, const char *path, const struct item *is)
+void deletions_trash_directory(struct applier *c, const char *path, const struct item *is)
 {
         struct deletion_tracker *d = c->deletions;
 
@@ -203,7 +203,7 @@ static void forget_old_arrivals(struct applier *c, int64_t now)
 
         if (now - d->arrivals_expired_ms < RENAME_WINDOW_MS ||
             (now - d->arrivals_expired_ms < RENAME_WINDOW_HELD_MS &&
-             manifest_find_releasable_file(c->manifest, INT64_MAX, &h)))
+             manifest_find_expired_held_file(c->manifest, INT64_MAX, &h)))
                 return;
         arrivals_expire(&d->arrivals);
         d->arrivals_expired_ms = now;
@@ -215,27 +215,27 @@ static void report_mass_deletion(const struct applier *c, bool was_raised)
         char cause[256];
 
         if (!d->mass_deletion.raised_ms) {
-                mirror_problem_clear(PROBLEM_CODE);
+                mirror_problem_clear(MASS_DELETION_PROBLEM);
                 return;
         }
         text_format(cause, sizeof(cause), "%llu of %llu files were deleted; %s",
                     (unsigned long long)d->mass_deletion.lost, (unsigned long long)d->mass_deletion.peak,
                     d->keep_ms ? "'haven mirror deleted' lists those that the replicas still keep"
                                : "the replicas do not keep deleted files (setting keep-deleted = off)");
-        mirror_problem_set(PROBLEM_CODE, "%s", cause);
+        mirror_problem_set(MASS_DELETION_PROBLEM, "%s", cause);
         if (!was_raised)
                 log_warning("%s: %s", c->tree->path, cause);
 }
 
-static void count_files(struct applier *c, int64_t now)
+static void check_for_mass_deletion(struct applier *c, int64_t now)
 {
         struct deletion_tracker *d = c->deletions;
 
         manifest_begin(c->manifest);
         uint64_t files = manifest_count_files(c->manifest);
         int error = manifest_commit(c->manifest);
-        int64_t pause = COUNT_PAUSE_FACTOR * (mirror_now_ms() - now);
-        d->next_count_ms = now + (pause > COUNT_INTERVAL_MS ? pause : COUNT_INTERVAL_MS);
+        int64_t pause = FILE_COUNT_PAUSE_FACTOR * (mirror_now_ms() - now);
+        d->next_count_ms = now + (pause > FILE_COUNT_INTERVAL_MS ? pause : FILE_COUNT_INTERVAL_MS);
         if (error)
                 return;
         pthread_mutex_lock(&d->lock);
@@ -259,7 +259,7 @@ void deletions_housekeeping(struct applier *c)
                 now >= d->next_count_ms && (d->deleted > 0 || (d->mass_deletion.raised_ms && d->arrived > 0));
         pthread_mutex_unlock(&d->lock);
         if (due)
-                count_files(c, now);
+                check_for_mass_deletion(c, now);
         if (d->dropped > 0 && now >= d->warn_ms) {
                 log_warning(
                         "%s: %llu deleted files were not kept, because they exceed the setting keep-deleted-size or the disk is almost full; 'haven mirror restore' cannot restore them from this node",
@@ -276,7 +276,7 @@ void deletions_expire_problem(struct deletion_tracker *d)
         pthread_mutex_lock(&d->lock);
         if (d->mass_deletion.raised_ms && mirror_now_ms() - d->mass_deletion.raised_ms > lasts) {
                 d->mass_deletion = (struct mass_deletion){0};
-                mirror_problem_clear(PROBLEM_CODE);
+                mirror_problem_clear(MASS_DELETION_PROBLEM);
         }
         pthread_mutex_unlock(&d->lock);
 }

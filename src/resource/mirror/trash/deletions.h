@@ -18,7 +18,7 @@ void deletions_expire_problem(struct deletion_tracker *d);
 
 /* Records that the file of change `w` has been installed in the tree as `inode`. If an identical file is
  * deleted soon afterward, that deletion is treated as a rename. */
-void deletions_record_arrival(struct applier *c, const struct queued_change *w, uint64_t inode);
+void deletions_record_received_file(struct applier *c, const struct queued_change *w, uint64_t inode);
 /* Removes `file` in the directory `at`, and keeps it in the trash unless it was renamed. The file is an empty
  * file or a symbolic link, and its path in the tree was `path`. */
 void deletions_remove_file(struct applier *c, int at, const char *file, const char *path,
@@ -28,7 +28,7 @@ void deletions_remove_file(struct applier *c, int at, const char *file, const ch
  * replaced or renamed. */
 void deletions_release_held_file(struct applier *c, const struct held_file *h);
 /* Records the attributes of a removed directory in the trash, unless the directory was renamed. */
-void deletions_record_directory(struct applier *c, const char *path, const struct item *is);
+void deletions_trash_directory(struct applier *c, const char *path, const struct item *is);
 /* Forgets received files that arrived too long ago to be part of a rename, and checks for a mass deletion. To
  * be called after each reply from the primary, outside of a transaction. */
 void deletions_housekeeping(struct applier *c);

@@ -9,14 +9,14 @@
 #include <sys/xattr.h>
 
 /* maximum size of TRASH_OWNERS_XATTR; the last IDs of a very long ACL are omitted */
-#define RECORD_SIZE  2048
-#define KEY_SIZE     16
-#define FD_PATH_SIZE 32
+#define OWNER_RECORD_SIZE      2048
+#define OWNER_LINE_PREFIX_SIZE 16
+#define FD_PATH_SIZE           32
 /* stored for a local ID to which several of the primary's IDs map; ":" cannot be a valid name */
 #define AMBIGUOUS_NAME ":"
 
 struct owner_record {
-        char text[RECORD_SIZE];
+        char text[OWNER_RECORD_SIZE];
         struct id_map *id_map;
         struct channel *channel;
         int error;
@@ -29,17 +29,17 @@ static const char *proc_fd_path(int fd, char path[static FD_PATH_SIZE])
         return path;
 }
 
-static size_t format_key(const struct identity *i, char key[static KEY_SIZE])
+static size_t format_owner_line_prefix(const struct identity *i, char key[static OWNER_LINE_PREFIX_SIZE])
 {
-        return text_format(key, KEY_SIZE, "%c %u ", i->is_group ? 'g' : 'u', i->id);
+        return text_format(key, OWNER_LINE_PREFIX_SIZE, "%c %u ", i->is_group ? 'g' : 'u', i->id);
 }
 
 /* Looks up the user or group ID of `i` in `text`, the value of TRASH_OWNERS_XATTR, and sets `i->name`.
  * Returns false if the ID is not listed. */
 static bool find_recorded_name(const char *text, struct identity *i)
 {
-        char key[KEY_SIZE];
-        size_t n = format_key(i, key);
+        char key[OWNER_LINE_PREFIX_SIZE];
+        size_t n = format_owner_line_prefix(i, key);
 
         for (const char *end; (end = strchr(text, '\n')); text = end + 1)
                 if (strncmp(text, key, n) == 0) {
@@ -50,18 +50,18 @@ static bool find_recorded_name(const char *text, struct identity *i)
         return false;
 }
 
-static uint32_t record_id(void *user, bool is_group, uint32_t id)
+static uint32_t append_owner_name(void *user, bool is_group, uint32_t id)
 {
         struct owner_record *r = user;
         struct identity i = {.is_group = is_group, .id = id};
         size_t used = strlen(r->text);
-        char key[KEY_SIZE];
+        char key[OWNER_LINE_PREFIX_SIZE];
 
         if (id == 0 || find_recorded_name(r->text, &i))
                 return id;
         int error = id_map_reverse_lookup(r->id_map, &i);
         const char *name = error == -ENOTUNIQ ? AMBIGUOUS_NAME : i.name;
-        if (error != -EAGAIN && used + format_key(&i, key) + strlen(name) + 1 < sizeof(r->text))
+        if (error != -EAGAIN && used + format_owner_line_prefix(&i, key) + strlen(name) + 1 < sizeof(r->text))
                 text_format(r->text + used, sizeof(r->text) - used, "%s%s\n", key, name);
         return id;
 }
@@ -71,14 +71,14 @@ void trash_record_owners(struct id_map *replica, int fd, const struct item *is)
         struct owner_record r = {.id_map = replica};
         char path[FD_PATH_SIZE];
 
-        id_map_visit_item_ids(is, record_id, &r);
+        id_map_visit_item_ids(is, append_owner_name, &r);
         if (r.text[0])
                 (void)setxattr(proc_fd_path(fd, path), TRASH_OWNERS_XATTR, r.text, strlen(r.text), 0);
         else
                 (void)removexattr(proc_fd_path(fd, path), TRASH_OWNERS_XATTR);
 }
 
-static uint32_t send_id(void *user, bool is_group, uint32_t id)
+static uint32_t send_owner_name(void *user, bool is_group, uint32_t id)
 {
         struct owner_record *r = user;
         struct identity i = {.is_group = is_group, .id = id};
@@ -100,6 +100,6 @@ int trash_send_owners(struct channel *w, int fd, const struct item *is)
         char path[FD_PATH_SIZE];
 
         (void)getxattr(proc_fd_path(fd, path), TRASH_OWNERS_XATTR, r.text, sizeof(r.text) - 1);
-        id_map_visit_item_ids(is, send_id, &r);
+        id_map_visit_item_ids(is, send_owner_name, &r);
         return r.error;
 }

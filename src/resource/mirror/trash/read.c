@@ -32,7 +32,7 @@ static int open_directory(const struct mirror_tree *tree, bool create)
 /* Returns true if only this process's user can write to the trash directory `fd`. The check is needed because
  * a user with write access to the work area's parent could substitute a work area of their own, with forged
  * files that a restore would then install. */
-static bool is_trusted(int fd)
+static bool is_writable_only_by_self(int fd)
 {
         struct stat st;
 
@@ -60,7 +60,7 @@ int trash_open(const struct mirror_tree *tree, bool create)
         for (int attempt = 0;; attempt++) {
                 int fd = open_directory(tree, create);
 
-                if (fd < 0 || is_trusted(fd))
+                if (fd < 0 || is_writable_only_by_self(fd))
                         return fd;
                 close(fd);
                 if (attempt > 0 || !quarantine_trash(tree))
@@ -83,7 +83,7 @@ void trash_format_generation(int64_t seconds, int digit, char name[static TRASH_
         text_format(name + n, TRASH_GENERATION_SIZE - n, "%d", digit);
 }
 
-int64_t trash_generation_start(const char *name)
+int64_t trash_parse_generation_time(const char *name)
 {
         struct tm tm = {0};
         const char *end = strptime(name, MINUTE_FORMAT, &tm);
@@ -93,9 +93,9 @@ int64_t trash_generation_start(const char *name)
                        : -1;
 }
 
-static int is_generation(const struct dirent *e)
+static int is_generation_directory(const struct dirent *e)
 {
-        return trash_generation_start(e->d_name) >= 0;
+        return trash_parse_generation_time(e->d_name) >= 0;
 }
 
 static int compare_by_name(const struct dirent **a, const struct dirent **b)
@@ -110,10 +110,10 @@ static void free_names(struct dirent **names, int count)
         free(names);
 }
 
-bool trash_first_generation(int trash, const char *after, char name[static TRASH_GENERATION_SIZE])
+bool trash_find_next_generation(int trash, const char *after, char name[static TRASH_GENERATION_SIZE])
 {
         struct dirent **names = NULL;
-        int count = scandirat(trash, ".", &names, is_generation, compare_by_name), i = 0;
+        int count = scandirat(trash, ".", &names, is_generation_directory, compare_by_name), i = 0;
 
         while (i < count && strcmp(names[i]->d_name, after) <= 0)
                 i++;
@@ -226,14 +226,14 @@ int trash_walk(int trash, const char *prefix, const char *top, trash_entry_fn *o
 {
         struct walk_state w = {.trash = trash, .top = top, .on_entry = on_entry, .user = user};
         struct dirent **names = NULL;
-        int count = scandirat(trash, ".", &names, is_generation, compare_by_name);
+        int count = scandirat(trash, ".", &names, is_generation_directory, compare_by_name);
 
         if (count == -1)
                 return -errno;
         for (int i = 0; i < count && !w.stopped; i++) {
                 if (strncmp(names[i]->d_name, prefix, strlen(prefix)) != 0)
                         continue;
-                w.latest_ns = (trash_generation_start(names[i]->d_name) + 60) * NS_PER_SECOND;
+                w.latest_ns = (trash_parse_generation_time(names[i]->d_name) + 60) * NS_PER_SECOND;
                 push_directory(&w, names[i]->d_name);
                 while (w.count > 0) {
                         char *id = w.stack[--w.count];

@@ -61,7 +61,7 @@ struct list_filter {
         bool for_restore, with_parents;
 };
 
-static bool send_row(void *user, const struct trash_entry *e)
+static bool send_deleted_file_row(void *user, const struct trash_entry *e)
 {
         const struct list_filter *s = user;
         bool below = request_path_is_below(e->path, s->request->path), file = S_ISREG(e->st.st_mode);
@@ -83,7 +83,7 @@ static bool send_row(void *user, const struct trash_entry *e)
                                   (json_int_t)(file && e->st.st_nlink > 1 ? e->st.st_ino : 0)));
         if (!selected)
                 json_object_set_new(row, "parent", json_true());
-        return request_reply(s->request, request_set_file_name(row, "path", e->path));
+        return request_send_reply_row(s->request, request_set_file_name(row, "path", e->path));
 }
 
 void trash_handle_list_request(struct mirror_request *r)
@@ -99,7 +99,7 @@ void trash_handle_list_request(struct mirror_request *r)
 
         if (trash == -1)
                 return;
-        int error = trash_walk(trash, "", r->path, send_row, &s);
+        int error = trash_walk(trash, "", r->path, send_deleted_file_row, &s);
         if (error)
                 request_fail(
                         r,

@@ -16,8 +16,8 @@
 
 /* maximum total bytes of the trash paths in one `fetch-deleted` request; JSON encoding may make them four
  * times as long */
-#define BATCH_BYTES 8000
-#define ID_OVERHEAD 8
+#define BATCH_BYTES       8000
+#define JSON_BYTES_PER_ID 8
 
 /* A file or directory in one node's trash that might be restored. */
 struct restore_candidate {
@@ -88,8 +88,8 @@ static void fetch_node_candidates(struct restore_job *s, size_t node)
         json_t *arguments = json_pack("{s:s, s:b, s:b, s:O*}", "operation", "deleted", "restore", true,
                                       "parents", true, "since_ms", json_object_get(r->arguments, "since_ms"));
         char why[MIRROR_REQUEST_ERROR_SIZE];
-        struct channel *call = request_open_remote(r->mirror, get_node_field(s, node, "address"),
-                                                   request_set_file_name(arguments, "path", r->path), why);
+        struct channel *call = request_send_to_node(r->mirror, get_node_field(s, node, "address"),
+                                                    request_set_file_name(arguments, "path", r->path), why);
         bool complete = true;
 
         for (json_t *row; call && (row = request_next_remote_row(call, r, why)); json_decref(row))
@@ -211,7 +211,7 @@ static void send_result_row(struct restore_job *s, size_t node, const char *path
 
         if (reason)
                 request_set_file_name(row, "reason", reason);
-        request_reply(s->request, request_set_file_name(row, "path", path));
+        request_send_reply_row(s->request, request_set_file_name(row, "path", path));
 }
 
 static const char *describe_error(int error)
@@ -248,7 +248,7 @@ static void report_result(struct restore_job *s, struct restore_candidate *c, in
 /* Creates the missing parent directories of `c` whose owner and mode no node has recorded. A directory whose
  * restore has just failed is left missing, so that a later restore can still create it with its recorded
  * attributes. */
-static void make_unknown_parents(struct restore_job *s, const struct restore_candidate *c)
+static void create_unrecorded_parent_dirs(struct restore_job *s, const struct restore_candidate *c)
 {
         char path[ITEM_PATH_SIZE];
 
@@ -260,14 +260,14 @@ static void make_unknown_parents(struct restore_job *s, const struct restore_can
                 const struct restore_candidate *known = find_candidate(s, path);
                 if (known && known->failed)
                         return;
-                if (restore_private_directory(s->request->mirror, &s->tree, path) == 0)
+                if (restore_create_root_only_dir(s->request->mirror, &s->tree, path) == 0)
                         send_result_row(
                                 s, c->node, path, "restored",
                                 "only root can enter this directory, because its owner and mode are unknown; set them with chown and chmod");
         }
 }
 
-static bool may_continue(struct restore_job *s)
+static bool may_continue_restore(struct restore_job *s)
 {
         struct request_node_state now;
 
@@ -280,7 +280,7 @@ static bool may_continue(struct restore_job *s)
 
 /* Restores `s->candidate[first]` and some of the following entries of the same node with one request. Returns
  * the index after the last entry that was requested. */
-static size_t fetch_batch(struct restore_job *s, size_t first)
+static size_t fetch_and_restore_batch(struct restore_job *s, size_t first)
 {
         struct restore_candidate *c = s->candidate;
         struct id_map owners = {.by_name = s->request->settings->options.owners == MIRROR_OWNERS_NAME};
@@ -290,18 +290,18 @@ static size_t fetch_batch(struct restore_job *s, size_t first)
 
         do {
                 json_array_append_new(entries, request_set_file_name(json_object(), "id", c[end].id));
-                bytes += strlen(c[end++].id) + ID_OVERHEAD;
+                bytes += strlen(c[end++].id) + JSON_BYTES_PER_ID;
         } while (end < s->count && bytes + strlen(c[end].id) < BATCH_BYTES && c[end].node == c[first].node &&
                  !c[end].link && !restore_path_exists(&s->tree, c[end].path));
         json_t *arguments = json_pack("{s:s, s:o}", "operation", "fetch-deleted", "entries", entries);
-        struct channel *call = request_open_remote(
+        struct channel *call = request_send_to_node(
                 s->request->mirror, get_node_field(s, c[first].node, "address"), arguments, why);
         int error = call ? 0 : -ENOTCONN;
-        for (size_t i = first; i < end && may_continue(s); i++) {
+        for (size_t i = first; i < end && may_continue_restore(s); i++) {
                 char reason[RESTORE_ERROR_SIZE] = "";
 
                 if (error != -ENOTCONN) {
-                        make_unknown_parents(s, &c[i]);
+                        create_unrecorded_parent_dirs(s, &c[i]);
                         error = restore_receive_entry(s->request->mirror, &s->tree, call, &owners, c[i].path,
                                                       &c[i].file, reason);
                 }
@@ -315,19 +315,19 @@ static size_t fetch_batch(struct restore_job *s, size_t first)
 
 static void restore_all(struct restore_job *s)
 {
-        for (size_t i = 0; i < s->count && may_continue(s);) {
+        for (size_t i = 0; i < s->count && may_continue_restore(s);) {
                 struct restore_candidate *c = &s->candidate[i];
                 bool linked = c->link && c->link->restored;
 
                 if (linked)
-                        make_unknown_parents(s, c);
+                        create_unrecorded_parent_dirs(s, c);
                 if (restore_path_exists(&s->tree, c->path))
                         report_result(s, c, -EEXIST, "");
                 else if (linked && restore_hard_link(s->request->mirror, &s->tree, c->link->path,
                                                      &c->link->file, c->path) == 0)
                         report_result(s, c, 0, "");
                 else
-                        i = fetch_batch(s, i) - 1;
+                        i = fetch_and_restore_batch(s, i) - 1;
                 i++;
         }
 }

@@ -53,7 +53,7 @@ static int make_directory(int at, const char *name, const struct item *is)
         return error;
 }
 
-int restore_private_directory(struct mirror *m, const struct mirror_tree *tree, const char *path)
+int restore_create_root_only_dir(struct mirror *m, const struct mirror_tree *tree, const char *path)
 {
         const struct item is = {
                 .mode = 0700, .uid = geteuid(), .gid = getegid(), .mtime = time(NULL) * NS_PER_SECOND};

@@ -26,6 +26,6 @@ int restore_receive_entry(struct mirror *m, const struct mirror_tree *tree, stru
 int restore_hard_link(struct mirror *m, const struct mirror_tree *tree, const char *existing,
                       const struct restored_file *file, const char *path);
 /* Creates a directory whose owner and mode are unknown. Only root can enter it. */
-int restore_private_directory(struct mirror *m, const struct mirror_tree *tree, const char *path);
+int restore_create_root_only_dir(struct mirror *m, const struct mirror_tree *tree, const char *path);
 /* Returns true if any type of file exists at `path` in the mirrored directory. */
 bool restore_path_exists(const struct mirror_tree *tree, const char *path);

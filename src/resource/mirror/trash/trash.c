@@ -26,10 +26,10 @@
 #define RECOUNT_INTERVAL_NS    (3600 * NS_PER_SECOND)
 #define GENERATIONS_PER_MINUTE 10 /* maximum number of deletions of one path that are kept per minute */
 /* maximum size of a file that is copied if it can be neither moved nor reflinked */
-#define COPY_BYTES_MAX  (4 << 20)
-#define RESERVE_DIVISOR 20           /* the trash must leave 1/20 of the file system free */
-#define RESERVE_MAX     (8ULL << 30) /* upper limit of the bytes that the trash must leave free */
-#define RESERVE_INODES  200000       /* upper limit of the inodes that the trash must leave free */
+#define COPY_BYTES_MAX             (4 << 20)
+#define FREE_SPACE_RESERVE_DIVISOR 20           /* the trash must leave 1/20 of the file system free */
+#define FREE_SPACE_RESERVE_MAX     (8ULL << 30) /* upper limit of the bytes that the trash must leave free */
+#define FREE_INODE_RESERVE_MAX     200000       /* upper limit of the inodes that the trash must leave free */
 
 struct trash {
         int64_t keep_ns, limit;
@@ -76,16 +76,17 @@ static bool has_free_space(const struct trash *t, uint64_t bytes)
 
         if (fstatvfs(t->dir, &fs) == -1)
                 return true;
-        uint64_t reserve = (uint64_t)fs.f_blocks * fs.f_frsize / RESERVE_DIVISOR,
-                 inodes = fs.f_files / RESERVE_DIVISOR;
+        uint64_t reserve = (uint64_t)fs.f_blocks * fs.f_frsize / FREE_SPACE_RESERVE_DIVISOR,
+                 inodes = fs.f_files / FREE_SPACE_RESERVE_DIVISOR;
         uint64_t available = (uint64_t)fs.f_bavail * fs.f_frsize;
-        return (fs.f_blocks == 0 || available >= bytes + (reserve < RESERVE_MAX ? reserve : RESERVE_MAX)) &&
-               fs.f_favail >= (inodes < RESERVE_INODES ? inodes : RESERVE_INODES);
+        return (fs.f_blocks == 0 ||
+                available >= bytes + (reserve < FREE_SPACE_RESERVE_MAX ? reserve : FREE_SPACE_RESERVE_MAX)) &&
+               fs.f_favail >= (inodes < FREE_INODE_RESERVE_MAX ? inodes : FREE_INODE_RESERVE_MAX);
 }
 
 /* --- Removing the oldest entries --- */
 
-static void fill_queue(struct trash *t)
+static void fill_expiry_queue(struct trash *t)
 {
         struct trash_queue *q = &t->queue;
 
@@ -93,14 +94,14 @@ static void fill_queue(struct trash *t)
                 text_format(t->skip_through, sizeof(t->skip_through), "%s~", t->minute);
         trash_queue_clear(&t->queue);
         t->made_progress = false;
-        if (!trash_first_generation(t->dir, t->skip_through, t->minute)) {
+        if (!trash_find_next_generation(t->dir, t->skip_through, t->minute)) {
                 t->minute[0] = '\0';
                 t->oldest_ns = INT64_MAX;
                 if (!t->skip_through[0])
                         trash_usage_clear(&t->used);
                 return;
         }
-        t->oldest_ns = trash_generation_start(t->minute) * NS_PER_SECOND;
+        t->oldest_ns = trash_parse_generation_time(t->minute) * NS_PER_SECOND;
         t->minute[TRASH_GENERATION_SIZE - 2] = '\0';
         (void)trash_walk(t->dir, t->minute, "", trash_queue_add, q);
         trash_queue_sort(q);
@@ -112,13 +113,13 @@ static bool remove_oldest(struct trash *t, int64_t until_ns)
 {
         while (t->dir != -1 && t->oldest_ns != INT64_MAX && t->oldest_ns <= until_ns) {
                 if (t->queue.next == t->queue.count) {
-                        fill_queue(t);
+                        fill_expiry_queue(t);
                         continue;
                 }
-                const struct trash_victim *v = &t->queue.victim[t->queue.next];
+                const struct trash_removal_candidate *v = &t->queue.victim[t->queue.next];
                 if (v->deleted_ns > until_ns)
                         return false;
-                t->made_progress |= trash_usage_remove(&t->used, t->dir, v->id);
+                t->made_progress |= trash_usage_unlink_entry(&t->used, t->dir, v->id);
                 t->queue.next++;
                 return true;
         }
@@ -181,7 +182,7 @@ static bool count_entry_usage(void *user, const struct trash_entry *e)
 
 /* Recounts the used space without holding the lock. Files that are added in the meantime may be counted
  * twice, which errs on the safe side. */
-static void recount_when_due(struct trash *t)
+static void recount_used_space_if_due(struct trash *t)
 {
         pthread_mutex_lock(&t->lock);
         int dir = t->dir != -1 && clock_now_ns(CLOCK_REALTIME) >= t->recount_ns
@@ -212,7 +213,7 @@ static void *run_cleanup_thread(void *user)
         struct trash *t = user;
 
         for (;; usleep(CHECK_INTERVAL_US)) {
-                recount_when_due(t);
+                recount_used_space_if_due(t);
                 while (remove_one_if_needed(t, clock_now_ns(CLOCK_REALTIME) - t->keep_ns, t->limit, 0))
                         ;
         }
@@ -348,8 +349,8 @@ static int make_directories(struct trash *t, const struct entry_origin *o, const
 
 /* Opens or creates `dir` below the trash directory for the current minute. A minute has several such
  * directories (generations), and `digit` selects one. Sets `id` to the path relative to the trash. */
-static int open_generation(struct trash *t, const struct entry_origin *o, int digit, const char *dir,
-                           char id[static ITEM_PATH_SIZE])
+static int open_dir_in_current_generation(struct trash *t, const struct entry_origin *o, int digit,
+                                          const char *dir, char id[static ITEM_PATH_SIZE])
 {
         char generation[TRASH_GENERATION_SIZE];
         int64_t now = clock_now_ns(CLOCK_REALTIME) / NS_PER_SECOND;
@@ -361,7 +362,7 @@ static int open_generation(struct trash *t, const struct entry_origin *o, int di
         if (strcmp(generation, t->skip_through) <= 0)
                 t->skip_through[0] = '\0';
         /* A directory that is queued for removal may gain entries here, and its removal then fails. Claim
-         * progress, because fill_queue() would otherwise skip this minute's files as impossible to remove. */
+         * progress, because fill_expiry_queue() would otherwise skip this minute's files as impossible to remove. */
         t->made_progress = true;
         return make_directories(t, o, id);
 }
@@ -404,7 +405,7 @@ static int store_file(struct trash *t, const struct entry_origin *o, int digit, 
 {
         char dir[ITEM_PATH_SIZE], parent[ITEM_PATH_SIZE], id[ITEM_PATH_SIZE];
         const char *name = item_path_split(path, dir);
-        int fd = open_generation(t, o, digit, dir, parent), error = -EXDEV;
+        int fd = open_dir_in_current_generation(t, o, digit, dir, parent), error = -EXDEV;
         struct stat st;
 
         if (fd < 0)
@@ -436,7 +437,7 @@ static bool make_space_for_entry(struct trash *t, const struct mirror_tree *tree
                                  const struct stat *st)
 {
         size_t share = trash_share_index(path, st);
-        int64_t cost = trash_entry_cost(st);
+        int64_t cost = trash_entry_charged_bytes(st);
 
         if (!trash_usage_can_fit(&t->used, share, cost, t->limit) ||
             strlen(path) + TRASH_GENERATION_SIZE + 2 > ITEM_PATH_SIZE)
@@ -476,7 +477,7 @@ void trash_add_directory(struct trash *t, const struct mirror_tree *tree, struct
         pthread_mutex_lock(&t->lock);
         if (make_space_for_entry(t, tree, path, &(struct stat){.st_mode = S_IFDIR, .st_uid = is->uid}))
                 for (int digit = 0; digit < GENERATIONS_PER_MINUTE && is_name_conflict(fd); digit++)
-                        fd = open_generation(t, &o, digit, path, id);
+                        fd = open_dir_in_current_generation(t, &o, digit, path, id);
         if (fd >= 0) {
                 store_directory_attributes(t, &o, fd, id, is, TRASH_DELETED_XATTR);
                 close(fd);

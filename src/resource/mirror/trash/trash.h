@@ -74,14 +74,14 @@ int trash_open_directory(int trash, const char *id);
 void trash_format_generation(int64_t seconds, int digit, char name[static TRASH_GENERATION_SIZE]);
 /* Parses the name of a per-minute trash directory (generation). Returns the start of that minute in seconds
  * since 1970, or -1 if `name` has another format. */
-int64_t trash_generation_start(const char *name);
+int64_t trash_parse_generation_time(const char *name);
 /* Visits the per-minute trash directories (generations) whose names begin with `prefix`, oldest first. In
  * each, visits the directories above `top`, `top` itself, and everything below it. A directory precedes its
  * entries. Returns 0, or a negative errno if something could not be read. */
 int trash_walk(int trash, const char *prefix, const char *top, trash_entry_fn *on_entry, void *user);
 /* Finds the first per-minute trash directory (generation) whose name sorts after `after`. Returns false if
  * there is none. */
-bool trash_first_generation(int trash, const char *after, char name[static TRASH_GENERATION_SIZE]);
+bool trash_find_next_generation(int trash, const char *after, char name[static TRASH_GENERATION_SIZE]);
 /* Opens the trash entry with the path `id`, and reads its attributes. Returns a descriptor, which is readable
  * if the entry is a file, or a negative errno. */
 int trash_open_entry(int trash, const char *id, struct item *ret_item);

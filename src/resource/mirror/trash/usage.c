@@ -9,7 +9,7 @@
 #include <unistd.h>
 #include <xxhash.h>
 
-#define ENTRY_COST_MIN 1024
+#define ENTRY_CHARGED_BYTES_MIN 1024
 
 /* --- Queues --- */
 
@@ -18,21 +18,22 @@ bool trash_queue_add(void *queue, const struct trash_entry *e)
         struct trash_queue *q = queue;
 
         if (q->count == q->capacity) {
-                struct trash_victim *larger = reallocarray(q->victim, 2 * q->capacity + 64, sizeof(*larger));
+                struct trash_removal_candidate *larger =
+                        reallocarray(q->victim, 2 * q->capacity + 64, sizeof(*larger));
 
                 if (!larger)
                         return false;
                 q->victim = larger;
                 q->capacity = 2 * q->capacity + 64;
         }
-        q->victim[q->count] = (struct trash_victim){
+        q->victim[q->count] = (struct trash_removal_candidate){
                 .id = strdup(e->id), .deleted_ns = e->deleted_ns, .directory = S_ISDIR(e->st.st_mode)};
         return q->victim[q->count].id && ++q->count;
 }
 
-static int compare_victims(const void *a, const void *b)
+static int compare_removal_order(const void *a, const void *b)
 {
-        const struct trash_victim *x = a, *y = b;
+        const struct trash_removal_candidate *x = a, *y = b;
 
         if (x->directory != y->directory)
                 return x->directory - y->directory;
@@ -43,7 +44,7 @@ static int compare_victims(const void *a, const void *b)
 void trash_queue_sort(struct trash_queue *q)
 {
         if (q->count > 0)
-                qsort(q->victim, q->count, sizeof(*q->victim), compare_victims);
+                qsort(q->victim, q->count, sizeof(*q->victim), compare_removal_order);
         while (q->count > 0 && !q->victim[0].directory && q->victim[q->count - 1].directory)
                 free(q->victim[--q->count].id);
 }
@@ -58,11 +59,13 @@ void trash_queue_clear(struct trash_queue *q)
 
 /* --- Accounting --- */
 
-int64_t trash_entry_cost(const struct stat *st)
+int64_t trash_entry_charged_bytes(const struct stat *st)
 {
         int64_t bytes = st->st_blocks * 512;
 
-        return S_ISDIR(st->st_mode) ? TRASH_DIRECTORY_COST : bytes > ENTRY_COST_MIN ? bytes : ENTRY_COST_MIN;
+        return S_ISDIR(st->st_mode)              ? TRASH_DIRECTORY_CHARGED_BYTES
+               : bytes > ENTRY_CHARGED_BYTES_MIN ? bytes
+                                                 : ENTRY_CHARGED_BYTES_MIN;
 }
 
 size_t trash_share_index(const char *path, const struct stat *st)
@@ -91,14 +94,14 @@ static void add_to_share(struct trash_share *s, int64_t bytes, int64_t minute)
 
 void trash_usage_add(struct trash_usage *u, const char *id, const struct stat *st)
 {
-        u->bytes += trash_entry_cost(st);
-        add_to_share(find_share(u, id, st), trash_entry_cost(st), trash_generation_start(id));
+        u->bytes += trash_entry_charged_bytes(st);
+        add_to_share(find_share(u, id, st), trash_entry_charged_bytes(st), trash_parse_generation_time(id));
 }
 
 void trash_usage_subtract(struct trash_usage *u, const char *id, const struct stat *st)
 {
         struct trash_share *s = find_share(u, id, st);
-        int64_t cost = trash_entry_cost(st);
+        int64_t cost = trash_entry_charged_bytes(st);
 
         u->bytes = u->bytes > cost ? u->bytes - cost : 0;
         s->bytes = s->bytes > cost ? s->bytes - cost : 0;
@@ -122,7 +125,7 @@ void trash_usage_clear(struct trash_usage *u)
 
 /* No symbolic link is followed, because the directories in the trash keep their original owners, who are not
  * trusted. */
-bool trash_usage_remove(struct trash_usage *u, int trash, const char *id)
+bool trash_usage_unlink_entry(struct trash_usage *u, int trash, const char *id)
 {
         char dir[ITEM_PATH_SIZE];
         const char *name = item_path_split(id, dir);
@@ -191,13 +194,14 @@ static void fill_eviction_queues(struct trash_usage *u, int trash, const struct 
                 }
 }
 
-static void advance_minute(struct trash_share *s, int trash)
+static void advance_oldest_minute(struct trash_share *s, int trash)
 {
         char last[TRASH_GENERATION_SIZE], next[TRASH_GENERATION_SIZE];
 
         trash_format_generation(s->oldest_minute, 0, last);
         last[TRASH_GENERATION_SIZE - 2] = '~';
-        s->oldest_minute = trash_first_generation(trash, last, next) ? trash_generation_start(next) : 0;
+        s->oldest_minute =
+                trash_find_next_generation(trash, last, next) ? trash_parse_generation_time(next) : 0;
         s->queue_valid = false;
         trash_queue_clear(&s->queue);
 }
@@ -222,12 +226,12 @@ bool trash_usage_evict(struct trash_usage *u, int trash, size_t share, int64_t c
 {
         for (struct trash_share *s; (s = find_largest_share(u, share, cost));) {
                 if (s->queue.next < s->queue.count) {
-                        if (trash_usage_remove(u, trash, s->queue.victim[s->queue.next++].id))
+                        if (trash_usage_unlink_entry(u, trash, s->queue.victim[s->queue.next++].id))
                                 s->queue_valid = false;
                         return true;
                 }
                 if (s->queue_valid)
-                        advance_minute(s, trash);
+                        advance_oldest_minute(s, trash);
                 else
                         fill_eviction_queues(u, trash, s);
         }

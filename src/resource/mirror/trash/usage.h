@@ -7,10 +7,10 @@
 
 #include "resource/mirror/trash/trash.h"
 
-#define TRASH_SHARE_COUNT    1024
-#define TRASH_DIRECTORY_COST 4096
+#define TRASH_SHARE_COUNT             1024
+#define TRASH_DIRECTORY_CHARGED_BYTES 4096
 
-struct trash_victim {
+struct trash_removal_candidate {
         char *id;
         int64_t deleted_ns;
         bool directory;
@@ -19,7 +19,7 @@ struct trash_victim {
 /* The next entries to be removed from the trash, all of which were deleted in the same minute. A zeroed
  * struct is empty. */
 struct trash_queue {
-        struct trash_victim *victim;
+        struct trash_removal_candidate *victim;
         size_t count, capacity, next;
 };
 
@@ -48,7 +48,7 @@ struct trash_usage {
 };
 
 /* Returns the number of bytes that a file or directory counts toward the trash's size limit. */
-int64_t trash_entry_cost(const struct stat *st);
+int64_t trash_entry_charged_bytes(const struct stat *st);
 /* Returns the index in trash_usage.share to which a deleted file is charged. The index is a hash of the
  * file's owner and of the top-level directory of `path`. */
 size_t trash_share_index(const char *path, const struct stat *st);
@@ -61,7 +61,7 @@ void trash_usage_clear(struct trash_usage *u);
 
 /* Removes the entry from the directory `trash`, and subtracts its size from `u`. Returns false if the entry
  * still exists. */
-bool trash_usage_remove(struct trash_usage *u, int trash, const char *id);
+bool trash_usage_unlink_entry(struct trash_usage *u, int trash, const char *id);
 /* Returns true if a new entry of `cost` bytes can fit within the trash's size `limit`, if necessary after
  * evicting other entries. `share` identifies the entry's user and top-level directory. Every other share may
  * keep up to `cost` bytes, so that one large file cannot displace all files of other users. */

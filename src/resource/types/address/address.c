@@ -128,8 +128,8 @@ static void on_address_event(void *user, struct address *a, enum address_event e
         case ADDRESS_EV_CARRIER_RESTORED: resource_report(r, RESOURCE_EV_ELIGIBLE, "%s", text); break;
         case ADDRESS_EV_VERIFIED:
         case ADDRESS_EV_UNVERIFIED:
-        case ADDRESS_EV_REMOVED:
-        case ADDRESS_EV_ROUTES:
+        case ADDRESS_EV_REMOVED_AND_RESTORED:
+        case ADDRESS_EV_ROUTE_STATUS:
         case ADDRESS_EV_CONFLICT: resource_report(r, RESOURCE_EV_INFO, "%s", text); break;
         }
 }
@@ -155,7 +155,7 @@ static struct address_routes routes_from_config(const struct config_resource *c)
 
 static struct address_options options_from_config(const struct config_resource *c)
 {
-        bool refresh_mac = config_has_mac(c) && c->address.announce_interval.us == 0;
+        bool refresh_mac = config_has_virtual_mac(c) && c->address.announce_interval.us == 0;
 
         return (struct address_options){.label = c->address.label,
                                         .broadcast = c->address.broadcast,
@@ -167,7 +167,7 @@ static struct address_options options_from_config(const struct config_resource *
 /* Passes the BGP MED for the group's current epoch to the routing daemon: as the address's metric for FRR, or
  * as the metric of a kernel route for BIRD. The daemon announces the address with that MED
  * (resource/types/address/bgp_announcement.h). */
-static void mark_for_bgp(struct resource *r)
+static void set_bgp_med_metric(struct resource *r)
 {
         uint32_t med = bgp_med_for_epoch(r->config.address.bgp.daemon, r->epoch);
         const struct route route = {.destination = r->config.address.ip,
@@ -226,7 +226,7 @@ static void vip_resource_destroy(struct resource *r)
 static void vip_resource_start(struct resource *r)
 {
         if (as_address_resource(r)->bgp)
-                mark_for_bgp(r);
+                set_bgp_med_metric(r);
         address_acquire(as_address_resource(r)->address, r->probe, r->context->lease_end);
 }
 
@@ -253,7 +253,7 @@ static void vip_resource_probe(struct resource *r)
                 address_clear_routes(as_address_resource(r)->address);
                 if (as_address_resource(r)->bgp)
                         update_bgp_announcement(r, ADDRESS_EV_RELEASED);
-                resource_report(r, RESOURCE_EV_ABSENT, "is not assigned to any interface");
+                resource_report(r, RESOURCE_EV_FOUND_STOPPED, "is not assigned to any interface");
                 return;
         }
         /* The group does not run on this node, so the address must be removed instead of being adopted as a
@@ -267,13 +267,13 @@ static void vip_resource_probe(struct resource *r)
                 return;
         }
         if (as_address_resource(r)->bgp)
-                mark_for_bgp(r);
+                set_bgp_med_metric(r);
         if (as_address_resource(r)->provider && !address_provider_adopt(as_address_resource(r)->provider)) {
                 resource_report(r, RESOURCE_EV_PROBE_FAILED, "has not been confirmed by the provider yet");
                 return;
         }
         address_adopt(as_address_resource(r)->address, r->context->lease_end);
-        resource_report(r, RESOURCE_EV_PRESENT, "%s", "");
+        resource_report(r, RESOURCE_EV_FOUND_RUNNING, "%s", "");
 }
 
 /* Returns true if the expiry of the start timeout must be ignored, which is the case while the address waits
@@ -372,13 +372,13 @@ static void raise_network_problem(const struct resource *r, const struct problem
 static void vip_resource_report_problems(struct resource *r, const struct problem_sink *to)
 {
         struct problem_sink cluster = *to;
-        struct address_findings found;
+        struct address_problems found;
 
         if (as_address_resource(r)->bgp)
                 bgp_announcement_report_problems(as_address_resource(r)->bgp, to);
         if (as_address_resource(r)->provider)
                 address_provider_report_problems(as_address_resource(r)->provider, to);
-        address_get_findings(as_address_resource(r)->address, &found);
+        address_get_problems(as_address_resource(r)->address, &found);
         /* All nodes see the same conflict, so report it for the whole cluster instead of for this node. */
         cluster.node = "";
         if (found.conflict[0])
@@ -400,7 +400,8 @@ bool resource_vip_declines_switchover(const struct resource *r)
 {
         const struct address_resource *a = (const struct address_resource *)r;
 
-        return r->ops == &resource_ops_address && a->provider && address_provider_is_declining(a->provider);
+        return r->ops == &resource_ops_address && a->provider &&
+               address_provider_declines_switchover(a->provider);
 }
 
 const struct resource_ops resource_ops_address = {

@@ -20,13 +20,13 @@
 /* If the cloud provider does not assign the address to this node in time, other nodes are preferred for this
  * many times `provider-timeout`. A successful API check does not end this period early, because it does not
  * prove that the next assignment would work. */
-#define AVOID_TIMEOUT_FACTOR 5
-#define SWITCHOVER_TRIES     2
+#define NODE_AVOIDANCE_TIMEOUT_FACTOR 5
+#define SWITCHOVER_API_CHECK_TRIES    2
 /* Time limit for testing the provider's API before a switchover to this node. */
 #define SWITCHOVER_CHECK_TIMEOUT span_s(30)
 /* To cancel a switchover to this node, the resource reports for this long that the node cannot run the group.
  * The group then stays on its current node. */
-#define DECLINE_TIME span_ms(500)
+#define SWITCHOVER_DECLINE_DURATION span_ms(500)
 
 /* The stages of the test of the provider's API that precedes a switchover to this node. */
 enum switchover_stage { SWITCHOVER_NONE, SWITCHOVER_CHECKING, SWITCHOVER_PASSED, SWITCHOVER_DECLINING };
@@ -166,7 +166,7 @@ static void report_started(struct address_provider *p)
         resource_report(p->r, RESOURCE_EV_STARTED, "%s", "");
 }
 
-static void report_refused(struct address_provider *p)
+static void report_assignment_refused(struct address_provider *p)
 {
         char error[CLOUD_ERROR_SIZE];
         bool starting = p->r->state == RESOURCE_STARTING;
@@ -201,7 +201,7 @@ static void decline_switchover(struct address_provider *p, const char *cause)
 
 /* Moves the API test that precedes a switchover to its next stage. Called when `p->switchover.deadline` is
  * reached. */
-static void advance_switchover(struct address_provider *p)
+static void advance_switchover_api_check(struct address_provider *p)
 {
         if (p->switchover.stage == SWITCHOVER_CHECKING) {
                 decline_switchover(p, "the check of the provider's API has timed out");
@@ -210,7 +210,7 @@ static void advance_switchover(struct address_provider *p)
                 resource_report(p->r, RESOURCE_EV_INFO,
                                 "has passed the check of the provider's API before the switchover");
         } else if (!p->r->ineligible) {
-                p->switchover.deadline = instant_add(instant_now(), DECLINE_TIME);
+                p->switchover.deadline = instant_add(instant_now(), SWITCHOVER_DECLINE_DURATION);
                 resource_report(p->r, RESOURCE_EV_INELIGIBLE,
                                 "has failed the check of the provider's API before the switchover");
         } else {
@@ -244,11 +244,11 @@ static void on_report_timer(void *user)
         char view[ASSIGNMENT_TEXT_SIZE];
 
         if (instant_reached(now, assignment_deadline(p)))
-                deprioritize_node(
-                        p,
-                        instant_add(now, span_multiply(p->cloud.request.vip.timeout, AVOID_TIMEOUT_FACTOR)),
-                        "was not assigned to this node within 'provider-timeout'",
-                        unconfirmed_reason(p, view));
+                deprioritize_node(p,
+                                  instant_add(now, span_multiply(p->cloud.request.vip.timeout,
+                                                                 NODE_AVOIDANCE_TIMEOUT_FACTOR)),
+                                  "was not assigned to this node within 'provider-timeout'",
+                                  unconfirmed_reason(p, view));
         p->avoided &= !s->confirmed;
         loop_timer_set_soon(p->timer);
         if (p->avoided != p->r->less_preferred)
@@ -257,12 +257,12 @@ static void on_report_timer(void *user)
                                 "%s", p->avoided ? p->avoid_reason : "can be assigned to this node again");
         else if (starting && s->confirmed)
                 report_started(p);
-        else if (reconcile_is_refused(s) && !s->passive && (starting || is_assignment_missing(p)))
-                report_refused(p);
+        else if (reconcile_has_too_many_refusals(s) && !s->passive && (starting || is_assignment_missing(p)))
+                report_assignment_refused(p);
         else if (s->wanted && !starting && (p->loss_reported ? s->confirmed : is_assignment_missing(p)))
                 report_assignment_change(p);
         else if (p->switchover.stage && instant_reached(now, p->switchover.deadline))
-                advance_switchover(p);
+                advance_switchover_api_check(p);
         else
                 set_report_timer(p, now);
 }
@@ -274,10 +274,11 @@ static void request_switchover_check(struct address_provider *p)
         p->cloud.state.check_requested = p->cloud.state.check_urgent = true;
 }
 
-static void on_switchover_check(struct address_provider *p, instant sent, const struct cloud_reply *reply)
+static void on_switchover_check_reply(struct address_provider *p, instant sent,
+                                      const struct cloud_reply *reply)
 {
         if (instant_before(sent, p->switchover.since) ||
-            (reply->result != CLOUD_OK && ++p->switchover.failures < SWITCHOVER_TRIES)) {
+            (reply->result != CLOUD_OK && ++p->switchover.failures < SWITCHOVER_API_CHECK_TRIES)) {
                 request_switchover_check(p);
         } else if (reply->result == CLOUD_OK) {
                 p->switchover.stage = SWITCHOVER_PASSED;
@@ -301,15 +302,15 @@ static void on_check_reply(struct address_provider *p, instant sent, const struc
                                          "%s", reply->error);
         }
         if (p->switchover.stage == SWITCHOVER_CHECKING)
-                on_switchover_check(p, sent, reply);
+                on_switchover_check_reply(p, sent, reply);
 }
 
-static void on_reply(void *user, enum cloud_operation operation, instant sent,
-                     const struct cloud_reply *reply)
+static void on_provider_reply(void *user, enum cloud_operation operation, instant sent,
+                              const struct cloud_reply *reply)
 {
         struct address_provider *p = user;
 
-        if (operation == CLOUD_CHECK)
+        if (operation == CLOUD_CHECK_ASSIGNABLE)
                 on_check_reply(p, sent, reply);
         refresh_cloud_request(p);
         loop_timer_set_soon(p->timer);
@@ -356,13 +357,14 @@ int address_provider_new(struct resource *r, struct address_provider **ret_provi
 
         if (!p)
                 return -ENOMEM;
-        *p = (struct address_provider){
-                .r = r,
-                .cloud = {.permitted_until = assignment_permitted_until, .on_reply = on_reply, .user = p},
-                .check = {.subject = "the provider's API",
-                          .conclusive_after = span_s(9),
-                          .expected_duration = span_s(5)},
-                .timer = loop_timer_new(r->context->setup.loop, on_report_timer, p)};
+        *p = (struct address_provider){.r = r,
+                                       .cloud = {.permitted_until = assignment_permitted_until,
+                                                 .on_reply = on_provider_reply,
+                                                 .user = p},
+                                       .check = {.subject = "the provider's API",
+                                                 .conclusive_after = span_s(9),
+                                                 .expected_duration = span_s(5)},
+                                       .timer = loop_timer_new(r->context->setup.loop, on_report_timer, p)};
         reconcile_init(&p->cloud.state, r->config.address.provider.interval);
         *ret_provider = p;
         int error = p->timer ? address_provider_reconfigure(p, &r->config) : -ENOMEM;
@@ -444,7 +446,7 @@ bool address_provider_delays_switchover(struct address_provider *p, struct engin
         return true;
 }
 
-bool address_provider_is_declining(const struct address_provider *p)
+bool address_provider_declines_switchover(const struct address_provider *p)
 {
         return p->switchover.stage == SWITCHOVER_DECLINING;
 }

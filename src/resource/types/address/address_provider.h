@@ -32,7 +32,7 @@ void address_provider_verify(struct address_provider *p);
 bool address_provider_delays_switchover(struct address_provider *p, struct engine_epoch epoch);
 /* Returns true while this node refuses to be the target of a switchover, because its test of the cloud
  * provider's API has failed. */
-bool address_provider_is_declining(const struct address_provider *p);
+bool address_provider_declines_switchover(const struct address_provider *p);
 
 void address_provider_report_problems(struct address_provider *p, const struct problem_sink *to);
 /* Returns the status text, which says where the cloud provider last reported the address to be, and how long

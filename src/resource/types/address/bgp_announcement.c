@@ -19,11 +19,11 @@
 
 /* The number of low bits of an epoch's `n` that identify the leader that issued the epoch. The higher bits
  * count the versions of the replicated state within the term. */
-#define EPOCH_AUTHOR_BITS 6
+#define EPOCH_LEADER_INDEX_BITS 6
 
 struct bgp_announcement {
         struct resource *r;
-        struct bgp_client client;
+        struct bgp_monitored_address client;
         /* The time since which the route has not been exported although a BGP session is established, or
          * INSTANT_NEVER. */
         instant missing_since;
@@ -91,7 +91,7 @@ uint32_t bgp_med_for_epoch(enum bgp_daemon_type daemon, struct engine_epoch epoc
          * larger address metric. */
         uint32_t terms = daemon == BGP_BIRD ? 20000 : 1000, versions = daemon == BGP_BIRD ? 100000 : 1000;
 
-        return (terms - epoch.term % terms) * versions - (epoch.n >> EPOCH_AUTHOR_BITS) % versions;
+        return (terms - epoch.term % terms) * versions - (epoch.n >> EPOCH_LEADER_INDEX_BITS) % versions;
 }
 
 int bgp_remove_routes(const struct resource *r)
@@ -125,7 +125,7 @@ static const struct bgp_session_names *get_sessions(const struct bgp_announcemen
                        : NULL;
 }
 
-static bool has_session(const struct bgp_announcement *b)
+static bool has_established_session(const struct bgp_announcement *b)
 {
         return get_sessions(b) && get_sessions(b)->up[0];
 }
@@ -158,7 +158,7 @@ static void describe_sessions(const struct bgp_announcement *b, char *text, size
 
 const char *bgp_announcement_status_text(struct bgp_announcement *b)
 {
-        const struct bgp_client *c = &b->client;
+        const struct bgp_monitored_address *c = &b->client;
         char sessions[PROBLEM_TEXT_SIZE], state[96];
 
         describe_sessions(b, sessions, sizeof(sessions));
@@ -172,9 +172,10 @@ const char *bgp_announcement_status_text(struct bgp_announcement *b)
         else if (is_exported(b))
                 text_format(state, sizeof(state), "announced by %s with MED %u%s", daemon_name(b), c->med,
                             c->route == BGP_ROUTE_PARTLY_EXPORTED ? ", but not in all sessions" : "");
-        else if (c->med && (!get_sessions(b) || (has_session(b) && c->route == BGP_ROUTE_UNKNOWN)))
+        else if (c->med &&
+                 (!get_sessions(b) || (has_established_session(b) && c->route == BGP_ROUTE_UNKNOWN)))
                 text_copy(state, sizeof(state), "announcement not confirmed");
-        else if (c->med && has_session(b))
+        else if (c->med && has_established_session(b))
                 text_format(state, sizeof(state), "not announced: %s does not export the route",
                             daemon_name(b));
         else
@@ -185,7 +186,7 @@ const char *bgp_announcement_status_text(struct bgp_announcement *b)
 
 static void track_route_export(struct bgp_announcement *b, instant now)
 {
-        bool missing = b->client.route == BGP_ROUTE_MISSING && has_session(b) && !b->withheld;
+        bool missing = b->client.route == BGP_ROUTE_MISSING && has_established_session(b) && !b->withheld;
 
         b->missing_since = missing ? instant_min(b->missing_since, now) : INSTANT_NEVER;
         if (is_exported(b))
@@ -207,7 +208,7 @@ static bool find_pending_event(struct bgp_announcement *b, enum resource_event *
         const struct resource *r = b->r;
         bool counts = r->config.kind == RESOURCE_ADDRESS;
         bool lesser = counts && (!get_sessions(b) || b->export_failed);
-        bool unfit = counts && get_sessions(b) && !has_session(b);
+        bool unfit = counts && get_sessions(b) && !has_established_session(b);
 
         /* Report ineligibility first and eligibility last, so that between two events the node never appears
          * more suitable for the group than it is. */
@@ -291,10 +292,10 @@ void bgp_announcement_expect_med(struct bgp_announcement *b, uint32_t med)
         bgp_daemon_expect_med(&b->client, med);
 }
 
-void bgp_announcement_withhold(struct bgp_announcement *b)
+void bgp_announcement_expect_withdrawn(struct bgp_announcement *b)
 {
         b->withheld = true;
-        bgp_daemon_expect_med(&b->client, BGP_METRIC_WITHHELD);
+        bgp_daemon_expect_med(&b->client, BGP_METRIC_DO_NOT_ANNOUNCE);
 }
 
 /* Raises the problems of the daemon and its sessions, which all addresses of one family share. */

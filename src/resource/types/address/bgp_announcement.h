@@ -13,7 +13,7 @@
 
 /* The metric of an anycast address that FRR must not announce. If FRR announces it anyway, any other node's
  * route is preferred. */
-#define BGP_METRIC_WITHHELD 1000001
+#define BGP_METRIC_DO_NOT_ANNOUNCE 1000001
 
 struct bgp_announcement;
 
@@ -28,7 +28,7 @@ int bgp_announcement_reconfigure(struct bgp_announcement *b, const struct config
 void bgp_announcement_expect_med(struct bgp_announcement *b, uint32_t med);
 /* Records that the anycast address is on the loopback interface, but must not be announced because the health
  * checks have not passed. */
-void bgp_announcement_withhold(struct bgp_announcement *b);
+void bgp_announcement_expect_withdrawn(struct bgp_announcement *b);
 /* Returns the status text, which is valid until the next call for `b`. */
 const char *bgp_announcement_status_text(struct bgp_announcement *b);
 /* Implements the `report_problems` operation of struct resource_ops. */

@@ -14,16 +14,16 @@
 
 /* The delay before the next run of haven-bgp. It lets all addresses of a group start before the daemon is
  * queried. */
-#define QUERY_DELAY       span_ms(10)
-#define ERROR_RETRY_DELAY span_s(1)
-#define FIXED_ARGS        5
-#define ARG_SIZE          (IP_TEXT_SIZE + 12)
+#define QUERY_DELAY            span_ms(10)
+#define ERROR_RETRY_DELAY      span_s(1)
+#define HELPER_FIXED_ARG_COUNT 5
+#define ROUTE_ARG_SIZE         (IP_TEXT_SIZE + 12)
 
 struct bgp_daemon {
         struct resource_context *context;
         struct bgp_daemon *next;
         struct config_bgp config;
-        struct bgp_client *clients;
+        struct bgp_monitored_address *clients;
         struct loop_timer *timer;
         struct action *action;
         bool outdated;      /* The expected announcements have changed since `action` was started. */
@@ -51,19 +51,19 @@ static size_t count_expected_routes(const struct bgp_daemon *d)
 {
         size_t count = 0;
 
-        for (const struct bgp_client *c = d->clients; c; c = c->next)
+        for (const struct bgp_monitored_address *c = d->clients; c; c = c->next)
                 count += c->med != 0;
         return count;
 }
 
-static void publish_report(struct bgp_daemon *d, const struct bgp_report *report)
+static void distribute_report_to_addresses(struct bgp_daemon *d, const struct bgp_report *report)
 {
         bool changed = !d->has_report || bgp_report_hash(report) != bgp_report_hash(&d->report);
         const char *next = report->routes;
 
         d->report = *report;
         d->has_report = true;
-        for (struct bgp_client *c = d->clients; c; c = c->next) {
+        for (struct bgp_monitored_address *c = d->clients; c; c = c->next) {
                 enum bgp_route_status route =
                         c->med && *next ? (enum bgp_route_status) * next++ : BGP_ROUTE_UNKNOWN;
                 if (changed || route != c->route)
@@ -85,7 +85,7 @@ static void handle_helper_failure(struct bgp_daemon *d, const char *what, const 
                 return;
         }
         bgp_report_fail(&report, BGP_STATUS_ERROR, "haven-bgp %s: %s", what, why);
-        publish_report(d, &report);
+        distribute_report_to_addresses(d, &report);
 }
 
 static void on_helper_done(void *user, const struct action_result *result)
@@ -104,22 +104,23 @@ static void on_helper_done(void *user, const struct action_result *result)
                                       "if haven was upgraded, run 'haven restart'");
         } else {
                 d->helper_failed = false;
-                publish_report(d, &report);
+                distribute_report_to_addresses(d, &report);
         }
 }
 
 /* Returns true if haven-bgp must report at once instead of waiting for a change. That is the case before the
  * first report, and while the export status of an address is unknown. */
-static bool needs_report(const struct bgp_daemon *d)
+static bool needs_immediate_report(const struct bgp_daemon *d)
 {
-        for (const struct bgp_client *c = d->clients; d->report.status == BGP_STATUS_OK && c; c = c->next)
+        for (const struct bgp_monitored_address *c = d->clients; d->report.status == BGP_STATUS_OK && c;
+             c = c->next)
                 if (c->med && c->route == BGP_ROUTE_UNKNOWN)
                         return true;
         return !d->has_report;
 }
 
 /* Starts haven-bgp. `argv` and `routes` have space for all expected announcements. */
-static int start_helper(struct bgp_daemon *d, char **argv, char (*routes)[ARG_SIZE])
+static int start_helper(struct bgp_daemon *d, char **argv, char (*routes)[ROUTE_ARG_SIZE])
 {
         char path[PROGRAM_PATH_SIZE], hash[12], ip[IP_TEXT_SIZE];
         /* The timeout allows for the worst case, in which haven-bgp begins its last query only after a full
@@ -133,15 +134,15 @@ static int start_helper(struct bgp_daemon *d, char **argv, char (*routes)[ARG_SI
 
         if (!program_find_helper(&d->context->setup, "haven-bgp", path))
                 return -ENOENT;
-        text_format(hash, sizeof(hash), "%u", needs_report(d) ? 0 : bgp_report_hash(&d->report));
+        text_format(hash, sizeof(hash), "%u", needs_immediate_report(d) ? 0 : bgp_report_hash(&d->report));
         argv[n++] = path;
         argv[n++] = d->config.daemon == BGP_BIRD ? "bird" : "frr";
         argv[n++] = (char *)config_bgp_socket(&d->config);
         argv[n++] = d->config.sessions;
         argv[n++] = hash;
-        for (const struct bgp_client *c = d->clients; c; c = c->next)
+        for (const struct bgp_monitored_address *c = d->clients; c; c = c->next)
                 if (c->med) {
-                        text_format(*routes, ARG_SIZE, "%s=%u", ip_format(&c->ip, ip), c->med);
+                        text_format(*routes, ROUTE_ARG_SIZE, "%s=%u", ip_format(&c->ip, ip), c->med);
                         argv[n++] = *routes++;
                 }
         return action_run(d->context->setup.loop, &want, on_helper_done, d, &d->action);
@@ -157,8 +158,8 @@ static void on_query_timer(void *user)
                 return;
         }
         size_t count = count_expected_routes(d);
-        char **argv = calloc(FIXED_ARGS + count + 1, sizeof(*argv));
-        char(*routes)[ARG_SIZE] = calloc(count + 1, ARG_SIZE);
+        char **argv = calloc(HELPER_FIXED_ARG_COUNT + count + 1, sizeof(*argv));
+        char(*routes)[ROUTE_ARG_SIZE] = calloc(count + 1, ROUTE_ARG_SIZE);
         int error = argv && routes ? start_helper(d, argv, routes) : -ENOMEM;
 
         free(argv);
@@ -200,7 +201,8 @@ static struct bgp_daemon *find_or_add_daemon(struct resource_context *world, con
         return d;
 }
 
-int bgp_daemon_attach(struct resource_context *world, const struct config_bgp *config, struct bgp_client *c)
+int bgp_daemon_attach(struct resource_context *world, const struct config_bgp *config,
+                      struct bgp_monitored_address *c)
 {
         struct bgp_daemon *d = find_or_add_daemon(world, config);
 
@@ -219,13 +221,13 @@ int bgp_daemon_attach(struct resource_context *world, const struct config_bgp *c
         return 0;
 }
 
-void bgp_daemon_detach(struct bgp_client *c)
+void bgp_daemon_detach(struct bgp_monitored_address *c)
 {
         struct bgp_daemon *d = c->daemon;
 
         if (!d)
                 return;
-        struct bgp_client **link = &d->clients;
+        struct bgp_monitored_address **link = &d->clients;
         while (*link != c)
                 link = &(*link)->next;
         *link = c->next;
@@ -234,7 +236,7 @@ void bgp_daemon_detach(struct bgp_client *c)
                 restart_helper(d);
 }
 
-void bgp_daemon_expect_med(struct bgp_client *c, uint32_t med)
+void bgp_daemon_expect_med(struct bgp_monitored_address *c, uint32_t med)
 {
         if (c->med == med)
                 return;
@@ -244,7 +246,7 @@ void bgp_daemon_expect_med(struct bgp_client *c, uint32_t med)
         loop_timer_set_soon(c->change_timer);
 }
 
-const struct bgp_report *bgp_daemon_get_report(const struct bgp_client *c)
+const struct bgp_report *bgp_daemon_get_report(const struct bgp_monitored_address *c)
 {
         return c->daemon->has_report ? &c->daemon->report : NULL;
 }

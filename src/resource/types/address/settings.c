@@ -15,7 +15,7 @@ static const struct config_setting settings_table[] = {
          .original_default = "",
          .help = "virtual MAC address that moves with the virtual IP; default: the node's own"},
         {"address", "verify", &value_type_ips, .is_list = true, .offset = RESOURCE_FIELD(address.verify),
-         .count_offset = RESOURCE_FIELD(address.verify_count), .max = TARGETS_MAX,
+         .count_offset = RESOURCE_FIELD(address.verify_count), .max = TARGET_ADDRESSES_MAX,
          .help = "hosts used to verify that the address is reachable after it moves"},
         {"address", "probe", &value_type_inverted_bool, .offset = RESOURCE_FIELD(address.skip_probe),
          .default_value = "", .original_default = "",

@@ -50,7 +50,7 @@ static void set_advertised(struct resource *r, bool marked)
         if (marked)
                 bgp_announcement_expect_med(as_anycast_resource(r)->bgp, ANYCAST_BGP_MED);
         else
-                bgp_announcement_withhold(as_anycast_resource(r)->bgp);
+                bgp_announcement_expect_withdrawn(as_anycast_resource(r)->bgp);
 }
 
 static int remove_address(const struct resource *r, struct netlink *n)
@@ -72,7 +72,7 @@ static int add_or_renew_address(const struct resource *r, struct netlink *n, boo
                                                 .valid_s = ADDRESS_LIFETIME_S,
                                                 .metric = bird     ? 0
                                                           : marked ? ANYCAST_BGP_MED
-                                                                   : BGP_METRIC_WITHHELD};
+                                                                   : BGP_METRIC_DO_NOT_ANNOUNCE};
         const struct netlink_route route = {.route = {.destination = address.ip,
                                                       .prefix_length = address.prefix,
                                                       .metric = ANYCAST_BGP_MED},
@@ -94,7 +94,7 @@ static int add_or_renew_address(const struct resource *r, struct netlink *n, boo
 
 /* Renews the address, and has it announced or withdrawn according to the group's health checks. The
  * announcement is left unchanged while the checks have no result. Returns 0 or a negative errno. */
-static int sync_kernel_state(struct resource *r)
+static int update_address_from_checks(struct resource *r)
 {
         const struct engine_setup *setup = &r->context->setup;
         enum engine_check_result checks =
@@ -154,7 +154,7 @@ static void anycast_start(struct resource *r)
         int error = remove_address_and_routes(r);
 
         if (!error)
-                error = sync_kernel_state(r);
+                error = update_address_from_checks(r);
         if (error)
                 report_error(r, RESOURCE_EV_START_FAILED, "added to", error);
         else
@@ -193,18 +193,18 @@ static void anycast_probe(struct resource *r)
 
         if (present == 0) {
                 bgp_remove_routes(r); /* An IPv6 route can outlive the address. */
-                resource_report(r, RESOURCE_EV_ABSENT, "is not assigned to the loopback interface");
+                resource_report(r, RESOURCE_EV_FOUND_STOPPED, "is not assigned to the loopback interface");
         } else if (present < 0 || r->on_standby) {
                 resource_report(r, RESOURCE_EV_PROBE_FAILED, "%s", "");
         } else {
                 set_advertised(r, resource_was_seen_running(r));
-                report_running(r, RESOURCE_EV_PRESENT);
+                report_running(r, RESOURCE_EV_FOUND_RUNNING);
         }
 }
 
 static void refresh_and_reschedule(struct resource *r)
 {
-        int error = sync_kernel_state(r);
+        int error = update_address_from_checks(r);
 
         if (error)
                 report_error(r, RESOURCE_EV_FAILED, "kept on", error);

@@ -12,7 +12,7 @@ static const struct config_setting settings_table[] = {
 
 static void parse_title(struct config_tree *t, const struct config_entry *e, struct config_resource *r)
 {
-        if (resource_parse_host_title(t, e, r, &r->anycast.ip))
+        if (resource_parse_ip_title(t, e, r, &r->anycast.ip))
                 r->anycast.prefix = (uint8_t)(8 * ip_size(&r->anycast.ip));
 }
 

@@ -11,7 +11,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#define BACKOFF                                                                                              \
+#define HELPER_RESTART_BACKOFF                                                                               \
         ((struct supervised_backoff){.first = span_ms(100), .max = span_s(10), .reset_after = span_s(30)})
 /* How long haven-data may take to exit after its socket has been closed, before it is killed. haven-data
  * might be waiting for a disk. */
@@ -273,7 +273,7 @@ struct data_helper *data_helper_new(struct resource_context *world, const char *
                                   .events = events,
                                   .user = user};
         const struct supervised_setup helper = {.loop = world->setup.loop,
-                                                .backoff = BACKOFF,
+                                                .backoff = HELPER_RESTART_BACKOFF,
                                                 .on_socket = on_socket_event,
                                                 .on_drain = read_messages,
                                                 .on_exit = on_helper_exit,
@@ -361,7 +361,7 @@ void data_helper_free(struct data_helper *p)
 {
         if (!p)
                 return;
-        supervised_done(&p->helper);
+        supervised_destroy(&p->helper);
         loop_timer_free(p->timer);
         explicit_bzero(p, sizeof(*p));
         free(p);

@@ -86,7 +86,8 @@ static const struct config_group *find_group(const struct resource *r)
  * node of the group that is still recorded as a synchronous replica or must still confirm the primary's
  * writes (replication rule K2). haven-data needs the name of a former node to remove it from the database's
  * list of synchronous replicas. */
-static uint64_t relevant_node_mask(const struct database_resource *c, const struct config_group *g)
+static uint64_t nodes_named_in_helper_settings(const struct database_resource *c,
+                                               const struct config_group *g)
 {
         uint64_t nodes = c->instructions.sync_set | c->instructions.wait | c->view.status.waits;
 
@@ -101,7 +102,7 @@ static void update_node_names(struct database_resource *c, const struct config_g
 {
         const struct config *config = c->r.context->setup.config;
 
-        c->named_nodes = relevant_node_mask(c, g);
+        c->named_nodes = nodes_named_in_helper_settings(c, g);
         for (size_t i = 0; i < config->node_count; i++) {
                 const struct config_node *n = &config->node[i];
                 int link = config_as_drbd(&c->r.config)->link;
@@ -250,12 +251,12 @@ static uint64_t next_command_id(struct database_resource *c)
         return (uint64_t)(c->instructions.revision & REVISION_MASK) << 32 | ++c->command_count;
 }
 
-static uint32_t command_sequence(uint64_t order)
+static uint32_t sequence_from_command_id(uint64_t order)
 {
         return (uint32_t)order;
 }
 
-static uint32_t command_revision(const struct database_resource *c, uint64_t order)
+static uint32_t revision_from_command_id(const struct database_resource *c, uint64_t order)
 {
         uint32_t now = c->instructions.revision;
 
@@ -289,7 +290,7 @@ static bool has_stepped_down(const struct database_resource *c)
  * until the cluster assigns the group to a node, but does not count as the primary of any epoch (see
  * step_toward_goal() in src/resource/database/iteration.c). The exception does not apply to a server that has
  * ever been the cluster's primary, or that must replicate from another node. */
-static bool may_serve_unmanaged(const struct database_resource *c)
+static bool may_serve_before_first_assignment(const struct database_resource *c)
 {
         const struct data_observed_state *is = &c->view.status;
 
@@ -305,11 +306,13 @@ static bool has_stopped(const struct database_resource *c)
 {
         const struct data_observed_state *is = &c->view.status;
 
-        return c->view.has_report && command_sequence(is->order) >= command_sequence(c->goal_command_id) &&
-               epoch_is_none(is->epoch) && (is->role != DATA_ROLE_PRIMARY || may_serve_unmanaged(c));
+        return c->view.has_report &&
+               sequence_from_command_id(is->order) >= sequence_from_command_id(c->goal_command_id) &&
+               epoch_is_none(is->epoch) &&
+               (is->role != DATA_ROLE_PRIMARY || may_serve_before_first_assignment(c));
 }
 
-static void evaluate_status(struct database_resource *c)
+static void report_state_from_helper_status(struct database_resource *c)
 {
         struct resource *r = &c->r;
         const struct data_observed_state *is = &c->view.status;
@@ -323,7 +326,7 @@ static void evaluate_status(struct database_resource *c)
         else if (r->state == RESOURCE_STARTING && leads)
                 resource_report(r, RESOURCE_EV_STARTED, "%s", is->text);
         else if (r->state == RESOURCE_PROBING && leads)
-                resource_report(r, RESOURCE_EV_PRESENT, "%s", is->text);
+                resource_report(r, RESOURCE_EV_FOUND_RUNNING, "%s", is->text);
 }
 
 static void on_helper_status(void *user, const struct data_observed_state *is)
@@ -332,12 +335,12 @@ static void on_helper_status(void *user, const struct data_observed_state *is)
 
         c->view.has_report = true;
         c->view.reported_at = instant_now();
-        c->view.revision = command_revision(c, is->order);
+        c->view.revision = revision_from_command_id(c, is->order);
         c->view.status = *is;
         replica_health_update(&c->health, &c->desired, is);
         hang_detector_on_status(&c->hang, is);
-        replica_switchover_step(&c->switchover, &c->r, &c->placement);
-        evaluate_status(c);
+        replica_switchover_check_catch_up(&c->switchover, &c->r, &c->placement);
+        report_state_from_helper_status(c);
         resource_report(&c->r, RESOURCE_EV_REPLICA_STATUS, "%s", "");
 }
 
@@ -402,7 +405,7 @@ static void check_for_hang(struct database_resource *c)
 /* Reports a hung primary as stopped without waiting for its processes, which can survive SIGKILL while they
  * wait for a disk. The failover is safe anyway: the former primary cannot acknowledge a write without the
  * replica that takes over (replication rule K2). */
-static void abandon_hung_primary(struct database_resource *c)
+static void report_hung_primary_stopped(struct database_resource *c)
 {
         resource_cgroup_kill(c->cgroup);
         c->view.status.role = DATA_ROLE_FAILED;
@@ -417,7 +420,7 @@ static void on_tick(void *user)
         struct database_resource *c = user;
 
         loop_timer_set(c->tick, TICK_INTERVAL);
-        replica_switchover_step(&c->switchover, &c->r, &c->placement);
+        replica_switchover_check_catch_up(&c->switchover, &c->r, &c->placement);
         if (c->helper)
                 check_for_hang(c);
         /* A switchover is waiting for this replica to catch up. Send an event to make the group call
@@ -456,7 +459,7 @@ static void database_resource_destroy(struct resource *r)
         loop_timer_free(as_database_resource(r)->tick);
 }
 
-static void cancel_kill_wait(struct database_resource *c)
+static void cancel_wait_for_empty_cgroup(struct database_resource *c)
 {
         resource_cgroup_waiter_free(c->cgroup_waiter);
         c->cgroup_waiter = NULL;
@@ -466,21 +469,21 @@ static void cancel_kill_wait(struct database_resource *c)
  * running yet, and the request is sent by the next call of database_resource_set_replication(). */
 static void database_resource_start(struct resource *r)
 {
-        cancel_kill_wait(as_database_resource(r));
+        cancel_wait_for_empty_cgroup(as_database_resource(r));
         send_desired_state(as_database_resource(r));
-        evaluate_status(as_database_resource(r));
+        report_state_from_helper_status(as_database_resource(r));
 }
 
 static void database_resource_stop(struct resource *r)
 {
-        cancel_kill_wait(as_database_resource(r));
+        cancel_wait_for_empty_cgroup(as_database_resource(r));
         send_desired_state(as_database_resource(r));
         if (is_declared_hung(as_database_resource(r)))
                 resource_set_timeout(r, HUNG_KILL_TIMEOUT);
         if (!as_database_resource(r)->helper)
                 resource_report(r, RESOURCE_EV_STOPPED, "%s", "");
         else
-                evaluate_status(as_database_resource(r));
+                report_state_from_helper_status(as_database_resource(r));
 }
 
 /* Probes whether the server that an earlier haven-core has left running is still the primary. The answer
@@ -491,14 +494,14 @@ static void database_resource_probe(struct resource *r)
         send_desired_state(as_database_resource(r));
         resource_set_timeout(r, r->config.start_timeout);
         if (!as_database_resource(r)->helper)
-                resource_report(r, RESOURCE_EV_ABSENT, "%s", "");
+                resource_report(r, RESOURCE_EV_FOUND_STOPPED, "%s", "");
 }
 
-static void on_killed(void *user)
+static void on_server_processes_killed(void *user)
 {
         struct database_resource *c = user;
 
-        cancel_kill_wait(c);
+        cancel_wait_for_empty_cgroup(c);
         if (c->r.state == RESOURCE_STOPPING)
                 resource_report(&c->r, RESOURCE_EV_STOPPED,
                                 "had to be killed, because it did not stop normally");
@@ -515,13 +518,14 @@ static bool database_resource_on_timeout(struct resource *r)
                 return true;
         }
         if (r->state == RESOURCE_STOPPING && is_declared_hung(c)) {
-                abandon_hung_primary(c);
+                report_hung_primary_stopped(c);
                 return true;
         }
         if (r->state != RESOURCE_STOPPING || !c->cgroup[0] || c->cgroup_waiter)
                 return false;
         resource_cgroup_kill(c->cgroup);
-        c->cgroup_waiter = resource_cgroup_waiter_new(r->context->setup.loop, c->cgroup, on_killed, c);
+        c->cgroup_waiter =
+                resource_cgroup_waiter_new(r->context->setup.loop, c->cgroup, on_server_processes_killed, c);
         resource_set_timeout(r, span_s(5));
         return c->cgroup_waiter != NULL;
 }
@@ -579,7 +583,7 @@ static void database_resource_set_replication(struct resource *r,
         c->users_stopping_since = closes && !c->users_stopping ? instant_now() : c->users_stopping_since;
         c->users_stopping = closes;
         if (!c->helper || c->settings_source != r->context->setup.config ||
-            c->named_nodes != relevant_node_mask(c, g))
+            c->named_nodes != nodes_named_in_helper_settings(c, g))
                 update_helper_settings(c, g);
         send_desired_state(c);
 }

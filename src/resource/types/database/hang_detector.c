@@ -4,8 +4,8 @@
 #include "base/log.h"
 #include "base/problem/problem.h"
 
-#define TIME_PER_TICK_MAX     span_s(1)
-#define SUSPECT_THRESHOLD_MAX span_s(10)
+#define TIME_PER_TICK_MAX       span_s(1)
+#define HANG_SUSPICION_TIME_MAX span_s(10)
 /* The shortest time without a report after which haven-data counts as unresponsive. A working haven-data can
  * pause for up to 10 s between its attempts to start the server. */
 #define REPORT_TIMEOUT_MIN span_s(15)
@@ -61,7 +61,7 @@ void hang_detector_tick(struct hang_detector *h, const struct resource *r, struc
 bool hang_detector_suspects_hang(const struct hang_detector *h, const struct resource *r)
 {
         span half = {hang_timeout(r).us / 2};
-        span limit = half.us > 0 ? span_min(half, SUSPECT_THRESHOLD_MAX) : SUSPECT_THRESHOLD_MAX;
+        span limit = half.us > 0 ? span_min(half, HANG_SUSPICION_TIME_MAX) : HANG_SUSPICION_TIME_MAX;
 
         return h->stall_time.us >= limit.us || (h->restarted && h->report_age.us >= limit.us);
 }

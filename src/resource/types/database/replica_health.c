@@ -7,10 +7,10 @@
 
 /* A status report from haven-data counts as outdated after this time. haven-data normally reports every
  * second, and every 10 s while the server keeps failing. */
-#define STALE_AFTER span_s(15)
+#define REPORT_STALE_AFTER span_s(15)
 /* The server is reported as failing only after its failures have continued for this long. The transient
  * failures during a switchover end sooner. */
-#define FAILING_AFTER span_s(15)
+#define SERVER_FAILING_AFTER span_s(15)
 
 static const struct problem_type state_unknown = {
         .code = "data-state-unknown",
@@ -141,19 +141,19 @@ static const struct problem_type connection_refused = {
 
 static const struct problem_type *const warning_types[DATA_WARNING_COUNT] = {
         [DATA_WARN_UNSAFE_COMMITS] = &unsafe_commits,
-        [DATA_WARN_ARCHIVE] = &archive_failing,
+        [DATA_WARN_LOG_NOT_ARCHIVED] = &archive_failing,
         [DATA_WARN_UNSAFE_TABLES] = &tables_unprotected,
-        [DATA_WARN_FILTER] = &changes_filtered,
+        [DATA_WARN_REPLICATION_FILTER] = &changes_filtered,
         [DATA_WARN_INDEXES] = &indexes_invalid,
         [DATA_WARN_EXTERNAL_REPLICA] = &external_replica,
         [DATA_WARN_CONFIG] = &config_invalid,
-        [DATA_WARN_PROMOTION] = &promotion_blocked,
+        [DATA_WARN_CANNOT_BE_PRIMARY] = &promotion_blocked,
         [DATA_WARN_CONFIG_MISMATCH] = &settings_differ,
-        [DATA_WARN_RESTART] = &restart_pending,
+        [DATA_WARN_RESTART_NEEDED] = &restart_pending,
         [DATA_WARN_PAUSED] = &replay_paused,
         [DATA_WARN_SLOTS_STALE] = &slot_stale,
         [DATA_WARN_SLOTS_MISSING] = &slot_missing,
-        [DATA_WARN_REFUSED] = &connection_refused,
+        [DATA_WARN_REPLICATION_REFUSED] = &connection_refused,
 };
 
 static bool is_serving(const struct data_observed_state *is)
@@ -164,7 +164,7 @@ static bool is_serving(const struct data_observed_state *is)
 /* Records the time of the report, and tracks whether the server keeps failing. A server that cannot start
  * alternates between "starting" and "failed", so a report of "starting" does not end a series of failures.
  * The series ends when the server works or is meant to be down, or when no failure has been reported for
- * STALE_AFTER. */
+ * REPORT_STALE_AFTER. */
 void replica_health_update(struct replica_health *h, const struct data_desired_state *want,
                            const struct data_observed_state *is)
 {
@@ -181,7 +181,7 @@ void replica_health_update(struct replica_health *h, const struct data_desired_s
                 h->last_failed = h->reported_at;
                 text_copy(h->failure, sizeof(h->failure), is->text);
         } else if (want->goal == DATA_GOAL_DOWN || is_serving(is) ||
-                   instant_reached(h->reported_at, instant_add(h->last_failed, STALE_AFTER))) {
+                   instant_reached(h->reported_at, instant_add(h->last_failed, REPORT_STALE_AFTER))) {
                 h->first_failed = h->last_failed = (instant){0};
         }
 }
@@ -202,7 +202,7 @@ void replica_health_report_problems(struct replica_health *h, const struct resou
 
         if (h->reported_at.us == 0)
                 h->reported_at = to->now;
-        if (!view->has_report || instant_reached(to->now, instant_add(h->reported_at, STALE_AFTER))) {
+        if (!view->has_report || instant_reached(to->now, instant_add(h->reported_at, REPORT_STALE_AFTER))) {
                 problem_raise(to, &state_unknown,
                               "the haven-data process, which manages the replicated data on this node, %s",
                               view->has_report ? "has stopped reporting" : "has not reported yet")
@@ -210,7 +210,7 @@ void replica_health_report_problems(struct replica_health *h, const struct resou
                 return;
         }
         if (h->unresponsive_since.us != 0 && !view->unresponsive &&
-            instant_reached(to->now, instant_add(h->unresponsive_since, STALE_AFTER)))
+            instant_reached(to->now, instant_add(h->unresponsive_since, REPORT_STALE_AFTER)))
                 problem_set_remedy(
                         problem_raise(
                                 to, &state_unknown,
@@ -222,7 +222,8 @@ void replica_health_report_problems(struct replica_health *h, const struct resou
         } else if (h->first_failed.us != 0 && !primary_is_offline(r, want)) {
                 struct problem *p = problem_raise(to, &server_failing, "%s",
                                                   h->failure[0] ? h->failure : "the server has failed");
-                p->confirmed = instant_reached(h->last_failed, instant_add(h->first_failed, FAILING_AFTER));
+                p->confirmed =
+                        instant_reached(h->last_failed, instant_add(h->first_failed, SERVER_FAILING_AFTER));
                 p->disqualifies = is_replica;
         }
         for (int i = 0; i < DATA_WARNING_COUNT && is_serving(&view->status); i++)

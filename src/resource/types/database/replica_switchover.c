@@ -45,8 +45,8 @@ static void handle_catch_up_timeout(struct replica_switchover *s, struct resourc
         resource_report(r, RESOURCE_EV_PREFERENCE_LOWERED, "%s", declined);
 }
 
-void replica_switchover_step(struct replica_switchover *s, struct resource *r,
-                             const struct replica_placement *placement)
+void replica_switchover_check_catch_up(struct replica_switchover *s, struct resource *r,
+                                       const struct replica_placement *placement)
 {
         const struct data_observed_state *is = &resource_get_replica_view(r)->status;
         bool lags = is->behind && !resource_should_be_primary(r);

@@ -26,7 +26,7 @@ bool replica_switchover_must_wait(struct replica_switchover *s);
 /* Checks whether the replica has caught up or has run out of time. Call this function after each report from
  * haven-data, and twice a second. Afterward, the caller must send RESOURCE_EV_REPLICA_STATUS, so that a group
  * that is waiting for the replica checks again. */
-void replica_switchover_step(struct replica_switchover *s, struct resource *r,
-                             const struct replica_placement *placement);
+void replica_switchover_check_catch_up(struct replica_switchover *s, struct resource *r,
+                                       const struct replica_placement *placement);
 /* Raises the problem of a lagging replica. See `report_problems` in struct resource_ops. */
 void replica_switchover_report_lag(const struct resource *r, const struct problem_sink *to);

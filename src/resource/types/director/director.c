@@ -63,8 +63,8 @@ static void on_director_event(void *user, enum director_event event, const char 
         case DIRECTOR_EV_START_FAILED: resource_report(r, RESOURCE_EV_START_FAILED, "%s", text); break;
         case DIRECTOR_EV_STOPPED: resource_report(r, RESOURCE_EV_STOPPED, "%s", text); break;
         case DIRECTOR_EV_STOP_FAILED: resource_report(r, RESOURCE_EV_STOP_FAILED, "%s", text); break;
-        case DIRECTOR_EV_PRESENT: resource_report(r, RESOURCE_EV_PRESENT, "%s", text); break;
-        case DIRECTOR_EV_ABSENT: resource_report(r, RESOURCE_EV_ABSENT, "%s", text); break;
+        case DIRECTOR_EV_TABLE_PRESENT: resource_report(r, RESOURCE_EV_FOUND_RUNNING, "%s", text); break;
+        case DIRECTOR_EV_TABLE_ABSENT: resource_report(r, RESOURCE_EV_FOUND_STOPPED, "%s", text); break;
         case DIRECTOR_EV_MESSAGE: resource_report(r, RESOURCE_EV_INFO, "%s", text); break;
         }
 }
@@ -72,7 +72,7 @@ static void on_director_event(void *user, enum director_event event, const char 
 /* Replaces `r->config.director` with a private copy, which stays valid across reloads. The copy holds only
  * the settings that cannot change while the director exists. The pools, services and ldirectord files are
  * left out, because they can change and are kept in struct director_plan. Returns 0 or -ENOMEM. */
-static int copy_fixed_settings(struct resource *r)
+static int copy_immutable_settings(struct resource *r)
 {
         struct config_director *own = malloc(sizeof(*own));
 
@@ -141,7 +141,7 @@ static int apply_plan(struct resource *r, struct director_plan *plan, int error,
 }
 
 /* Returns this director's section in the current configuration, or NULL. */
-static const struct config_director *find_config(const struct resource *r)
+static const struct config_director *find_director_config(const struct resource *r)
 {
         const struct config *c = r->context->setup.config;
 
@@ -207,7 +207,7 @@ static void on_files_polled(void *user, struct file_poll_result *l)
 {
         struct resource *r = user;
         struct director_resource *d = as_director_resource(r);
-        const struct config_director *config = find_config(r);
+        const struct config_director *config = find_director_config(r);
         bool counts = d->files_unread, changed = false;
 
         if (!config || !is_current_file_list(d, &l->files))
@@ -292,17 +292,17 @@ static bool is_director_node(const struct resource_context *world, const struct 
  * 3. haven-core is still starting up, so blocking does no harm. The files are read immediately.
  * 4. Otherwise, for example when a reload brings a director back, the result is PLAN_ERROR_FILES_PENDING. The director can
  *    start once the worker thread has read the files. */
-static int make_plan(const struct resource *r, const struct config_director *config,
-                     struct director_plan *ret_plan, char why[static PLAN_ERROR_SIZE])
+static int build_director_plan(const struct resource *r, const struct config_director *config,
+                               struct director_plan *ret_plan, char why[static PLAN_ERROR_SIZE])
 {
         if (!config->ldirectord || (config->prepared_plan && !config->prepared_plan->taken))
-                return plan_take_or_build(config, ret_plan, why);
+                return plan_use_prebuilt_or_build(config, ret_plan, why);
         int error = plan_init_with_pending_files(config, ret_plan, why);
         if (error == PLAN_ERROR_FILES_PENDING && director_file_cache_load(r, config, ret_plan))
                 why[0] = '\0';
         else if (error == PLAN_ERROR_FILES_PENDING && !r->context->loop_running) {
                 plan_free(ret_plan);
-                error = plan_take_or_build(config, ret_plan, why);
+                error = plan_use_prebuilt_or_build(config, ret_plan, why);
         }
         return error;
 }
@@ -313,7 +313,7 @@ static int build_initial_plan(struct resource *r, const struct config_director *
                               struct director_plan *ret_plan)
 {
         struct director_resource *d = as_director_resource(r);
-        int error = make_plan(r, config, ret_plan, d->plan_error);
+        int error = build_director_plan(r, config, ret_plan, d->plan_error);
 
         d->files_unread = error == PLAN_ERROR_FILES_PENDING;
         if (!error) {
@@ -336,7 +336,7 @@ static int director_resource_init(struct resource *r)
                                                   : config->backend == BACKEND_AUTO ? DIRECTOR_BACKEND_AUTO
                                                                                     : DIRECTOR_BACKEND_IPVS,
                                        .masquerade = config->masquerade,
-                                       .sweep = config->sweep,
+                                       .remove_foreign_services = config->sweep,
                                        .sync = {.id = (uint8_t)config->sync_id},
                                        .on_event = on_director_event,
                                        .is_local_server = is_local_real_server,
@@ -350,7 +350,7 @@ static int director_resource_init(struct resource *r)
                 error = store_file_list(d, &plan);
         if (!error)
                 error = watch_files(r);
-        if (!error && copy_fixed_settings(r) < 0)
+        if (!error && copy_immutable_settings(r) < 0)
                 error = -ENOMEM;
         if (error) {
                 plan_free(&plan);
@@ -409,7 +409,7 @@ static int director_resource_reconfigure(struct resource *r, const struct config
 {
         char why[PLAN_ERROR_SIZE];
         struct director_plan plan;
-        int error = make_plan(r, config->director, &plan, why);
+        int error = build_director_plan(r, config->director, &plan, why);
 
         error = apply_plan(r, &plan, error, why);
         if (watch_files(r) < 0)

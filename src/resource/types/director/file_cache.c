@@ -35,7 +35,7 @@ static int write_cached_file(const struct plan_file *f, const char *to)
 
 void director_file_cache_save(const struct resource *r, struct director_plan *p)
 {
-        size_t left = PLAN_TEXT_MAX;
+        size_t left = PLAN_KEPT_FILE_TEXT_MAX;
         char path[PATH_SIZE];
 
         for (size_t i = 0; i < p->file_count; i++) {
@@ -80,7 +80,7 @@ bool director_file_cache_load(const struct resource *r, const struct config_dire
                 before.ldirectord[n] = good ? strdup(path) : NULL;
                 good = before.ldirectord[n] != NULL;
         }
-        good = before.ldirectord && good && plan_take_or_build(&before, &kept, why) == 0 &&
+        good = before.ldirectord && good && plan_use_prebuilt_or_build(&before, &kept, why) == 0 &&
                kept.file_count == count;
         for (size_t i = 0; i < n; i++)
                 free(before.ldirectord[i]);

@@ -6,7 +6,7 @@
 #include "resource/engine/resource_ops.h"
 
 /* Saves the contents of the plan's ldirectord files in the run directory, and then frees those contents in
- * the plan. A file is not saved if the total size would exceed PLAN_TEXT_MAX. */
+ * the plan. A file is not saved if the total size would exceed PLAN_KEPT_FILE_TEXT_MAX. */
 void director_file_cache_save(const struct resource *r, struct director_plan *p);
 /* Builds the director's services and real servers from the last valid ldirectord files, which are saved in
  * the run directory. The result replaces `plan`, whose own files are invalid or not read yet. Returns false

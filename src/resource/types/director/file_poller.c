@@ -23,7 +23,7 @@ static void read_all_files(struct file_poll_result *l)
                 path[i] = l->files.file[i].path;
         l->was_read = path != NULL;
         if (path)
-                l->error = plan_load_files(&l->plan, path, l->error_text);
+                l->error = plan_load_ldirectord_files(&l->plan, path, l->error_text);
         free(path);
 }
 

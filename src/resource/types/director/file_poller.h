@@ -15,10 +15,10 @@ struct file_poll_result {
         /* True if the files were read, because one had changed or because the caller asked for it. The fields
          * below are valid only in that case. */
         bool was_read;
-        /* The services and real servers that plan_load_files() read from all files. */
+        /* The services and real servers that plan_load_ldirectord_files() read from all files. */
         struct director_plan plan;
-        int error;                        /* The return value of plan_load_files(). */
-        char error_text[PLAN_ERROR_SIZE]; /* The error message of plan_load_files(). */
+        int error;                        /* The return value of plan_load_ldirectord_files(). */
+        char error_text[PLAN_ERROR_SIZE]; /* The error message of plan_load_ldirectord_files(). */
 };
 
 /* Starts the worker thread. After each check of the files, `on_looked` is called in the event loop, and may

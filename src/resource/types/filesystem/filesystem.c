@@ -84,7 +84,7 @@ static char *format_key_command(const struct config_resource *c)
 
 /* Formats haven-mount's parameter `managed`: the mount points of all other groups, one per line. Returns NULL
  * if memory runs out. */
-static char *format_managed_mount_points(const struct program_resource *p)
+static char *format_other_groups_mount_points(const struct program_resource *p)
 {
         const struct config *c = p->r.context->setup.config;
         char *text = NULL, point[MOUNT_POINT_SIZE];
@@ -113,7 +113,7 @@ char **filesystem_build_environment(const struct program_resource *p, const stru
         char device[sizeof(c->filesystem.device) + 16], directory[sizeof(c->name) + 16],
                 type[sizeof(c->filesystem.fstype) + 16], options[sizeof(c->filesystem.mount_options) + 16],
                 own[PROGRAM_PATH_SIZE + 8], owing[NAME_SIZE + 8], key[sizeof(c->filesystem.key) + 8],
-                *command = format_key_command(c), *managed = format_managed_mount_points(p);
+                *command = format_key_command(c), *managed = format_other_groups_mount_points(p);
         char *parameters[] = {device, directory, type,  options, own,     gone,    nodes,
                               claim,  lease,     owing, key,     command, managed, NULL};
         struct config_resource as_agent = *c;

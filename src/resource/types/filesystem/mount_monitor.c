@@ -23,7 +23,7 @@ struct mount_monitor {
         int fd;
         /* The resource was created while haven-core was starting. It may stay in RESOURCE_UNKNOWN without
          * being probed, and is then checked like a stopped resource. */
-        bool inherited;
+        bool created_at_startup;
         struct loop_watch *watch;
         struct loop_timer *debounce_timer;
 };
@@ -60,7 +60,7 @@ static bool is_configured_mount_point(const struct config *c, const char *point)
  * haven-mount refuses such a mount, and the cluster must know that before the active node stops the group for
  * a switchover. File systems that haven itself manages are ignored, because in a valid configuration they are
  * unmounted before this one is mounted. */
-static void check_mount_point(struct resource *r)
+static void check_for_mount_below(struct resource *r)
 {
         struct mount_table t;
 
@@ -85,8 +85,8 @@ static void check_mount_table(void *user)
         struct resource *r = m->r;
         char point[RESOURCE_TEXT_SIZE / 2];
 
-        check_mount_point(r);
-        if (r->state != RESOURCE_STOPPED && (r->state != RESOURCE_UNKNOWN || !m->inherited))
+        check_for_mount_below(r);
+        if (r->state != RESOURCE_STOPPED && (r->state != RESOURCE_UNKNOWN || !m->created_at_startup))
                 return;
         find_device_mount_point(r, point, sizeof(point));
         if (point[0] && !r->stray)
@@ -121,7 +121,7 @@ struct mount_monitor *mount_monitor_new(struct resource *r)
         if (!m)
                 return NULL;
         m->r = r;
-        m->inherited = !r->context->loop_running;
+        m->created_at_startup = !r->context->loop_running;
         m->fd = open(MOUNTINFO_PATH, O_RDONLY | O_CLOEXEC);
         m->debounce_timer = loop_timer_new(r->context->setup.loop, check_mount_table, m);
         if (m->fd != -1 && m->debounce_timer)

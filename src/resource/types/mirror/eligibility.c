@@ -41,8 +41,8 @@ bool mirror_has_remote_primary(const struct mirror_resource *m)
 /* Builds the name of the note (a string that is replicated to all nodes) in which `node` describes its
  * mirrored directory: "mirror GROUP PATH NODE". The note's value begins with "empty" (no files), "found"
  * (files that were never replicated) or "copy" (a replicated copy). */
-static void format_note_name(const struct mirror_resource *m, int node,
-                             char name[static MIRROR_NOTE_NAME_SIZE])
+static void format_data_state_note_name(const struct mirror_resource *m, int node,
+                                        char name[static MIRROR_NOTE_NAME_SIZE])
 {
         text_format(name, 192, "mirror %s %s %s", m->r.group, m->r.config.name, node_name(m, node));
 }
@@ -54,7 +54,7 @@ static const char *local_data_state_name(const struct mirror_resource *m)
         case MIRROR_TREE_PREEXISTING_FILES: return "found";
         case MIRROR_TREE_REPLICATED: return "copy";
         case MIRROR_TREE_UNKNOWN:
-        case MIRROR_TREE_LOST:
+        case MIRROR_TREE_DIRECTORY_REPLACED:
         case MIRROR_TREE_STATE_COUNT: break;
         }
         return NULL;
@@ -64,7 +64,7 @@ static const char *local_data_state_name(const struct mirror_resource *m)
  * content. All other nodes must first have reported that they have no replicated copy, because a node that
  * has not reported might have one. If this node's directory is empty and another node has files, that node
  * must become the first primary. */
-bool mirror_can_bootstrap(const struct mirror_resource *m, char *why, size_t size)
+bool mirror_can_be_first_primary(const struct mirror_resource *m, char *why, size_t size)
 {
         const struct engine_setup *setup = &m->r.context->setup;
         int g = config_find_group(setup->config, m->r.group);
@@ -74,7 +74,7 @@ bool mirror_can_bootstrap(const struct mirror_resource *m, char *why, size_t siz
                 int node = setup->config->group[g].node[i];
                 if (node == setup->self)
                         continue;
-                format_note_name(m, node, name);
+                format_data_state_note_name(m, node, name);
                 const char *has = setup->notes ? setup->notes->get(setup->user, name) : NULL;
                 if (has && (strcmp(has, "empty") == 0 ||
                             (strcmp(has, "found") == 0 && m->status.mark == MIRROR_TREE_PREEXISTING_FILES)))
@@ -93,7 +93,7 @@ bool mirror_can_bootstrap(const struct mirror_resource *m, char *why, size_t siz
  * is disconnected, or whose primary is missing heartbeats, appends its replication position as "LINE VERSION
  * OPENED UNPUBLISHED" (see struct mirror_status). The position is omitted in normal operation, because it
  * changes constantly and every node writes each change of a note to disk. */
-static void publish_local_state(const struct mirror_resource *m)
+static void publish_local_data_state(const struct mirror_resource *m)
 {
         const struct engine_setup *setup = &m->r.context->setup;
         const struct mirror_status *s = &m->status;
@@ -101,7 +101,7 @@ static void publish_local_state(const struct mirror_resource *m)
 
         if (!m->has_status || !setup->notes)
                 return;
-        format_note_name(m, setup->self, name);
+        format_data_state_note_name(m, setup->self, name);
         const char *message = setup->notes->get(setup->user, name), *has = local_data_state_name(m);
         if (!has && (!message || strncmp(message, "copy ", 5) != 0))
                 return;
@@ -144,7 +144,7 @@ static void read_peer_positions(const struct mirror_resource *m, struct peer_pos
                 struct peer_position r = {.node = setup->config->group[g].node[i]};
                 if (r.node == setup->self)
                         continue;
-                format_note_name(m, r.node, name);
+                format_data_state_note_name(m, r.node, name);
                 const char *has = setup->notes ? setup->notes->get(setup->user, name) : NULL;
                 bool reported = has && (strncmp(has, "copy", 4) != 0 ||
                                         sscanf(has, "copy %llu %llu %llu %d", &r.timeline, &r.version,
@@ -160,7 +160,7 @@ static void read_peer_positions(const struct mirror_resource *m, struct peer_pos
 
 /* Compares another node's replication position `r` with this node's. Returns a positive number if the other
  * node has newer files, a negative number if it has older files, and 0 if both are equal. */
-static int compare_position(const struct peer_position *r, const struct mirror_status *s)
+static int compare_replication_position(const struct peer_position *r, const struct mirror_status *s)
 {
         if (r->timeline != s->line)
                 return r->timeline > s->line ? 1 : -1;
@@ -177,7 +177,7 @@ static bool is_peer_ahead(const struct mirror_resource *m, int node)
 
         if (node == setup->self || node == m->owner || setup->is_heartbeat_overdue(setup->user, node))
                 return false;
-        format_note_name(m, node, name);
+        format_data_state_note_name(m, node, name);
         const char *has = setup->notes->get(setup->user, name);
         return has && sscanf(has, "copy %llu %llu", &line, &version) == 2 &&
                (line != m->status.line ? line > m->status.line : version > m->status.version);
@@ -200,7 +200,7 @@ static void update_failover_preference(struct mirror_resource *m)
                 /* Get a fresh position from haven-mirror, because its last report can be a second old. */
                 mirror_request_status(m);
         m->comparing_positions = late;
-        publish_local_state(m);
+        publish_local_data_state(m);
         for (size_t i = 0; late && i < group->node_count && further < 0; i++)
                 if (is_peer_ahead(m, group->node[i]))
                         further = group->node[i];
@@ -245,8 +245,8 @@ static bool has_reported_position(const struct peer_positions *all, int node)
  * Otherwise writes the reason to `why`. Having been the primary is not sufficient (mirror rule M22): a crash
  * can have lost changes from this node's disk that a replica has already received, or another node can have
  * been the primary since. */
-static bool former_primary_is_current(struct mirror_resource *m, const struct peer_positions *all, char *why,
-                                      size_t size)
+static bool former_primary_has_newest_files(struct mirror_resource *m, const struct peer_positions *all,
+                                            char *why, size_t size)
 {
         const struct mirror_status *s = &m->status;
         int self = m->r.context->setup.self;
@@ -254,7 +254,7 @@ static bool former_primary_is_current(struct mirror_resource *m, const struct pe
         for (size_t i = 0; i < all->count; i++) {
                 const struct peer_position *r = &all->peer[i];
                 bool later = r->opened_timeline > s->opened || r->timeline > s->opened;
-                bool further = r->timeline == s->opened && compare_position(r, s) > 0 &&
+                bool further = r->timeline == s->opened && compare_replication_position(r, s) > 0 &&
                                !s->reboot.unpublished &&
                                mirror_find_newer_stopped_node(m, r->timeline, r->version) != self;
                 if (later || further) {
@@ -291,13 +291,13 @@ static bool is_ahead_of_last_primary(const struct mirror_resource *m, const stru
         const struct peer_position *last = NULL;
 
         for (size_t i = 0; i < all->count; i++) {
-                if (compare_position(&all->peer[i], &m->status) > 0)
+                if (compare_replication_position(&all->peer[i], &m->status) > 0)
                         return false;
                 if (!last || all->peer[i].opened_timeline > last->opened_timeline)
                         last = &all->peer[i];
         }
         return last && last->opened_timeline == m->status.line && !last->unpublished &&
-               compare_position(last, &m->status) < 0 &&
+               compare_replication_position(last, &m->status) < 0 &&
                (m->successor < 0 || has_reported_position(all, m->successor));
 }
 
@@ -323,7 +323,7 @@ static void explain_lag(const struct mirror_resource *m, bool known, char *why, 
                 text_format(why + n, size - n, "; %s", m->status.lacks);
 }
 
-bool mirror_is_recent_enough(struct mirror_resource *m, char *why, size_t size)
+bool mirror_files_are_recent_enough(struct mirror_resource *m, char *why, size_t size)
 {
         int self = m->r.context->setup.self;
         struct peer_positions all;
@@ -341,7 +341,7 @@ bool mirror_is_recent_enough(struct mirror_resource *m, char *why, size_t size)
         read_peer_positions(m, &all);
         if (m->status.opened >= m->status.line && (m->owner < 0 || m->owner == self) &&
             (m->successor < 0 || has_reported_position(&all, m->successor)))
-                return former_primary_is_current(m, &all, why, size);
+                return former_primary_has_newest_files(m, &all, why, size);
         /* The lag is unknown if this node has never been in contact with the latest primary. */
         bool known = m->up_to_date_at.us != INSTANT_LONG_AGO.us && (m->successor < 0 || m->successor_seen);
         /* An up-to-date replica confirms only every SYNC_CONFIRM_INTERVAL that it has all changes, so it can
@@ -372,11 +372,11 @@ static bool is_eligible_for_switchover(const struct mirror_resource *m)
                instant_before(m->up_to_date_at, instant_sub(m->all_received_at, span_ms(1)));
 }
 
-/* Works like mirror_can_bootstrap(), but adds haven-mirror's explanation of why the initial synchronization
+/* Works like mirror_can_be_first_primary(), but adds haven-mirror's explanation of why the initial synchronization
  * cannot finish. */
-static bool can_bootstrap_or_explain(const struct mirror_resource *m, char *why, size_t size)
+static bool can_be_first_primary_with_detail(const struct mirror_resource *m, char *why, size_t size)
 {
-        if (mirror_can_bootstrap(m, why, size))
+        if (mirror_can_be_first_primary(m, why, size))
                 return true;
         size_t n = strlen(why);
         if (m->status.lacks[0])
@@ -386,7 +386,7 @@ static bool can_bootstrap_or_explain(const struct mirror_resource *m, char *why,
 
 /* Returns true if this node may become the mirror's primary, and otherwise writes the reason to `why`. If it
  * returns true and `why` is not empty, the node is eligible only for a switchover. */
-static bool is_eligible(struct mirror_resource *m, char *why, size_t size)
+static bool may_become_primary(struct mirror_resource *m, char *why, size_t size)
 {
         if ((resource_should_be_primary(&m->r) && m->promotion_approved) ||
             (m->r.state == RESOURCE_STOPPING && m->stop.was_primary))
@@ -401,10 +401,11 @@ static bool is_eligible(struct mirror_resource *m, char *why, size_t size)
                           "haven has not scanned the mirrored directory yet; the scan starts automatically");
                 return false;
         }
-        if (m->status.chosen && m->status.mark != MIRROR_TREE_LOST && m->status.mark != MIRROR_TREE_UNKNOWN)
+        if (m->status.chosen && m->status.mark != MIRROR_TREE_DIRECTORY_REPLACED &&
+            m->status.mark != MIRROR_TREE_UNKNOWN)
                 return true;
         if (m->status.mark == MIRROR_TREE_EMPTY || m->status.mark == MIRROR_TREE_PREEXISTING_FILES)
-                return can_bootstrap_or_explain(m, why, size);
+                return can_be_first_primary_with_detail(m, why, size);
         if (m->status.mark != MIRROR_TREE_REPLICATED || m->status.role == MIRROR_ROLE_FAILED) {
                 text_copy(why, size, m->status.text);
                 return false;
@@ -418,7 +419,7 @@ static bool is_eligible(struct mirror_resource *m, char *why, size_t size)
                             node_name(m, m->owner), m->status.lacks[0] ? "; " : "", m->status.lacks);
                 return false;
         }
-        return mirror_is_recent_enough(m, why, size) || is_eligible_for_switchover(m);
+        return mirror_files_are_recent_enough(m, why, size) || is_eligible_for_switchover(m);
 }
 
 void mirror_update_eligibility(struct mirror_resource *m)
@@ -429,9 +430,9 @@ void mirror_update_eligibility(struct mirror_resource *m)
                 m->owner_seen_at = instant_now();
                 m->successor_seen = true;
         }
-        mirror_catch_up_step(m);
+        mirror_check_catch_up_progress(m);
         update_failover_preference(m);
-        bool fit = is_eligible(m, why, sizeof(why)), was_limited = m->switchover_only;
+        bool fit = may_become_primary(m, why, sizeof(why)), was_limited = m->switchover_only;
         m->switchover_only = fit && why[0];
         if (m->switchover_only)
                 text_format(m->text, sizeof(m->text), "is not ready for a failover: %s", why);

@@ -21,7 +21,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define BACKOFF ((struct supervised_backoff){.first = span_ms(100), .max = span_s(10)})
+#define HELPER_RESTART_BACKOFF ((struct supervised_backoff){.first = span_ms(100), .max = span_s(10)})
 
 #define EXIT_TIMEOUT_MS        5000 /* Milliseconds for haven-mirror to exit after its socket is closed. */
 #define MESSAGES_PER_ITERATION 16   /* The maximum number of messages read in one loop iteration. */
@@ -73,7 +73,7 @@ static struct mirror_desired_state build_desired_state(const struct mirror_resou
         if (leads) {
                 w.goal = MIRROR_GOAL_PRIMARY;
                 w.begin = m->has_status && m->status.mark != MIRROR_TREE_REPLICATED &&
-                          (m->status.chosen || mirror_can_bootstrap(m, why, sizeof(why)));
+                          (m->status.chosen || mirror_can_be_first_primary(m, why, sizeof(why)));
                 return w;
         }
         const struct ip *ip = m->owner >= 0 && m->owner != setup->self
@@ -183,13 +183,13 @@ static void update_status_text(struct mirror_resource *m)
 /* Decides during the start whether this node's files are recent enough to become the primary, and sets
  * `promotion_approved` if they are. This is checked again here because the leader might have assigned the
  * group based on outdated information. */
-static void approve_promotion(struct mirror_resource *m)
+static void approve_or_refuse_promotion(struct mirror_resource *m)
 {
         char why[RESOURCE_TEXT_SIZE / 2];
 
         if (m->r.state != RESOURCE_STARTING || m->promotion_approved || !m->has_status)
                 return;
-        if (!mirror_is_recent_enough(m, why, sizeof(why))) {
+        if (!mirror_files_are_recent_enough(m, why, sizeof(why))) {
                 mirror_update_eligibility(m);
                 resource_report(&m->r, RESOURCE_EV_PRIMARY_LOST, "cannot become the primary: %s", why);
                 return;
@@ -203,7 +203,7 @@ static void approve_promotion(struct mirror_resource *m)
                         (unsigned long long)m->status.unfinished, m->status.unfinished > 1 ? "s" : "");
 }
 
-static void update_sync_times(struct mirror_resource *m)
+static void update_replication_timestamps(struct mirror_resource *m)
 {
         const struct mirror_status *s = &m->status;
         instant sent = {.us = s->sent_ms * 1000}; /* Use the send time, because delivery can be delayed. */
@@ -231,20 +231,20 @@ static void handle_status_report(struct mirror_resource *m, const struct mirror_
                         r->context->setup.config->node[r->context->setup.self].name);
         m->status = *status;
         m->has_status = true;
-        update_sync_times(m);
+        update_replication_timestamps(m);
         update_status_text(m);
-        approve_promotion(m);
+        approve_or_refuse_promotion(m);
         bool current = status->order >= m->desired.order;
         if (current && r->state == RESOURCE_STARTING && status->role == MIRROR_ROLE_PRIMARY)
                 resource_report(r, RESOURCE_EV_STARTED, "%s", m->text);
         else if (current && r->state == RESOURCE_PROBING && status->role == MIRROR_ROLE_PRIMARY)
-                resource_report(r, RESOURCE_EV_PRESENT, "%s", m->text);
+                resource_report(r, RESOURCE_EV_FOUND_RUNNING, "%s", m->text);
         else if (current && r->state == RESOURCE_STARTING && status->role == MIRROR_ROLE_FAILED)
                 resource_report(r, RESOURCE_EV_START_REFUSED, "%s", status->text);
         else if (current && r->state == RESOURCE_STARTED && status->role == MIRROR_ROLE_FAILED)
                 resource_report(r, RESOURCE_EV_FAILED, "%s", status->text);
         else
-                mirror_stop_step(m, current && status->role != MIRROR_ROLE_PRIMARY);
+                mirror_finish_stop_if_safe(m, current && status->role != MIRROR_ROLE_PRIMARY);
         if (r->state == RESOURCE_STARTED && status->role == MIRROR_ROLE_PRIMARY)
                 mirror_clear_stop_position(m);
         mirror_update_eligibility(m);
@@ -400,7 +400,7 @@ static int mirror_resource_init(struct resource *r)
          * lags. */
         r->less_preferred = true;
         const struct supervised_setup helper = {.loop = r->context->setup.loop,
-                                                .backoff = BACKOFF,
+                                                .backoff = HELPER_RESTART_BACKOFF,
                                                 .on_socket = on_socket_readable,
                                                 .on_exit = on_helper_exit,
                                                 .on_restart = start_helper,
@@ -411,7 +411,7 @@ static int mirror_resource_init(struct resource *r)
 static void mirror_resource_destroy(struct resource *r)
 {
         stop_helper(as_mirror_resource(r));
-        supervised_done(&as_mirror_resource(r)->helper);
+        supervised_destroy(&as_mirror_resource(r)->helper);
 }
 
 static void mirror_resource_start(struct resource *r)
@@ -420,7 +420,7 @@ static void mirror_resource_start(struct resource *r)
         as_mirror_resource(r)->stop = (struct mirror_stop_state){0};
         if (!as_mirror_resource(r)->helper.running)
                 start_helper(as_mirror_resource(r));
-        approve_promotion(as_mirror_resource(r));
+        approve_or_refuse_promotion(as_mirror_resource(r));
         send_desired_state(as_mirror_resource(r));
 }
 
@@ -428,7 +428,7 @@ static void mirror_resource_stop(struct resource *r)
 {
         mirror_stop_begin(as_mirror_resource(r));
         send_desired_state(as_mirror_resource(r));
-        mirror_stop_step(as_mirror_resource(r), !as_mirror_resource(r)->helper.running);
+        mirror_finish_stop_if_safe(as_mirror_resource(r), !as_mirror_resource(r)->helper.running);
 }
 
 /* Extends the stop timeout while the primary is making progress with its final scan or with sending its last
@@ -477,12 +477,12 @@ static void mirror_resource_set_owner(struct resource *r, int owner, struct engi
         m->owner_epoch = epoch;
         m->enabled = true;
         if (!m->helper.running && m->helper.delay.us == 0) {
-                supervised_set_delay(&m->helper, BACKOFF.first);
+                supervised_set_restart_delay(&m->helper, HELPER_RESTART_BACKOFF.first);
                 start_helper(m);
         }
         update_helper_settings(m);
         send_desired_state(m);
-        mirror_stop_step(m, !m->helper.running);
+        mirror_finish_stop_if_safe(m, !m->helper.running);
         mirror_update_eligibility(m);
 }
 

@@ -54,7 +54,7 @@ struct mirror_resource {
         struct mirror_desired_state desired; /* The last command that was sent to haven-mirror. */
         struct mirror_status status;
         bool has_status;
-        /* This node may act as the primary: approve_promotion() has found its files recent enough, or it was
+        /* This node may act as the primary: approve_or_refuse_promotion() has found its files recent enough, or it was
          * already the primary when haven-core restarted. */
         bool promotion_approved;
         bool was_primary; /* This node has been the primary since haven-core started. */
@@ -102,22 +102,22 @@ void mirror_resource_report_problems(struct resource *r, const struct problem_si
 bool mirror_has_remote_primary(const struct mirror_resource *m);
 /* Returns true if this node's files may become the initial content of the mirror. Otherwise writes the reason
  * to `why`. */
-bool mirror_can_bootstrap(const struct mirror_resource *m, char *why, size_t size);
+bool mirror_can_be_first_primary(const struct mirror_resource *m, char *why, size_t size);
 /* Returns false, with the reason in `why`, if this node has a replica but another node might have newer
  * files. */
-bool mirror_is_recent_enough(struct mirror_resource *m, char *why, size_t size);
+bool mirror_files_are_recent_enough(struct mirror_resource *m, char *why, size_t size);
 /* Determines whether this node may become the mirror's primary, and reports a change to the group. Also
  * publishes this node's replication position to the other nodes. */
 void mirror_update_eligibility(struct mirror_resource *m);
 
 /* Defined in resource/types/mirror/switchover.c. */
 bool mirror_delays_switchover(struct resource *r, struct engine_epoch epoch);
-void mirror_catch_up_step(struct mirror_resource *m);
+void mirror_check_catch_up_progress(struct mirror_resource *m);
 void mirror_stop_begin(struct mirror_resource *m);
 /* Reports the mirror as stopped once it is no longer the primary and, if necessary, the other nodes have
  * received its final replication position. `ended` means that haven-mirror is known not to be the primary
  * anymore. */
-void mirror_stop_step(struct mirror_resource *m, bool ended);
+void mirror_finish_stop_if_safe(struct mirror_resource *m, bool ended);
 /* Returns the former primary that, when it stopped, had newer changes than the replication position (`line`,
  * `version`). Returns -1 if there is none. */
 int mirror_find_newer_stopped_node(const struct mirror_resource *m, uint64_t line, uint64_t version);

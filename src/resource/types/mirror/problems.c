@@ -7,8 +7,8 @@
 #include <string.h>
 
 /* The age at which haven-mirror's status counts as outdated. It normally reports every second. */
-#define STALE_AFTER   span_s(10)
-#define STALLED_AFTER span_s(30)
+#define STATUS_STALE_AFTER        span_s(10)
+#define REPLICATION_STALLED_AFTER span_s(30)
 
 static const struct problem_type state_unknown = {
         .code = "mirror-state-unknown",
@@ -131,7 +131,7 @@ static void raise_replica_problems(const struct mirror_resource *m, const struct
                 problem_raise(to, &replica_ineligible, "%s",
                               m->ineligible_reason[0] ? m->ineligible_reason : m->text);
         else if (!mirror_has_remote_primary(m) ||
-                 !instant_reached(to->now, instant_add(m->up_to_date_at, STALLED_AFTER)))
+                 !instant_reached(to->now, instant_add(m->up_to_date_at, REPLICATION_STALLED_AFTER)))
                 return;
         else if (s->lacks[0])
                 problem_raise(to, &replication_stalled, "%s", s->lacks);
@@ -151,7 +151,7 @@ void mirror_resource_report_problems(struct resource *r, const struct problem_si
 
         if (!m->enabled)
                 return;
-        if (!m->has_status || instant_reached(to->now, instant_add(sent, STALE_AFTER)))
+        if (!m->has_status || instant_reached(to->now, instant_add(sent, STATUS_STALE_AFTER)))
                 problem_raise(to, &state_unknown, "haven-mirror, which replicates the directory, %s",
                               !m->helper.running ? "is not running"
                               : m->has_status    ? "has stopped reporting"

@@ -32,7 +32,7 @@ bool mirror_delays_switchover(struct resource *r, struct engine_epoch epoch)
         return c->since.us != INSTANT_LONG_AGO.us || c->timed_out_at.us != INSTANT_LONG_AGO.us;
 }
 
-void mirror_catch_up_step(struct mirror_resource *m)
+void mirror_check_catch_up_progress(struct mirror_resource *m)
 {
         struct mirror_catch_up *c = &m->catch_up;
         instant since = instant_max(c->since, c->timed_out_at), now = instant_now();
@@ -69,7 +69,7 @@ static void format_stop_note_name(const struct mirror_resource *m, char name[sta
         text_format(name, MIRROR_NOTE_NAME_SIZE, "mirror-stop %s %s", m->r.group, m->r.config.name);
 }
 
-static const char *read_stop_note(const struct mirror_resource *m)
+static const char *read_stop_position_note(const struct mirror_resource *m)
 {
         const struct engine_setup *setup = &m->r.context->setup;
         char name[MIRROR_NOTE_NAME_SIZE];
@@ -78,7 +78,7 @@ static const char *read_stop_note(const struct mirror_resource *m)
         return setup->notes ? setup->notes->get(setup->user, name) : NULL;
 }
 
-static int write_stop_note(const struct mirror_resource *m, const char *text)
+static int write_stop_position_note(const struct mirror_resource *m, const char *text)
 {
         const struct engine_setup *setup = &m->r.context->setup;
         char name[MIRROR_NOTE_NAME_SIZE];
@@ -87,7 +87,7 @@ static int write_stop_note(const struct mirror_resource *m, const char *text)
         return setup->notes ? setup->notes->put(setup->user, name, text) : 0;
 }
 
-static bool is_stop_note_propagating(const struct mirror_resource *m)
+static bool is_stop_position_propagating(const struct mirror_resource *m)
 {
         const struct engine_setup *setup = &m->r.context->setup;
         char name[MIRROR_NOTE_NAME_SIZE];
@@ -97,19 +97,19 @@ static bool is_stop_note_propagating(const struct mirror_resource *m)
         return setup->notes && setup->notes->is_propagating(setup->user, name, &node);
 }
 
-static int publish_position(const struct mirror_resource *m, uint64_t line, uint64_t version)
+static int publish_stop_position(const struct mirror_resource *m, uint64_t line, uint64_t version)
 {
         const struct engine_setup *setup = &m->r.context->setup;
         char text[64 + NAME_SIZE];
 
         text_format(text, sizeof(text), "%llu %llu %s", (unsigned long long)line, (unsigned long long)version,
                     setup->config->node[setup->self].name);
-        return write_stop_note(m, text);
+        return write_stop_position_note(m, text);
 }
 
 int mirror_find_newer_stopped_node(const struct mirror_resource *m, uint64_t line, uint64_t version)
 {
-        const char *text = read_stop_note(m);
+        const char *text = read_stop_position_note(m);
         unsigned long long last_line, last_version;
         int at = 0;
 
@@ -121,10 +121,10 @@ int mirror_find_newer_stopped_node(const struct mirror_resource *m, uint64_t lin
 
 void mirror_clear_stop_position(const struct mirror_resource *m)
 {
-        const char *text = read_stop_note(m);
+        const char *text = read_stop_position_note(m);
 
         if (text && strcmp(text, NO_STOP_POSITION) != 0)
-                (void)write_stop_note(m, NO_STOP_POSITION);
+                (void)write_stop_position_note(m, NO_STOP_POSITION);
 }
 
 /* --- The primary --- */
@@ -146,7 +146,7 @@ void mirror_stop_begin(struct mirror_resource *m)
  * but that has failed; the caller then tries again later. */
 static bool publish_final_position(struct mirror_resource *m)
 {
-        const struct mirror_handover *h = &m->status.handover;
+        const struct mirror_handover_result *h = &m->status.handover;
         bool known = m->has_status && h->line != 0,
              gone = m->has_status && m->status.role == MIRROR_ROLE_FAILED;
         bool safe = known && h->heir;
@@ -157,8 +157,8 @@ static bool publish_final_position(struct mirror_resource *m)
         if (gone || (known && h->all))
                 mirror_clear_stop_position(m);
         else if (m->stop.planned &&
-                 publish_position(m, known ? h->line : m->status.opened,
-                                  known ? h->version : MIRROR_VERSION_UNPUBLISHED) < 0 &&
+                 publish_stop_position(m, known ? h->line : m->status.opened,
+                                       known ? h->version : MIRROR_VERSION_UNPUBLISHED) < 0 &&
                  !safe)
                 return false;
         m->stop.awaiting_propagation = m->stop.planned && (m->stop.failover_blocked || !safe);
@@ -173,7 +173,7 @@ static bool publish_final_position(struct mirror_resource *m)
         return true;
 }
 
-void mirror_stop_step(struct mirror_resource *m, bool ended)
+void mirror_finish_stop_if_safe(struct mirror_resource *m, bool ended)
 {
         struct mirror_stop_state *s = &m->stop;
 
@@ -183,11 +183,11 @@ void mirror_stop_step(struct mirror_resource *m, bool ended)
                 if (s->planned && !s->failover_blocked &&
                     span_between(s->since, instant_now()).us > SLOW_STOP_THRESHOLD.us)
                         s->failover_blocked =
-                                publish_position(m, m->status.opened, MIRROR_VERSION_UNPUBLISHED) == 0;
+                                publish_stop_position(m, m->status.opened, MIRROR_VERSION_UNPUBLISHED) == 0;
                 return;
         }
         if ((s->was_primary && !s->demoted && !publish_final_position(m)) ||
-            (s->awaiting_propagation && is_stop_note_propagating(m)))
+            (s->awaiting_propagation && is_stop_position_propagating(m)))
                 return;
         *s = (struct mirror_stop_state){0};
         resource_report(&m->r, RESOURCE_EV_STOPPED, "%s", m->has_status ? m->status.text : "");

@@ -53,7 +53,7 @@ static void add_multiline_parameter(struct parameter_list *p, const char *name, 
 
 /* Adds the parameter `state`, the directory in which the NFS server records its clients for lock recovery. By
  * default it lies on the group's file system, next to the exported files. */
-static void add_state_directory(struct parameter_list *p, const struct program_resource *of)
+static void add_state_directory_parameter(struct parameter_list *p, const struct program_resource *of)
 {
         const struct config *c = of->r.context->setup.config;
         int g = config_find_group(c, of->r.group);
@@ -66,7 +66,7 @@ static void add_state_directory(struct parameter_list *p, const struct program_r
                               of->r.config.name);
 }
 
-static void add_filesystems(struct parameter_list *p, const struct program_resource *of)
+static void add_filesystems_parameter(struct parameter_list *p, const struct program_resource *of)
 {
         const struct config *c = of->r.context->setup.config;
         int g = config_find_group(c, of->r.group);
@@ -79,7 +79,7 @@ static void add_filesystems(struct parameter_list *p, const struct program_resou
         add_multiline_parameter(p, "filesystems", point);
 }
 
-static void add_virtual_ips(struct parameter_list *p, const struct program_resource *of)
+static void add_virtual_ips_parameter(struct parameter_list *p, const struct program_resource *of)
 {
         const struct config *c = of->r.context->setup.config;
         int g = config_find_group(c, of->r.group);
@@ -116,10 +116,10 @@ static void add_all_parameters(struct parameter_list *p, const struct program_re
         add_parameter(p, "squash=%s", squash[c->nfs.squash]);
         add_parameter(p, "read_only=%d", c->nfs.read_only);
         add_parameter(p, "lease=%lld", (long long)(span_to_ms(c->nfs.client_lease) / 1000));
-        add_state_directory(p, of);
-        add_filesystems(p, of);
+        add_state_directory_parameter(p, of);
+        add_filesystems_parameter(p, of);
         add_parameter(p, "nfsv3=%d", c->nfs.nfsv3);
-        add_virtual_ips(p, of);
+        add_virtual_ips_parameter(p, of);
 }
 
 char **nfs_build_environment(const struct program_resource *p, const struct agent_call *call)

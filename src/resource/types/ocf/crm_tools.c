@@ -62,8 +62,8 @@ static void format_attribute_key(const char *node, const char *name, char text[s
         text_format(text, CRM_TEXT_SIZE, "attribute/%s/%s", node, name);
 }
 
-static bool is_current_incarnation(const struct resource_context *w, const char *node, const char *life,
-                                   size_t n)
+static bool was_set_since_havend_start(const struct resource_context *w, const char *node, const char *life,
+                                       size_t n)
 {
         char name[NAME_SIZE + 8], now[24];
 
@@ -99,7 +99,7 @@ const char *crm_tools_get_attribute(const struct resource_context *w, const char
         text_copy(value, sizeof(value), text);
         size_t n = strcspn(value, " ");
         bool ever = n == strlen(LIFETIME_FOREVER) && strncmp(value, LIFETIME_FOREVER, n) == 0;
-        return ever || (is_current_incarnation(w, node, value, n) && !is_named_node_offline(w, node))
+        return ever || (was_set_since_havend_start(w, node, value, n) && !is_named_node_offline(w, node))
                        ? value + n + 1
                        : NULL;
 }

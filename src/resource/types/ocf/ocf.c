@@ -134,8 +134,8 @@ static void ocf_resource_set_ready(struct resource *r, bool wanted, bool held)
 
 /* ---- Interpreting results ---- */
 
-static enum program_status evaluate_monitor_result(const struct program_resource *p,
-                                                   const struct action_result *look)
+static enum program_status status_from_monitor_result(const struct program_resource *p,
+                                                      const struct action_result *look)
 {
         if (look->status == -1 || look->timed_out || look->aborted)
                 return PROGRAM_STATUS_UNKNOWN;
@@ -216,7 +216,7 @@ static void on_metadata_ready(void *user)
         bool runs = (p->step == PROGRAM_STARTING && !p->start_timed_out) ||
                     (p->step == PROGRAM_STOPPING && !p->killed);
 
-        if ((o->deferred || runs) && ocf_metadata_is_needed(&p->r.config, action))
+        if ((o->deferred || runs) && ocf_metadata_supplies_timeout(&p->r.config, action))
                 resource_set_timeout(&p->r, action_timeout(p, action));
         if (o->deferred)
                 start_executable_check(o, o->deferred);
@@ -224,7 +224,7 @@ static void on_metadata_ready(void *user)
 
 /* ---- Starting ---- */
 
-static void continue_start(void *user, int error)
+static void start_after_executable_check(void *user, int error)
 {
         struct ocf_resource *o = user;
         struct resource *r = &o->p.r;
@@ -251,13 +251,13 @@ static void ocf_resource_start(struct resource *r)
         struct ocf_resource *o = as_ocf_resource(r);
 
         o->p.start_timed_out = o->degraded = false;
-        ocf_reload_commit(r, &o->new_parameters);
+        ocf_reload_commit_parameters(r, &o->new_parameters);
         ocf_metadata_query_or_retry(o->metadata);
         o->started_at = instant_now();
         resource_set_timeout(r, is_filesystem(&o->p)
                                         ? span_min(action_timeout(&o->p, PROGRAM_START), FSCK_POLL_INTERVAL)
                                         : action_timeout(&o->p, PROGRAM_START));
-        start_executable_check(o, continue_start);
+        start_executable_check(o, start_after_executable_check);
 }
 
 static void on_start_done(struct ocf_resource *o, const struct action_result *result)
@@ -307,11 +307,11 @@ static void handle_failed_probe(struct ocf_resource *o, const char *text)
         }
         o->found_failed = true;
         resource_set_seen_running(&o->p.r, true);
-        resource_report(&o->p.r, RESOURCE_EV_PRESENT, "%s", "");
+        resource_report(&o->p.r, RESOURCE_EV_FOUND_RUNNING, "%s", "");
         resource_report(&o->p.r, RESOURCE_EV_FAILED, "was found in a failed state: %s", text);
 }
 
-static void continue_probe(void *user, int error)
+static void probe_after_executable_check(void *user, int error)
 {
         struct ocf_resource *o = user;
 
@@ -329,23 +329,23 @@ static void ocf_resource_probe(struct resource *r)
 
         ocf_metadata_query(o->metadata);
         resource_set_timeout(r, action_timeout(&o->p, PROGRAM_PROBE));
-        start_executable_check(o, continue_probe);
+        start_executable_check(o, probe_after_executable_check);
 }
 
 static void on_probe_done(struct ocf_resource *o, const struct action_result *result)
 {
-        enum program_status answer = evaluate_monitor_result(&o->p, result);
+        enum program_status answer = status_from_monitor_result(&o->p, result);
         char text[PROGRAM_TEXT_SIZE];
 
         ocf_probe_record_result(&o->probe, result);
         if (answer == PROGRAM_NOT_RUNNING) {
                 o->p.step = PROGRAM_IDLE;
                 resource_set_seen_running(&o->p.r, false);
-                resource_report(&o->p.r, RESOURCE_EV_ABSENT, "%s",
+                resource_report(&o->p.r, RESOURCE_EV_FOUND_STOPPED, "%s",
                                 describe_result(&o->p, PROGRAM_PROBE, result, text));
         } else if (answer == PROGRAM_RUNNING) {
                 program_start_monitoring(&o->p);
-                resource_report(&o->p.r, RESOURCE_EV_PRESENT, "%s", "");
+                resource_report(&o->p.r, RESOURCE_EV_FOUND_RUNNING, "%s", "");
                 report_degraded_state(&o->p, result);
         } else {
                 handle_failed_probe(o, describe_result(&o->p, PROGRAM_PROBE, result, text));
@@ -359,10 +359,10 @@ static void on_stopped(struct program_resource *p)
         struct ocf_resource *o = (struct ocf_resource *)p;
 
         o->found_failed = o->degraded = false;
-        ocf_reload_commit(&p->r, &o->new_parameters);
+        ocf_reload_commit_parameters(&p->r, &o->new_parameters);
 }
 
-static void continue_stop(void *user, int error)
+static void stop_after_executable_check(void *user, int error)
 {
         struct ocf_resource *o = user;
         struct program_resource *p = &o->p;
@@ -392,7 +392,7 @@ static void continue_stop(void *user, int error)
 
 static void begin_stop(struct program_resource *p)
 {
-        start_executable_check((struct ocf_resource *)p, continue_stop);
+        start_executable_check((struct ocf_resource *)p, stop_after_executable_check);
 }
 
 static void ocf_resource_stop(struct resource *r)
@@ -498,13 +498,13 @@ static bool reload_pending_parameters(struct program_resource *p)
 
         if (!o->new_parameters)
                 return false;
-        ocf_reload_commit(&p->r, &o->new_parameters);
+        ocf_reload_commit_parameters(&p->r, &o->new_parameters);
         ocf_reload_run(p, o->path);
         return true;
 }
 
 /* A new key for an encrypted disk takes effect the next time the disk is opened. */
-static int renew_key(struct resource *r, const struct config_resource *config)
+static int update_luks_key_settings(struct resource *r, const struct config_resource *config)
 {
         char **key_command = resource_strv_copy(config->filesystem.key_command);
 
@@ -519,10 +519,10 @@ static int renew_key(struct resource *r, const struct config_resource *config)
 static int ocf_resource_reconfigure(struct resource *r, const struct config_resource *config)
 {
         if (config->kind != RESOURCE_OCF)
-                return config->kind == RESOURCE_FILESYSTEM ? renew_key(r, config) : 0;
-        int error = ocf_reload_prepare(r, config, &as_ocf_resource(r)->new_parameters);
+                return config->kind == RESOURCE_FILESYSTEM ? update_luks_key_settings(r, config) : 0;
+        int error = ocf_reload_stage_parameters(r, config, &as_ocf_resource(r)->new_parameters);
         if (as_ocf_resource(r)->new_parameters)
-                program_check_now(r);
+                program_run_health_check_now(r);
         return error;
 }
 
@@ -554,7 +554,7 @@ static const struct program_ops ocf_program_ops = {
         .run_action = run_agent,
         .timeout = action_timeout,
         .interval = monitor_interval,
-        .evaluate_status = evaluate_monitor_result,
+        .evaluate_status = status_from_monitor_result,
         .is_permanent_failure = is_permanent_failure,
         .describe_result = describe_result,
         .on_action_done = on_action_done,
@@ -601,7 +601,7 @@ static void ocf_resource_report_problems(struct resource *r, const struct proble
                 .destroy = ocf_resource_destroy, .start = ocf_resource_start, .stop = ocf_resource_stop,     \
                 .probe = ocf_resource_probe, .on_timeout = ocf_resource_on_timeout,                          \
                 .set_ready = ocf_resource_set_ready, .reconfigure = ocf_resource_reconfigure,                \
-                .check_now = program_check_now, .report_problems = ocf_resource_report_problems,             \
+                .check_now = program_run_health_check_now, .report_problems = ocf_resource_report_problems,  \
                 .can_reload = ocf_resource_can_reload,                                                       \
         }
 

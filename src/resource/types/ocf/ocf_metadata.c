@@ -159,7 +159,7 @@ static span configured_timeout(const struct config_resource *c, enum program_act
                                         : c->status_timeout;
 }
 
-bool ocf_metadata_is_needed(const struct config_resource *c, enum program_action action)
+bool ocf_metadata_supplies_timeout(const struct config_resource *c, enum program_action action)
 {
         return configured_timeout(c, action).us == 0;
 }
@@ -167,13 +167,13 @@ bool ocf_metadata_is_needed(const struct config_resource *c, enum program_action
 bool ocf_metadata_is_pending(const struct ocf_metadata *a, const struct config_resource *c,
                              enum program_action action)
 {
-        return a->pending && ocf_metadata_is_needed(c, action);
+        return a->pending && ocf_metadata_supplies_timeout(c, action);
 }
 
 span ocf_metadata_action_timeout(const struct ocf_metadata *a, const struct config_resource *c,
                                  enum program_action action)
 {
-        return ocf_metadata_is_needed(c, action) ? a->timeout[action] : configured_timeout(c, action);
+        return ocf_metadata_supplies_timeout(c, action) ? a->timeout[action] : configured_timeout(c, action);
 }
 
 span ocf_metadata_monitor_interval(const struct ocf_metadata *a)
@@ -186,7 +186,7 @@ bool ocf_metadata_supports_reload(const struct ocf_metadata *a)
         return a->reloadable != NULL;
 }
 
-bool ocf_metadata_is_reloadable(const struct ocf_metadata *a, const char *parameter)
+bool ocf_metadata_can_reload_parameter(const struct ocf_metadata *a, const char *parameter)
 {
         char name[256];
 

@@ -24,7 +24,7 @@ void ocf_metadata_query(struct ocf_metadata *a);
 void ocf_metadata_query_or_retry(struct ocf_metadata *a);
 /* Returns true if no timeout is configured for the action, so that the timeout in the agent's metadata
  * applies. */
-bool ocf_metadata_is_needed(const struct config_resource *c, enum program_action action);
+bool ocf_metadata_supplies_timeout(const struct config_resource *c, enum program_action action);
 /* Returns true if the action needs the agent's recommended timeout and the metadata has not arrived yet. The
  * action should then wait until `on_change` is called. */
 bool ocf_metadata_is_pending(const struct ocf_metadata *a, const struct config_resource *c,
@@ -37,4 +37,4 @@ span ocf_metadata_monitor_interval(const struct ocf_metadata *a);
 bool ocf_metadata_supports_reload(const struct ocf_metadata *a);
 /* Returns true if the action reload-agent can apply a change of `parameter`, which has the form
  * NAME=VALUE. */
-bool ocf_metadata_is_reloadable(const struct ocf_metadata *a, const char *parameter);
+bool ocf_metadata_can_reload_parameter(const struct ocf_metadata *a, const char *parameter);

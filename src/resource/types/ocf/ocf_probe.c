@@ -31,7 +31,7 @@ static const struct problem_type agent_probe_failed = {
 
 /* Returns true if another resource or group starts before `r`. That predecessor might provide what the agent
  * reports as missing on a standby node, such as a file system with its configuration. */
-static bool has_predecessor(const struct resource *r)
+static bool starts_after_other_resource(const struct resource *r)
 {
         const struct config *config = r->context->setup.config;
         int index = config_find_group(config, r->group);
@@ -86,8 +86,8 @@ void ocf_probe_record_result(struct ocf_probe *probe, const struct action_result
                 readiness_record_failure(&probe->readiness, instant_now(), &agent_probe_failed,
                                          "the probe of agent %s timed out (monitor action)",
                                          config_as_ocf(&probe->program->r.config)->agent);
-        else if (refuses &&
-                 (!has_predecessor(&probe->program->r) || is_system_command_missing(result->output)))
+        else if (refuses && (!starts_after_other_resource(&probe->program->r) ||
+                             is_system_command_missing(result->output)))
                 readiness_record_failure(
                         &probe->readiness, instant_now(), &agent_cannot_run,
                         "agent %s cannot work on this node: %s",
@@ -133,7 +133,7 @@ static int start_probe(struct ocf_probe *probe)
 /* Raises a problem and returns true if the running probe has taken much longer than earlier ones. This
  * reports a hang early, because the timeout that many agents recommend is very long. The probe is not
  * terminated. */
-static bool report_hang(const struct ocf_probe *probe, const struct problem_sink *to)
+static bool report_if_probe_hangs(const struct ocf_probe *probe, const struct problem_sink *to)
 {
         const struct readiness_check *check = &probe->readiness;
         span allowed = span_max(check->expected_duration, TIMEOUT_MIN);
@@ -166,7 +166,7 @@ void ocf_probe_check_readiness(struct ocf_probe *probe, const struct problem_sin
                 readiness_record_failure(check, to->now, &agent_probe_failed,
                                          "cannot run the probe of agent %s: %s",
                                          config_as_ocf(&r->config)->agent, strerror(-error));
-        if (!report_hang(probe, to))
+        if (!report_if_probe_hangs(probe, to))
                 readiness_report(check, to);
 }
 

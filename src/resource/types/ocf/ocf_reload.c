@@ -23,7 +23,7 @@ static bool list_contains(char *const *list, const char *entry)
 static bool are_changes_reloadable(const struct ocf_metadata *advice, char *const *a, char *const *b)
 {
         for (; a && *a; a++)
-                if (!list_contains(b, *a) && !ocf_metadata_is_reloadable(advice, *a))
+                if (!list_contains(b, *a) && !ocf_metadata_can_reload_parameter(advice, *a))
                         return false;
         return true;
 }
@@ -42,7 +42,8 @@ bool ocf_reload_is_possible(const struct resource *r, const struct ocf_metadata 
                are_changes_reloadable(advice, config->ocf.parameters, r->config.ocf.parameters);
 }
 
-int ocf_reload_prepare(const struct resource *r, const struct config_resource *config, char ***pending)
+int ocf_reload_stage_parameters(const struct resource *r, const struct config_resource *config,
+                                char ***pending)
 {
         bool same = resource_matches_config(r, config);
 
@@ -51,7 +52,7 @@ int ocf_reload_prepare(const struct resource *r, const struct config_resource *c
         return same || *pending ? 0 : -ENOMEM;
 }
 
-void ocf_reload_commit(struct resource *r, char ***pending)
+void ocf_reload_commit_parameters(struct resource *r, char ***pending)
 {
         if (!*pending)
                 return;
@@ -96,6 +97,6 @@ void ocf_reload_finish(struct program_resource *p, const struct action_result *r
                 return;
         }
         program_start_monitoring(p);
-        program_check_now(&p->r);
+        program_run_health_check_now(&p->r);
         resource_report(&p->r, RESOURCE_EV_INFO, "the changed parameters were applied without a restart");
 }

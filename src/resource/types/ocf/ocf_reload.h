@@ -9,10 +9,11 @@ bool ocf_reload_is_possible(const struct resource *r, const struct ocf_metadata 
                             const struct config_resource *config);
 /* Replaces `*pending` with a copy of the parameters of `config`, or with NULL if they equal the resource's
  * current parameters. Returns 0 or -ENOMEM. */
-int ocf_reload_prepare(const struct resource *r, const struct config_resource *config, char ***pending);
-/* Replaces the resource's OCF parameters with `*pending`, which ocf_reload_prepare() has set. Does nothing if
+int ocf_reload_stage_parameters(const struct resource *r, const struct config_resource *config,
+                                char ***pending);
+/* Replaces the resource's OCF parameters with `*pending`, which ocf_reload_stage_parameters() has set. Does nothing if
  * `*pending` is NULL. */
-void ocf_reload_commit(struct resource *r, char ***pending);
+void ocf_reload_commit_parameters(struct resource *r, char ***pending);
 /* Runs reload-agent as the step PROGRAM_RELOADING. `agent` is the path of the agent. */
 void ocf_reload_run(struct program_resource *p, const char *agent);
 void ocf_reload_finish(struct program_resource *p, const struct action_result *result);

@@ -45,7 +45,7 @@ static void prepare_for_stop(struct promotable_resource *p)
         promotable_schedule_step(p);
 }
 
-static void set_deadline(struct promotable_resource *p)
+static void set_operation_timeout(struct promotable_resource *p)
 {
         if (p->r.state == RESOURCE_STARTING)
                 /* The deadline must cover the promotion as well as the start. */
@@ -61,7 +61,7 @@ static void on_metadata_ready(void *user)
         struct promotable_resource *p = user;
 
         if (!p->killed)
-                set_deadline(p);
+                set_operation_timeout(p);
         promotable_schedule_step(p);
 }
 
@@ -76,7 +76,7 @@ static void promotable_start(struct resource *r)
                                 strerror(error ? -error : errno));
                 return;
         }
-        set_deadline(p);
+        set_operation_timeout(p);
         p->managed = true;
         p->retry_due = (instant){0};
         promotable_schedule_step(p);
@@ -100,7 +100,7 @@ static void promotable_stop(struct resource *r)
                 return;
         }
         ocf_metadata_query(p->metadata);
-        set_deadline(p);
+        set_operation_timeout(p);
         prepare_for_stop(p);
 }
 
@@ -109,7 +109,7 @@ static void promotable_probe(struct resource *r)
         struct promotable_resource *p = as_promotable_resource(r);
 
         ocf_metadata_query(p->metadata);
-        set_deadline(p);
+        set_operation_timeout(p);
         if (crm_tools_open(r->context) != 0) {
                 resource_report(r, RESOURCE_EV_PROBE_FAILED, "%s", "");
                 return;

@@ -20,10 +20,10 @@
 #define SCORE_POLL_INTERVAL span_s(2) /* The health check interval while waiting for a promotion score. */
 /* After a failed start on a standby node, the next attempt is delayed by this time multiplied by the number
  * of failures so far. */
-#define START_RETRY_DELAY    span_s(10)
-#define RETRY_FACTOR_MAX     30
-#define STOP_ATTEMPTS_MAX    3
-#define POST_KILL_PROBES_MAX 10
+#define START_RETRY_DELAY          span_s(10)
+#define START_RETRY_MULTIPLIER_MAX 30
+#define STOP_ATTEMPTS_MAX          3
+#define POST_KILL_PROBES_MAX       10
 
 static const char *const action_names[] = {
         [OCF_ACTION_PROBE] = "monitor", [OCF_ACTION_START] = "start", [OCF_ACTION_PROMOTE] = "promote",
@@ -42,7 +42,7 @@ static const char *local_node_name(const struct promotable_resource *p)
 
 /* --- Running the agent --- */
 
-static enum program_action timeout_class(enum ocf_action verb)
+static enum program_action timeout_type_for_action(enum ocf_action verb)
 {
         bool up = verb == OCF_ACTION_START || verb == OCF_ACTION_PROMOTE || verb == OCF_ACTION_NOTIFY;
 
@@ -53,7 +53,7 @@ static enum program_action timeout_class(enum ocf_action verb)
 
 span promotable_action_timeout(const struct promotable_resource *p, enum ocf_action verb)
 {
-        return ocf_metadata_action_timeout(p->metadata, &p->r.config, timeout_class(verb));
+        return ocf_metadata_action_timeout(p->metadata, &p->r.config, timeout_type_for_action(verb));
 }
 
 static span monitor_interval(const struct promotable_resource *p)
@@ -180,7 +180,7 @@ static void on_start_done(struct promotable_resource *p, const struct action_res
                 return;
         }
         save_failure_reason(p, result);
-        p->failures += p->failures < RETRY_FACTOR_MAX;
+        p->failures += p->failures < START_RETRY_MULTIPLIER_MAX;
         p->retry_due = instant_add(instant_now(), span_multiply(START_RETRY_DELAY, p->failures));
         promotable_set_role(p, ROLE_FAILED);
         if (waited_for)
@@ -301,8 +301,9 @@ static void report_operation_result(struct promotable_resource *p)
         } else if (r->state == RESOURCE_PROBING && p->role == ROLE_FAILED) {
                 resource_report(r, RESOURCE_EV_PROBE_FAILED, "%s", p->failure_reason);
         } else if (r->state == RESOURCE_PROBING && p->role != ROLE_UNKNOWN) {
-                resource_report(r, p->role == ROLE_PROMOTED ? RESOURCE_EV_PRESENT : RESOURCE_EV_ABSENT, "%s",
-                                p->role == ROLE_PROMOTED ? "" : "is not promoted on this node");
+                resource_report(
+                        r, p->role == ROLE_PROMOTED ? RESOURCE_EV_FOUND_RUNNING : RESOURCE_EV_FOUND_STOPPED,
+                        "%s", p->role == ROLE_PROMOTED ? "" : "is not promoted on this node");
         } else if (r->state == RESOURCE_STOPPING && p->killed &&
                    (p->role == ROLE_PROMOTED || p->role == ROLE_FAILED)) {
                 p->killed = false;
@@ -340,7 +341,7 @@ static void begin_action(struct promotable_resource *p, enum ocf_action verb)
 }
 
 /* Returns true if the group is waiting for a report from report_operation_result(). */
-static bool is_result_pending(const struct promotable_resource *p)
+static bool is_group_awaiting_result(const struct promotable_resource *p)
 {
         return p->r.state == RESOURCE_STOPPING || p->r.state == RESOURCE_PROBING ||
                (p->r.state == RESOURCE_STARTING && p->role == ROLE_PROMOTED);
@@ -371,11 +372,11 @@ void promotable_step(void *user)
         }
         enum ocf_action verb = choose_next_action(p);
         if (verb != OCF_ACTION_NONE) {
-                if (!ocf_metadata_is_pending(p->metadata, &p->r.config, timeout_class(verb)))
+                if (!ocf_metadata_is_pending(p->metadata, &p->r.config, timeout_type_for_action(verb)))
                         begin_action(p, verb);
                 return;
         }
-        if (runs && !is_result_pending(p) && instant_reached(instant_now(), p->monitor_due)) {
+        if (runs && !is_group_awaiting_result(p) && instant_reached(instant_now(), p->monitor_due)) {
                 run_agent(p, OCF_ACTION_MONITOR);
                 return;
         }

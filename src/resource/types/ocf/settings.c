@@ -79,7 +79,7 @@ static bool same_instance(const struct config_resource *a, const struct config_r
         const struct config_ocf_resource *x = &a->ocf, *y = &b->ocf;
 
         return strcmp(x->agent, y->agent) == 0 && x->promotable == y->promotable &&
-               resource_lists_equal(x->parameters, y->parameters);
+               resource_string_lists_equal(x->parameters, y->parameters);
 }
 
 static void update(struct config_resource *to, const struct config_resource *from)

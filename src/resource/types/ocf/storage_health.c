@@ -15,14 +15,14 @@
 #include <string.h>
 
 #define PROBLEM_LINE_PREFIX    "haven-problem:"
-#define FINDINGS_MAX           6
+#define HELPER_PROBLEMS_MAX    6
 #define PROBE_INTERVAL         span_s(25)
 #define RETRY_INTERVAL         span_s(10)
 #define HANG_THRESHOLD         span_s(25)
 #define SLOW_FAILURE_THRESHOLD span_s(12)
 
 /* A problem that a helper program has printed. */
-struct finding {
+struct helper_problem {
         const struct problem_type *type;
         char node[PROBLEM_NAME_SIZE]; /* The affected node: "" for this node, or "*" for the whole cluster. */
         char cause[PROBLEM_TEXT_SIZE];
@@ -38,9 +38,10 @@ struct storage_health {
                 standby;
         struct action *probe;
         size_t count;
-        struct finding finding[FINDINGS_MAX]; /* The problems that the last health check reported. */
+        struct helper_problem
+                finding[HELPER_PROBLEMS_MAX]; /* The problems that the last health check reported. */
         /* For each entry of `finding`: the health check before the last one reported it too. */
-        bool repeated[FINDINGS_MAX];
+        bool repeated[HELPER_PROBLEMS_MAX];
         instant repeat_at;  /* When to run an extra health check to confirm a newly reported problem. */
         instant overdue_at; /* When the running health check counts as hung. */
 };
@@ -174,7 +175,7 @@ static const struct problem_type *const helper_problem_types[] = {
 /* --- Output of the helper programs --- */
 
 /* Parses a problem that a helper program has printed in the form "CODE:NODE:CAUSE". */
-static bool parse_finding(const char *text, struct finding *ret_finding)
+static bool parse_helper_problem(const char *text, struct helper_problem *ret_finding)
 {
         char line[PROBLEM_CODE_SIZE + PROBLEM_NAME_SIZE + PROBLEM_TEXT_SIZE], *cause = line;
 
@@ -192,14 +193,14 @@ static bool parse_finding(const char *text, struct finding *ret_finding)
         return false;
 }
 
-static size_t parse_findings(const char *output, struct finding *list, size_t capacity)
+static size_t parse_helper_problems(const char *output, struct helper_problem *list, size_t capacity)
 {
         size_t count = 0;
 
         for (const char *at = output; at && count < capacity;
              at = strchr(at, '\n') ? strchr(at, '\n') + 1 : NULL)
                 if (strncmp(at, PROBLEM_LINE_PREFIX, strlen(PROBLEM_LINE_PREFIX)) == 0 &&
-                    parse_finding(at + strlen(PROBLEM_LINE_PREFIX), &list[count]))
+                    parse_helper_problem(at + strlen(PROBLEM_LINE_PREFIX), &list[count]))
                         count++;
         return count;
 }
@@ -208,8 +209,8 @@ static size_t parse_findings(const char *output, struct finding *list, size_t ca
 
 void storage_health_record_check(struct storage_health *s, const struct action_result *result)
 {
-        struct finding now[FINDINGS_MAX];
-        size_t count = parse_findings(result->output, now, FINDINGS_MAX);
+        struct helper_problem now[HELPER_PROBLEMS_MAX];
+        size_t count = parse_helper_problems(result->output, now, HELPER_PROBLEMS_MAX);
 
         s->repeat_at = s->overdue_at = INSTANT_NEVER;
         for (size_t i = 0; i < count; i++) {
@@ -235,10 +236,10 @@ static bool is_offline(const struct engine_setup *setup, const char *node)
 
 /* Raises the problems that the last health check has found. A problem type that has a delay (`delay_s`) can
  * be transient, so such a problem is marked as confirmed only if two health checks in a row have found it. */
-static void raise_findings(const struct storage_health *s, const struct problem_sink *to)
+static void raise_helper_problems(const struct storage_health *s, const struct problem_sink *to)
 {
         for (size_t i = 0; i < s->count; i++) {
-                const struct finding *f = &s->finding[i];
+                const struct helper_problem *f = &s->finding[i];
                 struct problem_sink about = *to;
 
                 if (is_offline(&s->p->r.context->setup, f->node))
@@ -261,7 +262,7 @@ static void supervise_health_check(struct storage_health *s, const struct proble
                 s->overdue_at = instant_min(s->overdue_at, instant_add(to->now, HANG_THRESHOLD));
         } else if (instant_reached(to->now, s->repeat_at)) {
                 s->repeat_at = INSTANT_NEVER;
-                program_check_now(&p->r);
+                program_run_health_check_now(&p->r);
         }
         if (p->r.config.kind == RESOURCE_GLUSTER && instant_reached(to->now, s->overdue_at))
                 problem_raise(to, &status_unknown,
@@ -307,8 +308,8 @@ static bool is_on_drbd(const struct config_group *g)
 /* Returns true if a standby node can test the LUKS key. A standby node cannot read a DRBD device, a logical
  * volume, or a key file on a file system of a group. A `key-command` is never run, because it might have side
  * effects. */
-static bool can_test_key(const struct config *config, const struct config_group *own,
-                         const struct config_resource *fs)
+static bool can_test_luks_key(const struct config *config, const struct config_group *own,
+                              const struct config_resource *fs)
 {
         if (fs->kind != RESOURCE_FILESYSTEM)
                 return false;
@@ -329,13 +330,13 @@ const char *storage_health_untestable_parts(const struct config *config, const s
 
         if (starts_after_external_program(g, fs))
                 return is_encrypted ? "the device, LUKS key and mount point" : "the device and mount point";
-        return is_encrypted && !can_test_key(config, g, fs) ? "the LUKS key" : NULL;
+        return is_encrypted && !can_test_luks_key(config, g, fs) ? "the LUKS key" : NULL;
 }
 
 static void on_probe_done(void *user, const struct action_result *result)
 {
         struct storage_health *s = user;
-        struct finding f;
+        struct helper_problem f;
 
         s->probe = NULL;
         /* Ignore the result, because the resource has been started in the meantime. */
@@ -343,7 +344,7 @@ static void on_probe_done(void *user, const struct action_result *result)
                 return;
         if (action_succeeded(result))
                 readiness_record_success(&s->standby, instant_now());
-        else if (parse_findings(result->output, &f, 1) == 1)
+        else if (parse_helper_problems(result->output, &f, 1) == 1)
                 readiness_record_failure(&s->standby, instant_now(), f.type, "%s", f.cause);
         else
                 readiness_record_failure(&s->standby, instant_now(), &check_failed,
@@ -385,7 +386,7 @@ static char **build_probe_environment(const struct program_resource *p, const st
                 flags[n++] = "HAVEN_DEVICE_LATER=1";
         if (foreign || is_on_other_filesystem(setup->config, &p->r))
                 flags[n++] = "HAVEN_MOUNT_POINT_LATER=1";
-        if (can_test_key(setup->config, g, &p->r.config))
+        if (can_test_luks_key(setup->config, g, &p->r.config))
                 flags[n++] = "HAVEN_TEST_KEY=1";
         return filesystem_build_environment(p, &call);
 }
@@ -393,7 +394,7 @@ static char **build_probe_environment(const struct program_resource *p, const st
 /* Starts the helper's action "ready", which checks whether this node could start the resource. The action has
  * no timeout and is never killed. A process that hangs in a disk read would survive the kill, and each new
  * probe would add another hung process. */
-static void start_probe(struct storage_health *s, const struct config_group *g)
+static void start_readiness_probe(struct storage_health *s, const struct config_group *g)
 {
         char **environment = build_probe_environment(s->p, g);
         const struct action_request want = {
@@ -420,7 +421,7 @@ static void check_standby_readiness(struct storage_health *s, const struct probl
                 return;
         }
         if (readiness_begin_if_due(&s->standby, to) && !s->probe)
-                start_probe(s, &config->group[g]);
+                start_readiness_probe(s, &config->group[g]);
         if (r->config.kind == RESOURCE_FILESYSTEM && s->standby.running &&
             instant_reached(to->now, instant_add(s->standby.started, HANG_THRESHOLD)))
                 problem_raise(to, &device_unusable,
@@ -471,7 +472,7 @@ void storage_health_report_problems(struct storage_health *s, const struct probl
                 s->count = 0;
                 s->repeat_at = s->overdue_at = INSTANT_NEVER;
         }
-        raise_findings(s, to);
+        raise_helper_problems(s, to);
         check_prerequisites(s, to);
         if (s->p->r.config.kind != RESOURCE_GLUSTER)
                 check_standby_readiness(s, to);

@@ -167,7 +167,7 @@ static void set_up_mount_namespace(void)
                 print_error("cannot mount a private /proc: %s; using the host's /proc", strerror(errno));
 }
 
-static void wait_for_start_signal(const struct guard *g)
+static void wait_for_start_permission(const struct guard *g)
 {
         char byte;
         ssize_t n;
@@ -263,7 +263,7 @@ int main(int argc, char **argv)
                 set_up_mount_namespace();
         else
                 prctl(PR_SET_CHILD_SUBREAPER, 1);
-        wait_for_start_signal(&g);
+        wait_for_start_permission(&g);
         g.child = fork();
         if (g.child == -1) {
                 print_error("cannot fork: %s", strerror(errno));

@@ -29,10 +29,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define KILL_GRACE span_s(5) /* A process that survives SIGKILL this long is stuck in the kernel. */
+#define SIGKILL_EXIT_TIMEOUT span_s(5) /* A process that survives SIGKILL this long is stuck in the kernel. */
 /* The first delay before the stop signal is repeated; it then doubles. */
 #define STOP_SIGNAL_RETRY_DELAY span_s(1)
-#define PID_FILE_SIZE           64
+#define PID_FILE_TEXT_SIZE      64
 #define GUARD_ARGS_MAX          16
 
 enum process_phase {
@@ -124,7 +124,7 @@ static void process_resource_destroy(struct resource *r)
  * nor the processes survive a reboot. */
 static int write_pid_file(const struct process_resource *p)
 {
-        char fresh[PATH_MAX + 8], text[PID_FILE_SIZE];
+        char fresh[PATH_MAX + 8], text[PID_FILE_TEXT_SIZE];
         int n = snprintf(text, sizeof(text), "%d %llu\n", p->pid, liveness_process_start_time(p->pid));
         int error = 0;
 
@@ -141,9 +141,9 @@ static int write_pid_file(const struct process_resource *p)
 /* Resumes supervising the haven-guard process named in the PID file, if that same process still runs in the
  * resource's cgroup. Returns 1 if it does, 0 if it does not, and a negative errno if that cannot be
  * determined. */
-static int open_guard_from_pid_file(struct process_resource *p)
+static int adopt_guard_from_pid_file(struct process_resource *p)
 {
-        char text[PID_FILE_SIZE];
+        char text[PID_FILE_TEXT_SIZE];
         unsigned long long ticks;
         int pid;
         ssize_t n = file_read(p->pid_file, text, sizeof(text) - 1);
@@ -176,18 +176,18 @@ static int open_guard_from_pid_file(struct process_resource *p)
 static void process_resource_probe(struct resource *r)
 {
         struct process_resource *p = as_process_resource(r);
-        int found = p->phase == PHASE_ABSENT ? open_guard_from_pid_file(p) : 1;
+        int found = p->phase == PHASE_ABSENT ? adopt_guard_from_pid_file(p) : 1;
 
         if (found <= 0) {
                 release_process_handles(p);
                 if (found == 0)
-                        resource_report(r, RESOURCE_EV_ABSENT, "is not running");
+                        resource_report(r, RESOURCE_EV_FOUND_STOPPED, "is not running");
                 else
                         resource_report(r, RESOURCE_EV_PROBE_FAILED,
                                         "cannot determine whether it is running: %s", strerror(-found));
                 return;
         }
-        resource_report(r, RESOURCE_EV_PRESENT, "pid %d", p->pid);
+        resource_report(r, RESOURCE_EV_FOUND_RUNNING, "pid %d", p->pid);
 }
 
 /* ---- Starting ---- */
@@ -541,7 +541,7 @@ static void kill_leftover_processes(struct process_resource *p)
                         "cannot watch the cgroup %s to detect when the process exits; check whether havend has run out of file descriptors or memory",
                         p->cgroup);
         else if (!p->killed)
-                resource_set_timeout(&p->r, KILL_GRACE);
+                resource_set_timeout(&p->r, SIGKILL_EXIT_TIMEOUT);
         p->killed = true;
 }
 
@@ -612,7 +612,7 @@ static void process_resource_stop(struct resource *r)
 
         p->killed = false;
         p->resignal_delay = STOP_SIGNAL_RETRY_DELAY;
-        int found = p->phase == PHASE_ABSENT ? open_guard_from_pid_file(p) : 0;
+        int found = p->phase == PHASE_ABSENT ? adopt_guard_from_pid_file(p) : 0;
         if (found < 0 && !p->cgroup[0]) {
                 resource_report(r, RESOURCE_EV_STOP_FAILED, "cannot determine whether it is running: %s",
                                 strerror(-found));
@@ -657,7 +657,7 @@ static bool process_resource_on_timeout(struct resource *r)
         }
         p->killed = true;
         kill_all_processes(p);
-        resource_set_timeout(r, KILL_GRACE);
+        resource_set_timeout(r, SIGKILL_EXIT_TIMEOUT);
         return true;
 }
 

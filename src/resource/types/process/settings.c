@@ -29,9 +29,9 @@ static bool same_instance(const struct config_resource *a, const struct config_r
 {
         const struct config_process_resource *x = &a->process, *y = &b->process;
 
-        return resource_lists_equal(x->argv, y->argv) && strcmp(x->user, y->user) == 0 &&
+        return resource_string_lists_equal(x->argv, y->argv) && strcmp(x->user, y->user) == 0 &&
                strcmp(x->directory, y->directory) == 0 &&
-               resource_lists_equal(x->environment, y->environment) &&
+               resource_string_lists_equal(x->environment, y->environment) &&
                strcmp(x->stop_signal, y->stop_signal) == 0 && x->resumable == y->resumable;
 }
 

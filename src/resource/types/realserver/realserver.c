@@ -86,10 +86,10 @@ static void realserver_probe(struct resource *r)
         struct loopback_vip l = loopback_from_resource(r);
 
         if (!loopback_vip_exists(&l)) {
-                resource_report(r, RESOURCE_EV_ABSENT, "is not assigned to the loopback interface");
+                resource_report(r, RESOURCE_EV_FOUND_STOPPED, "is not assigned to the loopback interface");
                 return;
         }
-        resource_report(r, RESOURCE_EV_PRESENT, "%s", "");
+        resource_report(r, RESOURCE_EV_FOUND_RUNNING, "%s", "");
         resource_set_timeout(r, ADDRESS_CHECK_INTERVAL);
 }
 

@@ -13,7 +13,7 @@ static const struct config_setting settings_table[] = {
 
 static void parse_title(struct config_tree *t, const struct config_entry *e, struct config_resource *r)
 {
-        resource_parse_host_title(t, e, r, &r->realserver.ip);
+        resource_parse_ip_title(t, e, r, &r->realserver.ip);
 }
 
 static void finish(struct config_resource *r)

@@ -49,7 +49,7 @@ static int start_executable_check(struct program_resource *p, executable_check_f
 
 /* Determines from the output of a script's `status` action whether the resource is running. The patterns are
  * tested in the same order as in Linux-HA Heartbeat. */
-static enum program_status evaluate_heartbeat_status(const char *output)
+static enum program_status parse_heartbeat_script_status(const char *output)
 {
         if (!fnmatch("*[Nn][Oo][Tt] [Rr]unning*", output, 0))
                 return PROGRAM_NOT_RUNNING;
@@ -59,9 +59,9 @@ static enum program_status evaluate_heartbeat_status(const char *output)
 }
 
 /* Returns true if the status action of a Linux-HA Heartbeat script has itself failed, instead of reporting a
- * state. The output of a failed action does not contain "running", so evaluate_heartbeat_status() would
+ * state. The output of a failed action does not contain "running", so parse_heartbeat_script_status() would
  * wrongly take it as proof that the resource has stopped. */
-static bool heartbeat_status_failed(const struct action_result *look)
+static bool did_status_action_fail(const struct action_result *look)
 {
         int code = program_exit_code(look);
 
@@ -69,7 +69,7 @@ static bool heartbeat_status_failed(const struct action_result *look)
                !strcasestr(look->output, "not running");
 }
 
-static enum program_status evaluate_lsb_status(const struct program_resource *p, int code)
+static enum program_status status_from_lsb_exit_code(const struct program_resource *p, int code)
 {
         switch (code) {
         case 0: return PROGRAM_RUNNING;
@@ -87,10 +87,10 @@ static enum program_status evaluate_status(const struct program_resource *p, con
         if (program_exit_code(look) == -1 || look->timed_out || look->aborted)
                 return PROGRAM_STATUS_UNKNOWN;
         if (p->r.config.script.style != SCRIPT_HEARTBEAT)
-                return evaluate_lsb_status(p, program_exit_code(look));
-        enum program_status answer = evaluate_heartbeat_status(look->output);
-        if (answer == PROGRAM_NOT_RUNNING && p->r.state != RESOURCE_STARTED &&
-            heartbeat_status_failed(look) && resource_was_seen_running(&p->r))
+                return status_from_lsb_exit_code(p, program_exit_code(look));
+        enum program_status answer = parse_heartbeat_script_status(look->output);
+        if (answer == PROGRAM_NOT_RUNNING && p->r.state != RESOURCE_STARTED && did_status_action_fail(look) &&
+            resource_was_seen_running(&p->r))
                 return PROGRAM_STATUS_UNKNOWN;
         return answer;
 }
@@ -154,7 +154,7 @@ static int run_script(struct program_resource *p, enum program_action action, st
         return error;
 }
 
-static void continue_start(void *user, int error)
+static void start_after_executable_check(void *user, int error)
 {
         struct program_resource *p = user;
 
@@ -179,7 +179,7 @@ static void continue_start(void *user, int error)
 static void script_resource_start(struct resource *r)
 {
         as_program_resource(r)->start_timed_out = false;
-        int error = start_executable_check(as_program_resource(r), continue_start);
+        int error = start_executable_check(as_program_resource(r), start_after_executable_check);
         if (error)
                 resource_report(r, RESOURCE_EV_START_FAILED, "cannot run the script: %s", strerror(-error));
 }
@@ -192,7 +192,7 @@ static void script_resource_probe(struct resource *r)
                 resource_report(r, RESOURCE_EV_PROBE_FAILED, "cannot run the script: %s", strerror(-error));
 }
 
-static void continue_stop(void *user, int error)
+static void stop_after_executable_check(void *user, int error)
 {
         struct program_resource *p = user;
 
@@ -209,7 +209,7 @@ static void continue_stop(void *user, int error)
 
 static void begin_stop(struct program_resource *p)
 {
-        if (start_executable_check(p, continue_stop) != 0)
+        if (start_executable_check(p, stop_after_executable_check) != 0)
                 program_run_stop(p);
 }
 
@@ -233,13 +233,14 @@ static void on_probe_done(struct program_resource *p, const struct action_result
 
         if (answer == PROGRAM_RUNNING) {
                 program_start_monitoring(p);
-                resource_report(&p->r, RESOURCE_EV_PRESENT, "%s", "");
+                resource_report(&p->r, RESOURCE_EV_FOUND_RUNNING, "%s", "");
         } else {
                 p->step = PROGRAM_IDLE;
                 if (answer == PROGRAM_NOT_RUNNING)
                         resource_set_seen_running(&p->r, false);
                 resource_report(&p->r,
-                                answer == PROGRAM_NOT_RUNNING ? RESOURCE_EV_ABSENT : RESOURCE_EV_PROBE_FAILED,
+                                answer == PROGRAM_NOT_RUNNING ? RESOURCE_EV_FOUND_STOPPED
+                                                              : RESOURCE_EV_PROBE_FAILED,
                                 "status action %s", result->text);
         }
 }
@@ -322,7 +323,7 @@ const struct resource_ops resource_ops_script = {
         .start = script_resource_start,
         .stop = script_resource_stop,
         .probe = script_resource_probe,
-        .check_now = program_check_now,
+        .check_now = program_run_health_check_now,
         .on_timeout = script_resource_on_timeout,
         .report_problems = script_resource_report_problems,
 };

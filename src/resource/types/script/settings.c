@@ -31,7 +31,7 @@ static bool same_instance(const struct config_resource *a, const struct config_r
 {
         const struct config_script_resource *x = &a->script, *y = &b->script;
 
-        return resource_lists_equal(x->argv, y->argv) && x->style == y->style;
+        return resource_string_lists_equal(x->argv, y->argv) && x->style == y->style;
 }
 
 const struct resource_type resource_type_script = {

@@ -24,19 +24,19 @@
 #include <sys/file.h>
 #include <unistd.h>
 
-#define KILL_GRACE span_s(5)
+#define SIGKILL_EXIT_TIMEOUT span_s(5)
 /* The delay before a request is repeated while systemd is not on the bus. systemd is typically unreachable
  * for a third of a second when it reexecutes itself. */
-#define REQUEST_RETRY_DELAY span_ms(250)
-#define STATE_POLL_INTERVAL span_s(1)
-#define STABLE_UPTIME_MAX   span_s(10)
+#define REQUEST_RETRY_DELAY        span_ms(250)
+#define STATE_POLL_INTERVAL        span_s(1)
+#define REQUIRED_STABLE_UPTIME_MAX span_s(10)
 /* How long to wait before reporting a failure when the unit was stopped outside haven. During a system
  * shutdown, systemd might stop the unit and havend at the same time, which is not a failure. The delay gives
  * havend time to begin stopping the group. */
-#define EXTERNAL_STOP_GRACE span_ms(500)
-#define JOB_PATH_SIZE       96
-#define QUERY_INTERVAL      span_s(20)
-#define QUERY_TIMEOUT       span_s(15)
+#define EXTERNAL_STOP_GRACE       span_ms(500)
+#define JOB_PATH_SIZE             96
+#define LOAD_STATE_QUERY_INTERVAL span_s(20)
+#define LOAD_STATE_QUERY_TIMEOUT  span_s(15)
 
 struct service_resource {
         struct resource r;
@@ -234,7 +234,7 @@ static void service_resource_thaw(struct resource *r)
 }
 
 /* Handles the reply to SYSTEMD_FREEZE or SYSTEMD_THAW. `error` is NULL after a success. */
-static void on_freezer_reply(struct service_resource *s, enum systemd_command what, const char *error)
+static void on_freeze_or_thaw_reply(struct service_resource *s, enum systemd_command what, const char *error)
 {
         struct resource *r = &s->r;
 
@@ -275,12 +275,13 @@ static void service_resource_probe(struct resource *r)
 {
         reset_operation_state(as_service_resource(r));
         if (systemd_unit_query_state(as_service_resource(r)->unit) == -ENXIO)
-                resource_report(r, RESOURCE_EV_ABSENT, "%s", systemd_bus_last_error(r->context->bus));
+                resource_report(r, RESOURCE_EV_FOUND_STOPPED, "%s", systemd_bus_last_error(r->context->bus));
 }
 
 /* ---- The state of the unit ---- */
 
-static void evaluate_starting_unit(struct service_resource *s, const struct systemd_unit_state *state)
+static void handle_unit_state_while_starting(struct service_resource *s,
+                                             const struct systemd_unit_state *state)
 {
         struct resource *r = &s->r;
 
@@ -297,7 +298,8 @@ static void evaluate_starting_unit(struct service_resource *s, const struct syst
         }
 }
 
-static void evaluate_stopping_unit(struct service_resource *s, const struct systemd_unit_state *state)
+static void handle_unit_state_while_stopping(struct service_resource *s,
+                                             const struct systemd_unit_state *state)
 {
         struct resource *r = &s->r;
 
@@ -307,7 +309,7 @@ static void evaluate_stopping_unit(struct service_resource *s, const struct syst
                                         ? "had to be killed, because it did not stop normally"
                                         : "");
         else if (s->freezer_busy)
-                /* A freeze or thaw request is still unanswered. on_freezer_reply() continues the stop. */
+                /* A freeze or thaw request is still unanswered. on_freeze_or_thaw_reply() continues the stop. */
                 return;
         else if (!s->command_sent)
                 send_unit_command(s, s->may_be_frozen ? SYSTEMD_THAW : SYSTEMD_STOP);
@@ -323,10 +325,11 @@ static void evaluate_stopping_unit(struct service_resource *s, const struct syst
  * briefly active after each restart. */
 static span required_stable_uptime(const struct resource *r)
 {
-        return span_min(STABLE_UPTIME_MAX, span_us(r->config.start_timeout.us / 4));
+        return span_min(REQUIRED_STABLE_UPTIME_MAX, span_us(r->config.start_timeout.us / 4));
 }
 
-static void evaluate_started_unit(struct service_resource *s, const struct systemd_unit_state *state)
+static void handle_unit_state_while_started(struct service_resource *s,
+                                            const struct systemd_unit_state *state)
 {
         struct resource *r = &s->r;
         bool was_well = s->unstable_since.us == 0, was_up = s->up;
@@ -369,7 +372,8 @@ static void evaluate_started_unit(struct service_resource *s, const struct syste
 }
 
 /* Detects that the systemd unit was started or stopped outside haven while the resource is stopped. */
-static void evaluate_stopped_unit(struct service_resource *s, const struct systemd_unit_state *state)
+static void handle_unit_state_while_stopped(struct service_resource *s,
+                                            const struct systemd_unit_state *state)
 {
         struct resource *r = &s->r;
         bool runs = is_unit_up(state) || !strcmp(state->active, "activating");
@@ -389,18 +393,18 @@ static void on_unit_state(void *user, const struct systemd_unit_state *state)
         s->exited = !strcmp(state->sub, "exited");
         s->may_be_frozen = s->may_be_frozen && !is_unit_down(state);
         switch (r->state) {
-        case RESOURCE_STARTING: evaluate_starting_unit(s, state); break;
-        case RESOURCE_STARTED: evaluate_started_unit(s, state); break;
-        case RESOURCE_STOPPING: evaluate_stopping_unit(s, state); break;
-        case RESOURCE_STOPPED: evaluate_stopped_unit(s, state); break;
+        case RESOURCE_STARTING: handle_unit_state_while_starting(s, state); break;
+        case RESOURCE_STARTED: handle_unit_state_while_started(s, state); break;
+        case RESOURCE_STOPPING: handle_unit_state_while_stopping(s, state); break;
+        case RESOURCE_STOPPED: handle_unit_state_while_stopped(s, state); break;
         case RESOURCE_PROBING:
                 if (is_unit_up(state)) {
                         acquire_shutdown_lock(s);
-                        resource_report(r, RESOURCE_EV_PRESENT, "%s", "");
+                        resource_report(r, RESOURCE_EV_FOUND_RUNNING, "%s", "");
                 } else {
-                        resource_report(r,
-                                        is_unit_down(state) ? RESOURCE_EV_ABSENT : RESOURCE_EV_PROBE_FAILED,
-                                        "%s is %s", r->config.service.unit, state->active);
+                        resource_report(
+                                r, is_unit_down(state) ? RESOURCE_EV_FOUND_STOPPED : RESOURCE_EV_PROBE_FAILED,
+                                "%s is %s", r->config.service.unit, state->active);
                 }
                 break;
         case RESOURCE_UNKNOWN:
@@ -416,7 +420,7 @@ static void on_command_accepted(void *user, enum systemd_command what, const cha
         struct service_resource *s = user;
 
         if (what == SYSTEMD_FREEZE || what == SYSTEMD_THAW) {
-                on_freezer_reply(s, what, NULL);
+                on_freeze_or_thaw_reply(s, what, NULL);
                 return;
         }
         s->command_answered = true;
@@ -431,7 +435,7 @@ static void on_command_failed(void *user, enum systemd_command what, enum system
 
         s->freezer_busy = false;
         if (what == SYSTEMD_FREEZE || (what == SYSTEMD_THAW && error != SYSTEMD_ERROR_UNREACHABLE)) {
-                on_freezer_reply(s, what, text);
+                on_freeze_or_thaw_reply(s, what, text);
         } else if (error == SYSTEMD_ERROR_UNREACHABLE) {
                 loop_timer_set(s->retry_timer, REQUEST_RETRY_DELAY);
         } else if (what == SYSTEMD_START) {
@@ -458,9 +462,10 @@ static void on_query_failed(void *user, enum systemd_error error, const char *te
                         r, error == SYSTEMD_ERROR_PERMANENT ? RESOURCE_EV_STOPPED : RESOURCE_EV_STOP_FAILED,
                         "%s", text);
         else if (r->state == RESOURCE_PROBING)
-                resource_report(
-                        r, error == SYSTEMD_ERROR_PERMANENT ? RESOURCE_EV_ABSENT : RESOURCE_EV_PROBE_FAILED,
-                        "%s", text);
+                resource_report(r,
+                                error == SYSTEMD_ERROR_PERMANENT ? RESOURCE_EV_FOUND_STOPPED
+                                                                 : RESOURCE_EV_PROBE_FAILED,
+                                "%s", text);
         else if (r->state == RESOURCE_STARTED)
                 /* No retry is needed, because the unit's next change triggers another query. */
                 resource_report(
@@ -545,8 +550,8 @@ static void check_unit_prerequisites(struct service_resource *s, const struct pr
         const struct unit_command *c = &s->command;
         const struct prerequisite list[] = {
                 {PREREQUISITE_USER, c->user},
-                {PREREQUISITE_PREPARATION, c->has_preparation ? s->r.config.service.unit : NULL},
-                {PREREQUISITE_UNIT_PROGRAM, c->program},
+                {PREREQUISITE_PRE_START_MARKER, c->has_preparation ? s->r.config.service.unit : NULL},
+                {PREREQUISITE_SYSTEMD_PROGRAM, c->program},
         };
 
         if (c->program[0] || c->user[0])
@@ -558,7 +563,7 @@ static void service_resource_report_problems(struct resource *r, const struct pr
         struct readiness_check *check = &as_service_resource(r)->readiness;
         struct problem_sink about = *to;
 
-        if (check->running && instant_reached(to->now, instant_add(check->started, QUERY_TIMEOUT)))
+        if (check->running && instant_reached(to->now, instant_add(check->started, LOAD_STATE_QUERY_TIMEOUT)))
                 readiness_record_failure(check, to->now, &systemd_unreachable,
                                          "systemd has not answered within 15 s");
         if (readiness_begin_if_due(check, to) &&
@@ -610,7 +615,7 @@ static bool on_stop_timeout(struct service_resource *s)
                 return true;
         }
         send_unit_command(s, SYSTEMD_KILL);
-        resource_set_timeout(r, KILL_GRACE);
+        resource_set_timeout(r, SIGKILL_EXIT_TIMEOUT);
         return true;
 }
 
@@ -672,8 +677,9 @@ static int service_resource_init(struct resource *r)
 
         s->shutdown_lock_fd = -1;
         s->may_be_frozen = true;
-        s->freeze_blocker = resource_unit_freeze_blocker(world->setup.cgroup_root);
-        s->readiness = (struct readiness_check){.subject = "the systemd unit", .interval = QUERY_INTERVAL};
+        s->freeze_blocker = resource_systemd_freeze_blocker(world->setup.cgroup_root);
+        s->readiness = (struct readiness_check){.subject = "the systemd unit",
+                                                .interval = LOAD_STATE_QUERY_INTERVAL};
         if (!world->bus)
                 world->bus = systemd_bus_new(world->setup.loop);
         if (world->bus)

@@ -18,8 +18,8 @@
 /* The stop timeout of the transient unit that delays a service's stop at system shutdown
  * (systemd_unit_delay_shutdown()). It can be infinite: that unit only waits for a lock that is released when
  * haven-core exits, and havend limits the duration of its own shutdown. */
-#define COMPANION_STOP_TIMEOUT UINT64_MAX
-#define COMPANION_NAME_SIZE    300
+#define SHUTDOWN_DELAY_UNIT_STOP_TIMEOUT UINT64_MAX
+#define SHUTDOWN_DELAY_UNIT_NAME_SIZE    300
 
 /* ---- Units ---- */
 
@@ -101,8 +101,8 @@ static enum systemd_error classify_error(const char *name)
 
 /* Returns true if `m` is an error reply, and classifies the error. Sets `last_error` if systemd did not
  * respond, and clears it otherwise. */
-static bool read_error(struct systemd_bus *b, sd_bus_message *m, enum systemd_error *ret_kind,
-                       const char **ret_text)
+static bool parse_error_reply(struct systemd_bus *b, sd_bus_message *m, enum systemd_error *ret_kind,
+                              const char **ret_text)
 {
         const sd_bus_error *error = b->lib.sd_bus_message_get_error(m);
 
@@ -153,7 +153,7 @@ static int on_state_reply(sd_bus_message *m, void *user, sd_bus_error *ret_error
 
         (void)ret_error;
         u->state_query = u->b->lib.sd_bus_slot_unref(u->state_query);
-        if (read_error(u->b, m, &error, &text)) {
+        if (parse_error_reply(u->b, m, &error, &text)) {
                 /* If access is denied, the unit itself might be fine. Report SYSTEMD_ERROR_REFUSED, because
                  * SYSTEMD_ERROR_PERMANENT would mean that the unit is unusable. */
                 bool denied = error == SYSTEMD_ERROR_PERMANENT && is_access_denied(u->b, m);
@@ -236,7 +236,7 @@ static int on_command_reply(sd_bus_message *m, void *user, sd_bus_error *ret_err
 
         (void)ret_error;
         u->call = u->b->lib.sd_bus_slot_unref(u->call);
-        if (read_error(u->b, m, &error, &text)) {
+        if (parse_error_reply(u->b, m, &error, &text)) {
                 u->events->on_command_failed(u->user, u->command, error, text);
                 return 0;
         }
@@ -324,7 +324,7 @@ int systemd_unit_send_command(struct systemd_unit *u, enum systemd_command order
         return handle_send_result(b, r);
 }
 
-static int on_companion_unit_reply(sd_bus_message *m, void *user, sd_bus_error *ret_error)
+static int on_shutdown_delay_unit_reply(sd_bus_message *m, void *user, sd_bus_error *ret_error)
 {
         struct systemd_bus *b = user;
         const sd_bus_error *error = b->lib.sd_bus_message_get_error(m);
@@ -339,12 +339,14 @@ static int on_companion_unit_reply(sd_bus_message *m, void *user, sd_bus_error *
 
 /* Builds the name of the transient unit that systemd_unit_delay_shutdown() creates to delay this unit's stop.
  * '@' is replaced so that the name never denotes a template instance. */
-static void format_companion_name(const struct systemd_unit *u, char name[static COMPANION_NAME_SIZE])
+static void format_shutdown_delay_unit_name(const struct systemd_unit *u,
+                                            char name[static SHUTDOWN_DELAY_UNIT_NAME_SIZE])
 {
         size_t length = strlen(u->name), suffix = strlen(SERVICE_SUFFIX);
         bool service = length > suffix && !strcmp(u->name + length - suffix, SERVICE_SUFFIX);
 
-        text_format(name, COMPANION_NAME_SIZE, "haven-keeps-%s%s", u->name, service ? "" : SERVICE_SUFFIX);
+        text_format(name, SHUTDOWN_DELAY_UNIT_NAME_SIZE, "haven-keeps-%s%s", u->name,
+                    service ? "" : SERVICE_SUFFIX);
         for (char *c = strchr(name, '@'); c; c = strchr(c, '@'))
                 *c = '-';
 }
@@ -353,15 +355,15 @@ void systemd_unit_delay_shutdown(struct systemd_unit *u, const char *lock)
 {
         static const char properties[] = "ssa(sv)a(sa(sv))";
         struct systemd_bus *b = u->b;
-        char name[COMPANION_NAME_SIZE], about[COMPANION_NAME_SIZE];
+        char name[SHUTDOWN_DELAY_UNIT_NAME_SIZE], about[SHUTDOWN_DELAY_UNIT_NAME_SIZE];
 
         if (!b->bus)
                 return;
-        format_companion_name(u, name);
+        format_shutdown_delay_unit_name(u, name);
         snprintf(about, sizeof(about), "Keeps %s running until haven stops it", u->name);
         /* clang-format off */
         handle_send_result(b, b->lib.sd_bus_call_method_async(
-                b->bus, NULL, SYSTEMD_BUS_NAME, MANAGER_PATH, MANAGER_INTERFACE, "StartTransientUnit", on_companion_unit_reply, b,
+                b->bus, NULL, SYSTEMD_BUS_NAME, MANAGER_PATH, MANAGER_INTERFACE, "StartTransientUnit", on_shutdown_delay_unit_reply, b,
                 properties, name, "fail", 10,
                 "Description", "s", about,
                 "DefaultDependencies", "b", 0, /* The default dependencies would pull in sysinit.target. */
@@ -371,7 +373,7 @@ void systemd_unit_delay_shutdown(struct systemd_unit *u, const char *lock)
                 "PartOf", "as", 1, "havend.service",
                 "Type", "s", "oneshot",
                 "RemainAfterExit", "b", 1,
-                "TimeoutStopUSec", "t", COMPANION_STOP_TIMEOUT,
+                "TimeoutStopUSec", "t", SHUTDOWN_DELAY_UNIT_STOP_TIMEOUT,
                 "ExecStop", "a(sasb)", 1, FLOCK_PATH, 4, FLOCK_PATH, "--shared", lock, "/bin/true", 1,
                 0));
         /* clang-format on */

@@ -16,7 +16,7 @@
 #define PARAMETERS_MAX   256
 #define TITLE_LENGTH_MAX 100 /* maximum length of a parameter's title when it is quoted in a message */
 
-struct resource_check {
+struct ocf_check_context {
         const struct config *config;
         const struct config_group *group; /* NULL if the resource is checked on its own */
         const struct config_resource *resource;
@@ -24,11 +24,11 @@ struct resource_check {
         bool valid;
 };
 
-static void print_diagnostic(const struct resource_check *s, struct config_location where, const char *format,
-                             ...) __attribute__((format(printf, 3, 4)));
+static void print_diagnostic(const struct ocf_check_context *s, struct config_location where,
+                             const char *format, ...) __attribute__((format(printf, 3, 4)));
 
-static void print_diagnostic(const struct resource_check *s, struct config_location where, const char *format,
-                             ...)
+static void print_diagnostic(const struct ocf_check_context *s, struct config_location where,
+                             const char *format, ...)
 {
         char text[1024];
         va_list args;
@@ -51,7 +51,8 @@ static const json_t *find_parameter(const json_t *meta, const char *name)
 }
 
 /* Reports an unknown parameter, and suggests the most similar agent parameter or haven setting. */
-static void report_unknown_parameter(struct resource_check *s, struct config_location where, const char *name)
+static void report_unknown_parameter(struct ocf_check_context *s, struct config_location where,
+                                     const char *name)
 {
         const char *known[PARAMETERS_MAX + SECTION_SETTINGS_MAX];
         const struct config_resource *r = s->resource;
@@ -120,7 +121,7 @@ static bool is_documented_value(const json_t *parameter, const char *value)
 }
 
 /* Returns a description of the expected value if `text` is invalid, or NULL if it is valid. */
-static const char *validate_value(const json_t *parameter, const char *text)
+static const char *expected_type_if_invalid(const json_t *parameter, const char *text)
 {
         const char *type = json_get_string(parameter, "type");
 
@@ -131,7 +132,7 @@ static const char *validate_value(const json_t *parameter, const char *text)
         return is_allowed_choice(parameter, text) ? NULL : "one of the allowed values";
 }
 
-static void check_parameter(struct resource_check *s, const char *setting, struct config_location where)
+static void check_parameter(struct ocf_check_context *s, const char *setting, struct config_location where)
 {
         const struct config_resource *r = s->resource;
         const char *value = strchr(setting, '=') + 1;
@@ -145,8 +146,9 @@ static void check_parameter(struct resource_check *s, const char *setting, struc
         }
         /* Do not enforce the declared type if the agent's own default violates it. For example, some agents
          * declare a parameter as an integer but have a default that is not a number. */
-        const char *own = json_get_string(p, "default"), *right = validate_value(p, value);
-        if (!right || !value[0] || (own[0] && validate_value(p, own)) || is_documented_value(p, value))
+        const char *own = json_get_string(p, "default"), *right = expected_type_if_invalid(p, value);
+        if (!right || !value[0] || (own[0] && expected_type_if_invalid(p, own)) ||
+            is_documented_value(p, value))
                 return;
         s->valid = false;
         print_diagnostic(s, where, "ocf %s: %s: '%s' is not %s; 'haven agents %s' describes this parameter",
@@ -165,7 +167,7 @@ static const char *get_parameter_value(const struct config_resource *r, const ch
         return NULL;
 }
 
-static void check_required_parameters(struct resource_check *s)
+static void check_required_parameters(struct ocf_check_context *s)
 {
         const struct config_resource *r = s->resource;
         const json_t *p;
@@ -187,7 +189,7 @@ static void check_required_parameters(struct resource_check *s)
 
 /* Warns about a timeout that is shorter than the agent recommends. Such a timeout is valid, but may expire
  * when the machine is busy. */
-static void warn_if_timeout_short(const struct resource_check *s, const char *word, span own,
+static void warn_if_timeout_short(const struct ocf_check_context *s, const char *word, span own,
                                   const char *action)
 {
         span least = agents_recommended_timeout(s->meta, action, SPAN_ZERO);
@@ -203,7 +205,8 @@ static void warn_if_timeout_short(const struct resource_check *s, const char *wo
 
 /* --- resources that use the same agent --- */
 
-static void compare_unique_parameters(const struct resource_check *s, const struct config_resource *other)
+static void warn_if_unique_values_collide(const struct ocf_check_context *s,
+                                          const struct config_resource *other)
 {
         const struct config_resource *r = s->resource;
         const json_t *p;
@@ -224,7 +227,7 @@ static void compare_unique_parameters(const struct resource_check *s, const stru
 /* Warns if a parameter that the agent declares as unique has the same value in two resources that can run on
  * the same node. Without this warning, the conflict might go unnoticed until a failover brings the two
  * together. */
-static void check_unique_parameters(const struct resource_check *s)
+static void check_unique_parameters(const struct ocf_check_context *s)
 {
         for (size_t g = 0; s->group && g < s->config->group_count; g++) {
                 const struct config_group *group = &s->config->group[g];
@@ -234,14 +237,14 @@ static void check_unique_parameters(const struct resource_check *s)
                         if (r == s->resource)
                                 return; /* Report each pair only once, at the later resource. */
                         if (r->kind == RESOURCE_OCF && strcmp(r->ocf.agent, s->resource->ocf.agent) == 0)
-                                compare_unique_parameters(s, r);
+                                warn_if_unique_values_collide(s, r);
                 }
         }
 }
 
 /* --- checking a whole resource --- */
 
-static void report_missing_agent(const struct resource_check *s, const char *why)
+static void report_missing_agent(const struct ocf_check_context *s, const char *why)
 {
         char **installed = agents_list_installed();
         const struct config_resource *r = s->resource;
@@ -269,7 +272,8 @@ static bool check_ocf_resource(const struct config *c, const struct config_group
 {
         char why[AGENTS_ERROR_SIZE];
         json_t *meta = agents_read_metadata(r->ocf.agent, why);
-        struct resource_check s = {.config = c, .group = group, .resource = r, .meta = meta, .valid = true};
+        struct ocf_check_context s = {
+                .config = c, .group = group, .resource = r, .meta = meta, .valid = true};
 
         if (!meta) {
                 report_missing_agent(&s, why);

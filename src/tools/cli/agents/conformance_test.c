@@ -211,7 +211,7 @@ enum cli_status agents_test_resource(const struct arguments *a, const char *what
 
         if (!c)
                 return CLI_FAILED;
-        secret_register_all(c);
+        secret_register_for_redaction(c);
         for (size_t g = 0; g < c->group_count; g++)
                 for (size_t i = 0; i < c->group[g].resource_count && !found; i++) {
                         const struct config_resource *r = &c->group[g].resource[i];

@@ -81,7 +81,7 @@ bool agents_run_validate_all(const struct config *c, int self)
         gethostname(host, sizeof(host) - 1);
         if (self < 0)
                 self = config_find_node_by_hostname(c, host);
-        secret_register_all(c);
+        secret_register_for_redaction(c);
         agent_create_temp_directory();
         for (const struct config_group *g = c->group; g < c->group + c->group_count; g++) {
                 if (self >= 0 && !memchr(g->node, self, g->node_count))

@@ -14,7 +14,7 @@
 #include <stdarg.h>
 #include <string.h>
 
-struct comparison {
+struct running_state_comparison {
         const struct config *config;
         uint8_t self;
         /* information about this machine, as `haven import` collects it; only the IP addresses are used
@@ -23,10 +23,11 @@ struct comparison {
         int differences;
 };
 
-static void report_difference(struct comparison *c, const struct config_group *g, const char *format, ...)
-        __attribute__((format(printf, 3, 4)));
+static void report_difference(struct running_state_comparison *c, const struct config_group *g,
+                              const char *format, ...) __attribute__((format(printf, 3, 4)));
 
-static void report_difference(struct comparison *c, const struct config_group *g, const char *format, ...)
+static void report_difference(struct running_state_comparison *c, const struct config_group *g,
+                              const char *format, ...)
 {
         va_list args;
 
@@ -38,7 +39,8 @@ static void report_difference(struct comparison *c, const struct config_group *g
         c->differences++;
 }
 
-static const struct machine_address *find_local_address(const struct comparison *c, const struct ip *ip)
+static const struct machine_address *find_local_address(const struct running_state_comparison *c,
+                                                        const struct ip *ip)
 {
         for (const struct machine_address *a = c->machine.machine.address; a; a = a->next)
                 if (ip_equal(&a->ip, ip))
@@ -48,8 +50,8 @@ static const struct machine_address *find_local_address(const struct comparison 
 
 /* Reports a difference if the virtual IP `r` is assigned on this machine (`here`) with another prefix length
  * or interface than the configuration specifies. */
-static void compare_address(struct comparison *c, const struct config_group *g,
-                            const struct config_resource *r, const struct machine_address *here)
+static void compare_vip_prefix_and_device(struct running_state_comparison *c, const struct config_group *g,
+                                          const struct config_resource *r, const struct machine_address *here)
 {
         char text[IP_TEXT_SIZE];
 
@@ -59,14 +61,15 @@ static void compare_address(struct comparison *c, const struct config_group *g,
                         c, g, "this machine has %s/%u, but the configuration specifies the prefix length /%u",
                         text, here->prefix_length, r->address.prefix);
         const char *device = config_local_interface(&c->config->node[c->self], r->address.device);
-        if (device[0] && !config_has_mac(r) && strcmp(device, here->device) != 0)
+        if (device[0] && !config_has_virtual_mac(r) && strcmp(device, here->device) != 0)
                 report_difference(c, g, "%s is on interface %s, but the configuration specifies %s", text,
                                   here->device, device);
 }
 
 /* Compares the group's virtual IPs with the addresses of this machine, and stores the number of virtual IPs
  * in *ret_count. Returns true if all of them are configured on this machine. */
-static bool compare_addresses(struct comparison *c, const struct config_group *g, size_t *ret_count)
+static bool compare_vips_with_machine(struct running_state_comparison *c, const struct config_group *g,
+                                      size_t *ret_count)
 {
         const char *missing = NULL, *found = NULL;
 
@@ -78,7 +81,7 @@ static bool compare_addresses(struct comparison *c, const struct config_group *g
                 const struct machine_address *here = find_local_address(c, &r->address.ip);
                 ++*ret_count;
                 if (here)
-                        compare_address(c, g, r, here);
+                        compare_vip_prefix_and_device(c, g, r, here);
                 missing = here ? missing : r->name;
                 found = here ? r->name : found;
         }
@@ -90,7 +93,7 @@ static bool compare_addresses(struct comparison *c, const struct config_group *g
         return found && !missing;
 }
 
-static void compare_ipvs_tables(struct comparison *c, const struct config_group *g,
+static void compare_ipvs_tables(struct running_state_comparison *c, const struct config_group *g,
                                 const struct lb_table *wanted, const struct lb_table *actual)
 {
         struct lb_change_list changes = {0};
@@ -112,8 +115,8 @@ static void compare_ipvs_tables(struct comparison *c, const struct config_group 
         lb_change_list_free(&changes);
 }
 
-static void compare_director(struct comparison *c, const struct config_group *g,
-                             const struct config_director *d)
+static void compare_director_with_kernel(struct running_state_comparison *c, const struct config_group *g,
+                                         const struct config_director *d)
 {
         struct lb_table wanted = {0}, actual = {0};
         char why[PLAN_ERROR_SIZE];
@@ -146,12 +149,12 @@ static void compare_director(struct comparison *c, const struct config_group *g,
         lb_table_free(&actual);
 }
 
-static void compare_group(struct comparison *c, const struct config_group *g)
+static void compare_group_with_machine(struct running_state_comparison *c, const struct config_group *g)
 {
         const char *first = c->config->node[g->node[0]].name, *self = c->config->node[c->self].name;
         bool listed = memchr(g->node, c->self, g->node_count);
         size_t count;
-        bool here = compare_addresses(c, g, &count);
+        bool here = compare_vips_with_machine(c, g, &count);
 
         if (count == 0)
                 printf("group %s has no virtual IP, so haven cannot determine which node currently runs the group; check that manually before you start havend\n",
@@ -177,7 +180,7 @@ static void compare_group(struct comparison *c, const struct config_group *g)
         here |= count == 0 && g->node[0] == c->self;
         for (size_t i = 0; here && i < g->resource_count; i++)
                 if (config_director_of(&g->resource[i]))
-                        compare_director(c, g, config_director_of(&g->resource[i]));
+                        compare_director_with_kernel(c, g, config_director_of(&g->resource[i]));
 }
 
 static bool is_configured_address(const struct config *c, const struct ip *ip)
@@ -198,7 +201,7 @@ static bool is_configured_address(const struct config *c, const struct ip *ip)
 /* Reports addresses that look like virtual IPs but are not in the configuration. An address is probably a
  * virtual IP if the interface already has another address in the same subnet, or if the address has a host
  * prefix (/32 or /128). */
-static void report_unconfigured_vips(struct comparison *c)
+static void report_unconfigured_vips(struct running_state_comparison *c)
 {
         char text[IP_TEXT_SIZE];
 
@@ -217,7 +220,7 @@ static void report_unconfigured_vips(struct comparison *c)
 
 bool cli_check_against_running(const struct arguments *a, const struct config *config)
 {
-        struct comparison c = {.config = config};
+        struct running_state_comparison c = {.config = config};
         char self[NAME_SIZE];
 
         if (!cli_get_local_node_name(a, config, self))
@@ -227,7 +230,7 @@ bool cli_check_against_running(const struct arguments *a, const struct config *c
         import_read_machine_info(&c.machine, "/dev/null");
         for (size_t g = 0; g < config->group_count; g++)
                 if (!config->group[g].everywhere)
-                        compare_group(&c, &config->group[g]);
+                        compare_group_with_machine(&c, &config->group[g]);
         report_unconfigured_vips(&c);
         import_free(&c.machine);
         if (c.differences == 0)

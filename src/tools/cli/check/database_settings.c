@@ -15,12 +15,12 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#define HELPER_TIMEOUT span_s(60)
+#define HAVEN_DATA_TIMEOUT span_s(60)
 
 /* Builds the settings that are passed to haven-data. The state file and the secret are set to dummy values.
  * haven-data does not use them for a check, but rejects settings that lack them. */
-static void build_helper_settings(struct data_settings *s, const struct config *c,
-                                  const struct config_group *g, int self)
+static void build_haven_data_settings(struct data_settings *s, const struct config *c,
+                                      const struct config_group *g, int self)
 {
         memset(s, 0, sizeof(*s));
         data_settings_from_config(s, c, g, config_replicated_resource(g));
@@ -64,7 +64,7 @@ void cli_check_database_settings(const struct config *c, const struct config_gro
         const struct config_resource *r = config_replicated_resource(g);
         const char *engine = config_resource_type_name(r->kind);
         struct child_run run = {.env = (char *[]){CHILD_PATH_VARIABLE, "LANG=C.UTF-8", NULL},
-                                .limit = HELPER_TIMEOUT,
+                                .limit = HAVEN_DATA_TIMEOUT,
                                 .errors = true,
                                 .output = output,
                                 .size = sizeof(output)};
@@ -77,7 +77,7 @@ void cli_check_database_settings(const struct config *c, const struct config_gro
                         engine, r->name);
                 return;
         }
-        build_helper_settings(&settings, c, g, self);
+        build_haven_data_settings(&settings, c, g, self);
         int error = run_haven_data_check(&settings, engine, &run);
         char *rest = error == 0 ? output : NULL, *line;
         while ((line = strsep(&rest, "\n")) != NULL)

@@ -49,11 +49,12 @@ static void check_drbd_prerequisites(const struct config_resource *r)
                         r->name, r->drbd.disk);
 }
 
-static void check_mariadb_tables(const struct config_resource *r)
+static void warn_nontransactional_tables(const struct config_resource *r)
 {
         struct maria_table_counts tables;
         char names[8192];
-        int error = maria_find_nontransactional(config_as_database(r)->data, &tables, names, sizeof(names));
+        int error = maria_find_nontransactional_tables(config_as_database(r)->data, &tables, names,
+                                                       sizeof(names));
 
         if (names[0] != '\0')
                 fprintf(stderr,
@@ -81,7 +82,7 @@ static void check_database_prerequisites(const struct config_resource *r)
                         kind, r->name, config_as_database(r)->config_file);
         warn_about_enabled_units(r);
         if (r->kind == RESOURCE_MARIADB)
-                check_mariadb_tables(r);
+                warn_nontransactional_tables(r);
         if (r->kind == RESOURCE_POSTGRESQL)
                 cli_check_unlogged_tables(r);
 }

@@ -90,7 +90,7 @@ void cli_check_ip_forwarding(const struct config *c, int self)
 
 /* Returns the number of virtual services that choose the real server by a hash, which gives the same result
  * on every node. */
-static size_t count_hashed_services(const struct config_director *d)
+static size_t count_hash_scheduled_services(const struct config_director *d)
 {
         size_t n = 0;
 
@@ -99,7 +99,7 @@ static size_t count_hashed_services(const struct config_director *d)
         return n;
 }
 
-static void print_failover_with_sync(const struct config_group *g, const struct config_director *d)
+static void print_conn_survival_with_sync(const struct config_group *g, const struct config_director *d)
 {
         bool early = g->failback == FAILBACK_AUTO ||
                      (g->failback == FAILBACK_AFTER && g->failback_after.us < CONNECTION_RESYNC_TIME.us);
@@ -110,23 +110,23 @@ static void print_failover_with_sync(const struct config_group *g, const struct 
                 printf("; a quick failback can lose connections that are not yet synchronized to the returning node, so set failback = \"after 15s\" in the group");
 }
 
-static void print_failover_without_sync(const struct config_director *d)
+static void print_conn_survival_without_sync(const struct config_director *d)
 {
-        if (d->virtual_count > 0 && count_hashed_services(d) == d->virtual_count)
+        if (d->virtual_count > 0 && count_hash_scheduled_services(d) == d->virtual_count)
                 printf("established TCP connections survive a failover, because the real server is chosen by "
                        "a hash of the client address");
         else
                 printf("established connections are lost in a failover%s, because sync-interface is not set",
-                       count_hashed_services(d)
+                       count_hash_scheduled_services(d)
                                ? " (except TCP connections of services that use scheduler sh or mh)"
                                : "");
 }
 
-static void print_failover_with_nft(const struct config_director *d)
+static void print_conn_survival_with_nft(const struct config_director *d)
 {
         if (d->masquerade)
                 printf("uses nftables; established connections are lost in a failover");
-        else if (d->virtual_count > 0 && count_hashed_services(d) == d->virtual_count)
+        else if (d->virtual_count > 0 && count_hash_scheduled_services(d) == d->virtual_count)
                 printf("uses nftables; most established TCP connections survive a failover");
         else
                 printf("uses nftables; an established TCP connection survives a failover only if the real server sends the next packet before the client does, or if the scheduler is sh or mh");
@@ -140,11 +140,11 @@ void cli_describe_directors(const struct config_group *g)
                         continue;
                 printf("director %s of group %s: ", g->resource[i].name, g->name);
                 if (d->backend == BACKEND_NFT)
-                        print_failover_with_nft(d);
+                        print_conn_survival_with_nft(d);
                 else if (d->sync_interface[0])
-                        print_failover_with_sync(g, d);
+                        print_conn_survival_with_sync(g, d);
                 else
-                        print_failover_without_sync(d);
+                        print_conn_survival_without_sync(d);
                 putchar('\n');
         }
 }

@@ -248,7 +248,7 @@ static void check_web_files(const struct config_web *w)
                                 path[i]);
 }
 
-bool cli_check_files(const struct config *c, bool installed)
+bool cli_check_referenced_files(const struct config *c, bool installed)
 {
         char host[HOST_NAME_MAX + 1] = "";
         int self = gethostname(host, sizeof(host) - 1) == 0 ? config_find_node_by_hostname(c, host) : -1;

@@ -10,7 +10,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#define HELPER_TIMEOUT span_s(20) /* timeout for haven-mount, because a disk may hang */
+#define HAVEN_MOUNT_TIMEOUT span_s(20) /* timeout for haven-mount, because a disk may hang */
 
 static const char *describe_disk_protection(const struct config_resource *r)
 {
@@ -35,7 +35,7 @@ static void print_disk_description(const struct config_resource *r)
         text_format(device, sizeof(device), "OCF_RESKEY_device=%s", r->filesystem.device);
         struct child_run run = {.argv = (char *[]){path, "describe", NULL},
                                 .env = (char *[]){device, "OCF_RESKEY_record=none", NULL},
-                                .limit = HELPER_TIMEOUT,
+                                .limit = HAVEN_MOUNT_TIMEOUT,
                                 .output = output,
                                 .size = sizeof(output)};
         if (child_run(&run) == 0 && run.status == 0)

@@ -19,11 +19,11 @@
  * large tree does not keep the user waiting. */
 #define SCAN_ENTRIES_MAX 10000
 /* disk images and SQLite files smaller than this many bytes cause no warning */
-#define REPORTED_SIZE_MIN 1048576
+#define WARN_FILE_SIZE_MIN 1048576
 
 static bool is_disk_image_in_use(const FTSENT *e)
 {
-        if (!S_ISREG(e->fts_statp->st_mode) || e->fts_statp->st_size < REPORTED_SIZE_MIN)
+        if (!S_ISREG(e->fts_statp->st_mode) || e->fts_statp->st_size < WARN_FILE_SIZE_MIN)
                 return false;
         int fd = open(e->fts_accpath, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
         bool run = fd != -1 && detect_active_vm_image(fd);
@@ -38,7 +38,7 @@ static bool is_sqlite_database(const FTSENT *e)
         static const char magic[] = "SQLite format 3";
         char header[sizeof(magic)];
 
-        if (e->fts_statp->st_size < REPORTED_SIZE_MIN)
+        if (e->fts_statp->st_size < WARN_FILE_SIZE_MIN)
                 return false;
         int fd = open(e->fts_accpath, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
         bool is = fd != -1 && read(fd, header, sizeof(header)) == sizeof(header) &&

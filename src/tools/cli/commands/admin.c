@@ -117,7 +117,7 @@ enum cli_status cli_confirm_apply(const struct arguments *a)
 {
         int status = 0;
 
-        if (!cli_result_is_open())
+        if (!cli_result_is_capturing())
                 return exec_haven_admin(a, "confirm", json_object());
         /* Run haven-admin in a child, because this process must remain to print the JSON result. */
         pid_t pid = fork();

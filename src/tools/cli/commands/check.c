@@ -52,7 +52,7 @@ struct config *cli_load_config(const struct arguments *a)
         return cli_load_config_file(a->count ? a->positional[0] : NULL);
 }
 
-static void print_span(const char *before, span s)
+static void print_text_and_duration(const char *before, span s)
 {
         char text[DURATION_TEXT_SIZE];
 
@@ -92,8 +92,8 @@ const char *cli_failover_condition_text(const struct config *c, const struct con
         return "the group is blocked until the node returns or you run 'haven confirm-off NODE'";
 }
 
-static void print_replicas(const struct config *c, const struct config_group *g,
-                           const struct config_resource *database)
+static void print_replica_restrictions(const struct config *c, const struct config_group *g,
+                                       const struct config_resource *database)
 {
         for (size_t i = 0; i < g->node_count; i++) {
                 const char *node = c->node[g->node[i]].name;
@@ -104,7 +104,7 @@ static void print_replicas(const struct config *c, const struct config_group *g,
                 printf("  the replica on %s is %s", node,
                        replica.asynchronous ? "asynchronous" : "synchronous");
                 if (replica.delay.us)
-                        print_span(", delayed by ", replica.delay);
+                        print_text_and_duration(", delayed by ", replica.delay);
                 printf(", and is never promoted automatically\n");
         }
         if (config_as_database(database)->synchronous_strict)
@@ -128,9 +128,9 @@ static void print_database_failover(const struct config *c, const struct config_
         if (weak)
                 printf(", unless a network partition lets both sides accept writes (split brain), which "
                        "loses the writes of one side");
-        print_span("; writes pause for about ", span_add(c->dead, c->heartbeat));
+        print_text_and_duration("; writes pause for about ", span_add(c->dead, c->heartbeat));
         printf(" if a replica fails, or until the failover is complete if the primary fails\n");
-        print_replicas(c, g, copy);
+        print_replica_restrictions(c, g, copy);
 }
 
 /* Prints, for each mirrored directory of the group, the length of time whose file changes a failover can
@@ -141,13 +141,14 @@ static void print_mirror_data_loss(const struct config_group *g)
                 if (g->resource[i].kind != RESOURCE_MIRROR)
                         continue;
                 printf("  mirror %s: a switchover (planned move) loses no changes", g->resource[i].name);
-                print_span("; a failover can lose the changes of the last ", g->resource[i].mirror.loss);
+                print_text_and_duration("; a failover can lose the changes of the last ",
+                                        g->resource[i].mirror.loss);
                 printf(" (setting 'loss'); the group does not fail over to a replica that lags by more than that\n");
         }
 }
 
 /* Prints a sentence that explains the group's placement and failover settings. */
-static void print_group(const struct config *c, const struct config_group *g)
+static void print_group_failover_policy(const struct config *c, const struct config_group *g)
 {
         bool by_hand;
 
@@ -178,7 +179,7 @@ static void print_group(const struct config *c, const struct config_group *g)
                 case FAILBACK_AFTER:
                         printf("; fails back automatically when %s has been healthy for",
                                c->node[g->node[0]].name);
-                        print_span(" ", g->failback_after);
+                        print_text_and_duration(" ", g->failback_after);
                         break;
                 }
         }
@@ -228,7 +229,7 @@ static void print_quorum_guarantee(const struct config *c)
 /* Returns true if a brief loss of the cluster lease could cause a slow restart of some group. That applies to
  * a group that cannot be frozen (paused) and so must be stopped, unless all its resources restart instantly,
  * as virtual IPs and load balancers do. */
-static bool may_restart_slowly(const struct config *c)
+static bool any_group_may_restart_slowly(const struct config *c)
 {
         for (const struct config_group *g = c->group; g < c->group + c->group_count; g++)
                 for (size_t i = 0; !g->everywhere && i < g->resource_count; i++)
@@ -246,10 +247,11 @@ static void print_failover_time(const struct config *c)
         if (c->node_count < 2 || c->group_count == 0)
                 return;
         bool chosen = c->auto_tuning || c->timing_unset;
-        print_span("a node failure is detected after ", chosen ? config_min_failure_timeout(c) : c->dead);
+        print_text_and_duration("a node failure is detected after ",
+                                chosen ? config_min_failure_timeout(c) : c->dead);
         if (chosen) {
-                print_span(" to ", TUNING_TIMEOUT_MAX);
-                print_span("; this timeout is tuned automatically (initially ", c->dead);
+                print_text_and_duration(" to ", TUNING_TIMEOUT_MAX);
+                print_text_and_duration("; this timeout is tuned automatically (initially ", c->dead);
                 if (c->timing_unset)
                         printf("; a cluster that was created with a fixed timeout or by an earlier release needs profile = auto to enable tuning");
                 printf("; 'haven status' shows the current value)");
@@ -257,8 +259,8 @@ static void print_failover_time(const struct config *c)
                 printf(" (the setting profile = auto would tune this timeout automatically)");
         }
         printf("; a failover then takes a few milliseconds plus the start time of the services\n");
-        if (chosen && c->dead_least.us == 0 && may_restart_slowly(c)) {
-                print_span(
+        if (chosen && c->dead_least.us == 0 && any_group_may_restart_slowly(c)) {
+                print_text_and_duration(
                         "if a group that cannot be frozen restarts slowly, automatic tuning raises the failure timeout further, to at most ",
                         RESTART_FAILURE_TIMEOUT_MAX);
                 putchar('\n');
@@ -275,11 +277,12 @@ static void print_arbiter_disk_limits(const struct config *c)
                 return;
         printf("disk %s: to keep its groups running after a node failure, the surviving node must write and read this arbiter disk in less than",
                c->arbiter.device);
-        print_span(" ", need.first_operation);
-        print_span(". While the failed node is down, each further write and read must take at most ",
-                   need.later_operation);
-        print_span(".\n  A failover takes up to ", span_add(c->dead, c->heartbeat));
-        print_span(
+        print_text_and_duration(" ", need.first_operation);
+        print_text_and_duration(
+                ". While the failed node is down, each further write and read must take at most ",
+                need.later_operation);
+        print_text_and_duration(".\n  A failover takes up to ", span_add(c->dead, c->heartbeat));
+        print_text_and_duration(
                 " plus the time for two or three disk writes and reads. If the failed node was the cluster leader and needed the disk's vote for its quorum, the failover takes ",
                 need.failure_timeout);
         putchar('\n');
@@ -299,7 +302,7 @@ static void print_serial_link_timing(const struct config *c)
                                 printf("serial line %s %s to %s %s, %d baud: sending a heartbeat takes",
                                        c->node[n].name, s->device, c->node[m].name,
                                        config_link_serial(c, l, m, n)->device, s->baud);
-                                print_span(" ", span_us(takes.us / 1000 * 1000));
+                                print_text_and_duration(" ", span_us(takes.us / 1000 * 1000));
                                 if (takes.us > c->heartbeat.us)
                                         printf(", which is longer than the heartbeat interval, so this serial line skips some heartbeats; to avoid that, use a higher baud rate or a longer heartbeat interval");
                                 putchar('\n');
@@ -315,26 +318,27 @@ static void print_dependencies(const char *before, char *const *depends)
 /* Prints a check's interval and the longest time that it can take to detect a failure. In the worst case, the
  * service fails just after a successful probe, and is declared down only after `fall` consecutive probes have
  * failed. */
-static void print_watch_check(const struct config_watch_check *w)
+static void print_check_detection_time(const struct config_watch_check *w)
 {
         const struct config_check *k = w->check[0];
         const char *kind = config_check_type_name(k->type);
         bool named = strcmp(w->name, kind) != 0;
 
         printf("%s%s%s", kind, named ? " " : "", named ? w->name : "");
-        print_span(" every ", k->interval);
-        print_span(", detects a failure within ",
-                   span_add(span_add(k->interval, span_multiply(k->quick, k->fall - 1)), k->timeout));
+        print_text_and_duration(" every ", k->interval);
+        print_text_and_duration(
+                ", detects a failure within ",
+                span_add(span_add(k->interval, span_multiply(k->quick, k->fall - 1)), k->timeout));
 }
 
-static void print_service(const struct config_watch *w, const struct config_service *s)
+static void print_monitored_service(const struct config_watch *w, const struct config_service *s)
 {
         char period[PERIOD_TEXT_SIZE];
 
         printf("  %s: ", s->name);
         for (size_t i = 0; w->host_count > 0 && i < s->check_count; i++) {
                 printf("%s", i ? "; " : "");
-                print_watch_check(&s->check[i]);
+                print_check_detection_time(&s->check[i]);
         }
         for (size_t i = 0; i < s->period_count; i++)
                 printf("%s%s", i ? ", " : "; alerts during ", period_format(&s->period[i], period));
@@ -343,7 +347,7 @@ static void print_service(const struct config_watch *w, const struct config_serv
 }
 
 /* Prints what a `watch` section monitors, from which node, and when it sends alerts. */
-static void print_watch(const struct config_watch *w)
+static void print_watch_section(const struct config_watch *w)
 {
         printf("watch %s: %zu host%s, checked from ", w->name, w->host_count, w->host_count == 1 ? "" : "s");
         if (w->group[0])
@@ -353,13 +357,13 @@ static void print_watch(const struct config_watch *w)
         print_dependencies("; no alerts while one of these dependencies is down: ", w->depends);
         putchar('\n');
         for (size_t i = 0; i < w->service_count; i++)
-                print_service(w, &w->service[i]);
+                print_monitored_service(w, &w->service[i]);
 }
 
-static void print_watches(const struct config *c)
+static void print_watch_sections(const struct config *c)
 {
         for (size_t i = 0; i < c->watch_count; i++)
-                print_watch(&c->watch[i]);
+                print_watch_section(&c->watch[i]);
         if (c->watch_count > 0 && c->alert_count == 0)
                 printf("no alert is configured: only 'haven status' and 'haven events' show failures; to be notified of failures, add an alert section (see haven-alerts(7))\n");
 }
@@ -380,8 +384,8 @@ static void warn_if_reload_slow(const struct config *c)
         span holds = span_ms((used.tv_sec * 1000 + used.tv_nsec / 1000000) * 2 / 5);
         if (holds.us < NEGLIGIBLE_RELOAD_DELAY.us || 2 * holds.us < c->dead.us)
                 return;
-        print_span("reloading a configuration of this size delays heartbeats by about ", holds);
-        print_span(", but the failure timeout is ", c->dead);
+        print_text_and_duration("reloading a configuration of this size delays heartbeats by about ", holds);
+        print_text_and_duration(", but the failure timeout is ", c->dead);
         printf("; to avoid a false failover during a reload, set dead = %s or more in the cluster section\n",
                span_format(span_multiply(holds, 2), least));
 }
@@ -416,7 +420,7 @@ enum cli_status command_check(const struct command *command, const struct argume
                 config_free(c);
                 return same ? CLI_OK : CLI_FAILED;
         }
-        bool good = a->given[OPTION_PRINT] || cli_check_files(c, a->count == 0);
+        bool good = a->given[OPTION_PRINT] || cli_check_referenced_files(c, a->count == 0);
         good = (a->given[OPTION_PRINT] || cli_check_director_files(c)) && good;
         /* `itself` is true if the configuration file has no errors, including in the parameters of OCF
          * agents. `good`, in contrast, is true if the files that the configuration refers to are usable on
@@ -439,8 +443,8 @@ enum cli_status command_check(const struct command *command, const struct argume
                 printf("%s is valid: cluster %s, %zu node%s, %zu group%s", c->path, c->cluster, c->node_count,
                        c->node_count == 1 ? "" : "s", c->group_count, c->group_count == 1 ? "" : "s");
                 if (!c->auto_tuning) {
-                        print_span("; heartbeat interval ", c->heartbeat);
-                        print_span(", failure timeout ", c->dead);
+                        print_text_and_duration("; heartbeat interval ", c->heartbeat);
+                        print_text_and_duration(", failure timeout ", c->dead);
                         fputs(c->timing_unset ? " (initial values)" : "", stdout);
                 }
                 putchar('\n');
@@ -452,11 +456,11 @@ enum cli_status command_check(const struct command *command, const struct argume
                 print_serial_link_timing(c);
                 print_arbiter_disk_limits(c);
                 for (size_t i = 0; i < c->group_count; i++) {
-                        print_group(c, &c->group[i]);
+                        print_group_failover_policy(c, &c->group[i]);
                         cli_describe_directors(&c->group[i]);
                         cli_describe_filesystems(&c->group[i]);
                 }
-                print_watches(c);
+                print_watch_sections(c);
                 warn_if_reload_slow(c);
         }
         config_free(c);

@@ -29,8 +29,8 @@ __attribute__((format(printf, 1, 2))) static void print_sanitized(const char *fo
         text_print_sanitized(stdout, part);
 }
 
-static const char *format_duration_member(const json_t *object, const char *key,
-                                          char text[static SPAN_TEXT_SIZE])
+static const char *format_json_duration(const json_t *object, const char *key,
+                                        char text[static SPAN_TEXT_SIZE])
 {
         int64_t us = json_integer_value(json_object_get(object, key));
 
@@ -44,7 +44,7 @@ static void print_node_check(const json_t *c)
 
         print_sanitized("node %s  %s  %s", json_get_string(c, "node"), json_get_string(c, "name"),
                         json_get_string(c, "state"));
-        if (format_duration_member(c, "age_us", age)[0])
+        if (format_json_duration(c, "age_us", age)[0])
                 print_sanitized(" for %s", age);
         print_sanitized("%s%s", json_get_string(c, "text")[0] ? ": " : "", json_get_string(c, "text"));
         putchar('\n');
@@ -56,7 +56,7 @@ static void print_watched_service(const json_t *w)
 
         print_sanitized("%s:%s@%s  %s", json_get_string(w, "watch"), json_get_string(w, "service"),
                         json_get_string(w, "host"), json_get_string(w, "state"));
-        if (format_duration_member(w, "age_us", age)[0])
+        if (format_json_duration(w, "age_us", age)[0])
                 print_sanitized(" for %s", age);
         if (json_get_string(w, "quiet")[0])
                 print_sanitized(" (%s)", json_get_string(w, "quiet"));
@@ -70,13 +70,13 @@ static void print_alert_suppression(const json_t *m)
 
         print_sanitized("%s  %s by %s", json_get_string(m, "about"), json_get_string(m, "kind"),
                         json_get_string(m, "who"));
-        if (format_duration_member(m, "left_us", left)[0])
+        if (format_json_duration(m, "left_us", left)[0])
                 print_sanitized(", expires in %s", left);
         print_sanitized("%s%s", json_get_string(m, "text")[0] ? ": " : "", json_get_string(m, "text"));
         putchar('\n');
 }
 
-static bool has_checks(const struct view *v)
+static bool any_group_has_health_checks(const struct view *v)
 {
         for (int i = 0; i < v->group_count; i++)
                 if (v->group[i].check_count > 0)
@@ -94,7 +94,8 @@ static enum cli_status print_all_checks(const json_t *view, const json_t *checks
 
         assert(v);
         int error = view_from_json(view, v);
-        if (!error && (has_checks(v) || json_array_size(watched) + json_array_size(own) == 0))
+        if (!error &&
+            (any_group_has_health_checks(v) || json_array_size(watched) + json_array_size(own) == 0))
                 view_print_checks(v, cli_use_color(), stdout);
         free(v);
         if (error)

@@ -51,7 +51,7 @@ static void show_status(struct cli_db_context *run, const char *node)
         struct database_group g;
         bool any = false;
 
-        if (!cli_db_fetch_group(run, &g))
+        if (!cli_db_fetch_group_status(run, &g))
                 return;
         for (size_t i = 0; i < g.node_count && run->status == CLI_OK; i++) {
                 json_t *line =
@@ -114,7 +114,7 @@ static bool force_move_to_node(struct cli_db_context *run, const char *node)
         }
 }
 
-static void adopt_data(struct cli_db_context *run, const char *node)
+static void make_node_data_authoritative(struct cli_db_context *run, const char *node)
 {
         struct database_group g;
 
@@ -126,17 +126,17 @@ static void adopt_data(struct cli_db_context *run, const char *node)
                                    g.primary);
 }
 
-static const struct operation {
+static const struct database_subcommand {
         const char *name;
         void (*run)(struct cli_db_context *run, const char *node);
         bool needs_node, may_lose_data;
 } operations[] = {
         {"status", show_status, false, false},    {"pause", pause_replica, true, false},
         {"resume", resume_replica, true, false},  {"restart", cli_db_restart, false, false},
-        {"rebuild", rebuild_replica, true, true}, {"adopt", adopt_data, true, true},
+        {"rebuild", rebuild_replica, true, true}, {"adopt", make_node_data_authoritative, true, true},
 };
 
-static enum cli_status check_duration(const struct command *command, const struct arguments *a)
+static enum cli_status validate_pause_duration(const struct command *command, const struct arguments *a)
 {
         const char *last = a->positional[a->count - 1];
         span duration;
@@ -150,7 +150,7 @@ static enum cli_status check_duration(const struct command *command, const struc
 }
 
 static enum cli_status check_arguments(const struct command *command, const struct arguments *a,
-                                       const struct operation *o)
+                                       const struct database_subcommand *o)
 {
         if (o->needs_node && a->count < 3)
                 return command_usage_error(command, "'%s' requires a NODE", o->name);
@@ -162,20 +162,20 @@ static enum cli_status check_arguments(const struct command *command, const stru
                                 i == 1 ? "GROUP" : "NODE");
         if (a->given[OPTION_ACCEPT_LOSS] && !o->may_lose_data)
                 return command_usage_error(command, "--accept-loss applies only to 'rebuild' and 'adopt'");
-        if (o->run == adopt_data && !a->given[OPTION_ACCEPT_LOSS])
+        if (o->run == make_node_data_authoritative && !a->given[OPTION_ACCEPT_LOSS])
                 return command_usage_error(
                         command,
                         "'adopt' makes the data on %s the group's data, and discards any newer writes on other nodes; to confirm, add --accept-loss",
                         a->positional[2]);
         if (a->count > 3 && o->run != pause_replica)
                 return command_usage_error(command, "unexpected argument '%s'", a->positional[3]);
-        return a->count > 3 ? check_duration(command, a) : CLI_OK;
+        return a->count > 3 ? validate_pause_duration(command, a) : CLI_OK;
 }
 
 enum cli_status command_database(const struct command *command, const struct arguments *a)
 {
         for (size_t i = 0; i < ARRAY_SIZE(operations); i++) {
-                const struct operation *o = &operations[i];
+                const struct database_subcommand *o = &operations[i];
 
                 if (strcmp(o->name, a->positional[0]) != 0)
                         continue;

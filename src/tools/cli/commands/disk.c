@@ -19,15 +19,15 @@
 
 /* Seconds for which `haven disk init` watches the disk for writes before overwriting it. Any node that still
  * uses the disk writes at least once in that time. */
-#define ACTIVITY_CHECK_S 2
-#define WRITE_CHUNK_SIZE (64 * DISK_BLOCK_SIZE)
+#define WRITER_DETECTION_S 2
+#define WRITE_CHUNK_SIZE   (64 * DISK_BLOCK_SIZE)
 
 static _Alignas(DISK_BLOCK_SIZE) uint8_t record_buffers[DISK_NODES_MAX][2 * DISK_RECORD_SIZE];
 static _Alignas(DISK_BLOCK_SIZE) uint8_t zeros[WRITE_CHUNK_SIZE];
 
 /* The newest record that one node has written to the quorum tiebreaker disk. The record is decoded without
  * the cluster key, and is therefore not authenticated. */
-struct node_slot {
+struct node_disk_records {
         enum disk_decode_result record_status;
         struct disk_record record;
         enum disk_decode_result pill_reader_status;
@@ -36,7 +36,8 @@ struct node_slot {
         struct pill_node_status pill_reader;
 };
 
-static int read_slots(const struct disk_device *a, const struct disk_header *h, struct node_slot *ret_slot)
+static int read_all_node_records(const struct disk_device *a, const struct disk_header *h,
+                                 struct node_disk_records *ret_slot)
 {
         static const struct disk_keys no_keys;
         static _Alignas(DISK_BLOCK_SIZE) uint8_t block[DISK_BLOCK_SIZE];
@@ -113,15 +114,15 @@ static bool is_device_in_use(const char *path)
 
 static bool detect_active_writer(const struct disk_device *a, const struct disk_header *h, uint8_t *ret_node)
 {
-        static struct node_slot before[DISK_NODES_MAX], after[DISK_NODES_MAX];
+        static struct node_disk_records before[DISK_NODES_MAX], after[DISK_NODES_MAX];
         static uint8_t mail[2][DISK_NODES_MAX][DISK_NODES_MAX][DISK_MESSAGE_HEADER_SIZE];
         static _Alignas(DISK_BLOCK_SIZE) uint8_t bytes[DISK_MESSAGE_SIZE];
         size_t n;
 
         for (int look = 0; look < 2; look++) {
                 if (look)
-                        sleep(ACTIVITY_CHECK_S);
-                if (read_slots(a, h, look ? after : before) != 0)
+                        sleep(WRITER_DETECTION_S);
+                if (read_all_node_records(a, h, look ? after : before) != 0)
                         /* If the old records cannot be read, assume no writer, so that the disk can be
                          * initialized. */
                         return false;
@@ -209,7 +210,7 @@ static int format_disk_area(const struct disk_device *a, const struct config *c,
 }
 
 /* Returns the number of nodes to reserve space for, or 0 if --nodes is out of range. */
-static uint8_t requested_slot_count(const struct arguments *a, const struct config *c)
+static uint8_t requested_node_capacity(const struct arguments *a, const struct config *c)
 {
         int nodes = a->given[OPTION_NODES] ? atoi(a->value[OPTION_NODES]) : (int)c->node_count;
 
@@ -220,7 +221,7 @@ static enum cli_status init_disk(const struct arguments *a, const struct config 
 {
         char why[DISK_ERROR_SIZE];
         struct disk_device area;
-        uint8_t nodes = requested_slot_count(a, c);
+        uint8_t nodes = requested_node_capacity(a, c);
 
         if (nodes == 0)
                 return cli_fail("invalid --nodes %s: the value must be between %zu (the configured number "
@@ -264,7 +265,7 @@ static span time_since(uint64_t then, time_t now)
         return span_s((uint64_t)now > then ? (int64_t)((uint64_t)now - then) : 0);
 }
 
-static const char *slot_error_advice(enum disk_decode_result refusal)
+static const char *record_error_advice(enum disk_decode_result refusal)
 {
         if (refusal == DISK_AUTH_FAILED)
                 return "; check that all nodes have the same key file, and that no other cluster uses this disk";
@@ -273,7 +274,7 @@ static const char *slot_error_advice(enum disk_decode_result refusal)
         return "";
 }
 
-static void print_pill_reader_status(uint8_t i, const struct node_slot *s, time_t now)
+static void print_pill_reader_status(uint8_t i, const struct node_disk_records *s, time_t now)
 {
         char age[DURATION_TEXT_SIZE], watchdog[DURATION_TEXT_SIZE];
 
@@ -282,7 +283,7 @@ static void print_pill_reader_status(uint8_t i, const struct node_slot *s, time_
         if (s->pill_reader_status != DISK_OK)
                 printf("node %u, poison pills: %s%s\n", i + 1u,
                        disk_decode_result_text(s->pill_reader_status),
-                       slot_error_advice(s->pill_reader_status));
+                       record_error_advice(s->pill_reader_status));
         else if (s->pill_reader.taken)
                 printf("node %u accepted a poison pill (a request to reset itself) %s ago; the node's watchdog timeout is %s\n",
                        i + 1u, duration_format(time_since(s->pill_reader.written, now), age),
@@ -296,7 +297,8 @@ static void print_pill_reader_status(uint8_t i, const struct node_slot *s, time_
                        s->pill_reader.watchdog.us ? duration_format(s->pill_reader.watchdog, watchdog) : "");
 }
 
-static void print_disk_text(const char *path, const struct disk_header *h, const struct node_slot *slot)
+static void print_disk_text(const char *path, const struct disk_header *h,
+                            const struct node_disk_records *slot)
 {
         char uuid[37], made[32] = "", age[DURATION_TEXT_SIZE];
         time_t at = (time_t)h->made, now = time(NULL);
@@ -311,7 +313,7 @@ static void print_disk_text(const char *path, const struct disk_header *h, const
                 const struct disk_record *r = &slot[i].record;
                 if (slot[i].record_status != DISK_OK) {
                         printf("node %u: %s%s\n", i + 1u, disk_decode_result_text(slot[i].record_status),
-                               slot_error_advice(slot[i].record_status));
+                               record_error_advice(slot[i].record_status));
                         print_pill_reader_status(i, &slot[i], now);
                         continue;
                 }
@@ -324,7 +326,7 @@ static void print_disk_text(const char *path, const struct disk_header *h, const
         }
 }
 
-static json_t *slot_to_json(uint8_t i, const struct node_slot *s)
+static json_t *node_records_to_json(uint8_t i, const struct node_disk_records *s)
 {
         const struct disk_record *r = &s->record;
         json_t *j =
@@ -351,14 +353,15 @@ static json_t *slot_to_json(uint8_t i, const struct node_slot *s)
         return j;
 }
 
-static void print_disk_json(const char *path, const struct disk_header *h, const struct node_slot *slot)
+static void print_disk_json(const char *path, const struct disk_header *h,
+                            const struct node_disk_records *slot)
 {
         json_t *nodes = json_array(), *j;
         char uuid[37];
 
         format_uuid(h->uuid, uuid);
         for (uint8_t i = 0; i < h->node_count; i++)
-                json_array_append_new(nodes, slot_to_json(i, &slot[i]));
+                json_array_append_new(nodes, node_records_to_json(i, &slot[i]));
         j = json_pack("{s:s, s:s, s:s, s:I, s:o}", "device", path, "cluster", h->cluster, "uuid", uuid,
                       "made", (json_int_t)h->made, "nodes", nodes);
         json_dumpf(j, stdout, JSON_INDENT(2));
@@ -368,7 +371,7 @@ static void print_disk_json(const char *path, const struct disk_header *h, const
 
 static enum cli_status run_disk_show(const struct arguments *a, const char *path)
 {
-        static struct node_slot slot[DISK_NODES_MAX];
+        static struct node_disk_records slot[DISK_NODES_MAX];
         char why[DISK_ERROR_SIZE], what[DISK_ERROR_SIZE];
         struct disk_header h;
         enum disk_decode_result is;
@@ -376,7 +379,7 @@ static enum cli_status run_disk_show(const struct arguments *a, const char *path
 
         if (disk_device_open(&area, path, false, why) != 0)
                 return cli_fail("%s %s", path, why);
-        int error = read_header(&area, &h, &is) ? read_slots(&area, &h, slot) : -EINVAL;
+        int error = read_header(&area, &h, &is) ? read_all_node_records(&area, &h, slot) : -EINVAL;
         bool known = error == -EINVAL && disk_device_has_foreign_data(&area, what);
         disk_device_close(&area);
         if (is != DISK_OK)

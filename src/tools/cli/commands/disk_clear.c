@@ -12,7 +12,7 @@
 
 static _Alignas(DISK_BLOCK_SIZE) uint8_t block_buffer[DISK_BLOCK_SIZE];
 
-static bool derive_keys(const struct config *c, struct disk_keys *ret_keys)
+static bool derive_disk_auth_keys(const struct config *c, struct disk_keys *ret_keys)
 {
         char reason[KEY_ERROR_SIZE];
         struct keyring keys;
@@ -30,8 +30,8 @@ static bool derive_keys(const struct config *c, struct disk_keys *ret_keys)
 
 /* Removes the poison pill (reset request) that node `giver` has written for node `to`. Returns 1 if there was
  * one, 0 if not, or a negative errno. */
-static int clear_pill_from_sender(const struct disk_device *a, const struct disk_header *h,
-                                  const struct disk_keys *keys, uint8_t giver, uint8_t to)
+static int clear_poison_pill_from_sender(const struct disk_device *a, const struct disk_header *h,
+                                         const struct disk_keys *keys, uint8_t giver, uint8_t to)
 {
         struct pill_table pills;
         int error = disk_device_read(a, pill_table_offset(giver), block_buffer, sizeof(block_buffer));
@@ -47,7 +47,7 @@ static int clear_pill_from_sender(const struct disk_device *a, const struct disk
         return error ? error : 1;
 }
 
-static enum cli_status clear_node_pills(const struct config *c, const char *path, int node)
+static enum cli_status clear_poison_pills_for_node(const struct config *c, const char *path, int node)
 {
         struct disk_header h;
         struct disk_keys keys;
@@ -55,7 +55,7 @@ static enum cli_status clear_node_pills(const struct config *c, const char *path
         struct disk_device area;
         int count = 0, n = 0;
 
-        if (!derive_keys(c, &keys))
+        if (!derive_disk_auth_keys(c, &keys))
                 return CLI_FAILED;
         if (disk_device_open(&area, path, true, why) != 0)
                 return cli_fail("%s %s", path, why);
@@ -68,7 +68,7 @@ static enum cli_status clear_node_pills(const struct config *c, const char *path
                                         path, h.node_count, node);
         }
         for (uint8_t i = 0; i < h.node_count && n >= 0; i++) {
-                n = clear_pill_from_sender(&area, &h, &keys, i, (uint8_t)(node - 1));
+                n = clear_poison_pill_from_sender(&area, &h, &keys, i, (uint8_t)(node - 1));
                 count += n > 0;
         }
         disk_device_close(&area);
@@ -91,7 +91,7 @@ enum cli_status command_disk_clear(const struct arguments *a, const char *path)
         struct config *c = cli_load_config_file(a->given[OPTION_CONFIG] ? a->value[OPTION_CONFIG] : NULL);
         if (!c)
                 return CLI_FAILED;
-        enum cli_status status = clear_node_pills(c, path, node);
+        enum cli_status status = clear_poison_pills_for_node(c, path, node);
         config_free(c);
         return status;
 }

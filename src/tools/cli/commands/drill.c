@@ -15,13 +15,13 @@
 /* the service must respond within this time before the test starts */
 #define FIRST_RESPONSE_TIMEOUT span_s(2)
 /* the service counts as restored once it has responded without interruption for this long */
-#define STABLE_PERIOD span_ms(500)
+#define SERVICE_STABLE_PERIOD span_ms(500)
 /* Timeout for the group to start on a node. It is shorter than the 90 s after which havend cancels a failover
  * test (`haven drill`) by itself. */
 #define MOVE_TIMEOUT       span_s(80)
 #define AUTO_FAILBACK_WAIT span_s(3) /* time to wait for an automatic failback before moving the group back */
 
-struct drill {
+struct drill_context {
         const struct arguments *args;
         const char *group;
         char from[NAME_SIZE], to[NAME_SIZE];
@@ -32,8 +32,8 @@ struct drill {
 /* Sends the request "drill" to havend, and copies the text of the response to `text`. `what` names the step:
  * "" asks for the address to test, "begin" simulates the failure, and "end" finishes the failover test. A
  * nonzero `outage` is sent as the measured result. */
-static enum cli_status send_drill_request(const struct drill *d, const char *what, span outage, char *text,
-                                          size_t size)
+static enum cli_status send_drill_request(const struct drill_context *d, const char *what, span outage,
+                                          char *text, size_t size)
 {
         char lasts[SPAN_TEXT_SIZE];
         json_t *answer, *request = json_pack("{s:s, s:s, s:s, s:s}", "command", "drill", "group", d->group,
@@ -57,7 +57,7 @@ static void sleep_ms(int ms)
 
 /* Starts the test client, and waits for its first response. `target` is havend's answer in the form "ADDRESS
  * PORT". */
-static enum cli_status start_test_client(struct drill *d, const char *target)
+static enum cli_status start_test_client(struct drill_context *d, const char *target)
 {
         const char *wanted = d->args->value[OPTION_PORT];
         instant until = instant_add(instant_now(), FIRST_RESPONSE_TIMEOUT);
@@ -88,7 +88,7 @@ static enum cli_status start_test_client(struct drill *d, const char *target)
 /* Stores in `node` the node on which the group is started, or "" if it is not started. Sets *ret_lost if the
  * group is gone, failed or blocked, or has failed on `d->to`, the node that is to take over in this failover
  * test. */
-static enum cli_status find_active_node(const struct drill *d, char node[NAME_SIZE], bool *ret_lost)
+static enum cli_status find_active_node(const struct drill_context *d, char node[NAME_SIZE], bool *ret_lost)
 {
         struct view *v = calloc(1, sizeof(*v));
         json_t *answer;
@@ -112,9 +112,9 @@ static enum cli_status find_active_node(const struct drill *d, char node[NAME_SI
 }
 
 /* Waits until the group is started on `node` (on any node if `node` is NULL), and the test client has
- * received responses without interruption for the time STABLE_PERIOD. Returns CLI_FAILED if the group fails
+ * received responses without interruption for the time SERVICE_STABLE_PERIOD. Returns CLI_FAILED if the group fails
  * to start on `node`, or if the timeout `within` expires. */
-static enum cli_status wait_for_service(const struct drill *d, const char *node, span within)
+static enum cli_status wait_for_service(const struct drill_context *d, const char *node, span within)
 {
         instant until = instant_add(instant_now(), within);
         char now[NAME_SIZE];
@@ -125,7 +125,7 @@ static enum cli_status wait_for_service(const struct drill *d, const char *node,
                 if (status != CLI_OK)
                         return status;
                 if (now[0] && (!node || strcmp(now, node) == 0) &&
-                    drill_client_is_stable(d->client, STABLE_PERIOD))
+                    drill_client_service_is_stable(d->client, SERVICE_STABLE_PERIOD))
                         return CLI_OK;
                 if (node && lost)
                         return CLI_FAILED;
@@ -136,7 +136,7 @@ static enum cli_status wait_for_service(const struct drill *d, const char *node,
 
 /* Restores the service after a failover test in which the other node could not run the group. Ends the
  * simulated failure, so that this node may run the group again, and clears the group's recorded failures. */
-static enum cli_status recover_from_failed_drill(struct drill *d)
+static enum cli_status recover_from_failed_drill(struct drill_context *d)
 {
         char text[200], outage[DURATION_TEXT_SIZE];
         json_t *answer;
@@ -157,17 +157,17 @@ static enum cli_status recover_from_failed_drill(struct drill *d)
         return cli_fail(
                 "failover test failed: %s could not take over %s (see 'haven events' on that node); the group "
                 "is running again after an outage of %s",
-                d->to, d->group, duration_format(drill_client_longest_gap(d->client), outage));
+                d->to, d->group, duration_format(drill_client_longest_outage(d->client), outage));
 }
 
 /* Simulates a failure of the group on this node, waits until another node serves the group, and reports the
  * measured outage to havend. */
-static enum cli_status simulate_failover(struct drill *d)
+static enum cli_status simulate_failover(struct drill_context *d)
 {
         char text[200];
         enum cli_status status;
 
-        drill_client_reset_gap(d->client);
+        drill_client_reset_outage(d->client);
         status = send_drill_request(d, "begin", SPAN_ZERO, d->to, sizeof(d->to));
         if (status != CLI_OK)
                 return status;
@@ -176,16 +176,16 @@ static enum cli_status simulate_failover(struct drill *d)
         status = wait_for_service(d, d->to, MOVE_TIMEOUT);
         if (status != CLI_OK)
                 return status == CLI_FAILED ? recover_from_failed_drill(d) : status;
-        d->outage = drill_client_longest_gap(d->client);
+        d->outage = drill_client_longest_outage(d->client);
         return send_drill_request(d, "end", d->outage, text, sizeof(text));
 }
 
-static enum cli_status fail_back(struct drill *d)
+static enum cli_status fail_back(struct drill_context *d)
 {
         enum cli_status status;
         json_t *answer;
 
-        drill_client_reset_gap(d->client);
+        drill_client_reset_outage(d->client);
         status = wait_for_service(d, d->from, AUTO_FAILBACK_WAIT);
         if (status != CLI_FAILED)
                 return status;
@@ -204,7 +204,7 @@ static enum cli_status fail_back(struct drill *d)
 
 enum cli_status command_drill(const struct command *command, const struct arguments *a)
 {
-        struct drill d = {.args = a, .group = a->positional[0]};
+        struct drill_context d = {.args = a, .group = a->positional[0]};
         char text[200], outage[DURATION_TEXT_SIZE];
         const char *port = a->value[OPTION_PORT];
         bool lost;
@@ -226,7 +226,7 @@ enum cli_status command_drill(const struct command *command, const struct argume
         }
         if (status == CLI_OK)
                 printf("%s is back on %s after an outage of %s\n", d.group, d.from,
-                       duration_format(drill_client_longest_gap(d.client), outage));
+                       duration_format(drill_client_longest_outage(d.client), outage));
         drill_client_free(d.client);
         return status;
 }

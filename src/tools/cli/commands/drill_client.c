@@ -30,8 +30,8 @@ struct drill_client {
         bool stop_requested;
         instant last_response; /* time of the last response; 0 if there was none */
         /* time of the first response after the latest interruption (see OUTAGE_THRESHOLD) */
-        instant gap_ended;
-        span longest_gap;
+        instant outage_ended_at;
+        span longest_outage;
 };
 
 bool cli_is_local_address(const char *address)
@@ -58,9 +58,9 @@ static void record_response(struct drill_client *c)
 
         pthread_mutex_lock(&c->lock);
         span gap = c->last_response.us ? span_between(c->last_response, now) : SPAN_ZERO;
-        c->longest_gap = span_max(c->longest_gap, gap);
+        c->longest_outage = span_max(c->longest_outage, gap);
         if (gap.us > OUTAGE_THRESHOLD.us || !c->last_response.us)
-                c->gap_ended = now;
+                c->outage_ended_at = now;
         c->last_response = now;
         pthread_mutex_unlock(&c->lock);
 }
@@ -179,30 +179,30 @@ bool drill_client_has_response(struct drill_client *c)
         return answered;
 }
 
-void drill_client_reset_gap(struct drill_client *c)
+void drill_client_reset_outage(struct drill_client *c)
 {
         pthread_mutex_lock(&c->lock);
-        c->longest_gap = SPAN_ZERO;
+        c->longest_outage = SPAN_ZERO;
         pthread_mutex_unlock(&c->lock);
 }
 
-bool drill_client_is_stable(struct drill_client *c, span time)
+bool drill_client_service_is_stable(struct drill_client *c, span time)
 {
         instant now = instant_now();
 
         pthread_mutex_lock(&c->lock);
         bool quiet = c->last_response.us && span_between(c->last_response, now).us <= OUTAGE_THRESHOLD.us &&
-                     span_between(c->gap_ended, now).us >= time.us;
+                     span_between(c->outage_ended_at, now).us >= time.us;
         pthread_mutex_unlock(&c->lock);
         return quiet;
 }
 
-span drill_client_longest_gap(struct drill_client *c)
+span drill_client_longest_outage(struct drill_client *c)
 {
         instant now = instant_now();
 
         pthread_mutex_lock(&c->lock);
-        span longest = span_max(c->longest_gap,
+        span longest = span_max(c->longest_outage,
                                 c->last_response.us ? span_between(c->last_response, now) : SPAN_ZERO);
         pthread_mutex_unlock(&c->lock);
         return longest;

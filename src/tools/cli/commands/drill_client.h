@@ -24,11 +24,11 @@ void drill_client_free(struct drill_client *c);
 /* Returns true if the service under test has answered at least one connection attempt since
  * drill_client_new(). */
 bool drill_client_has_response(struct drill_client *c);
-/* Starts a new measurement by resetting the value that drill_client_longest_gap() returns. */
-void drill_client_reset_gap(struct drill_client *c);
+/* Starts a new measurement by resetting the value that drill_client_longest_outage() returns. */
+void drill_client_reset_outage(struct drill_client *c);
 /* Returns true if the service has been responding steadily for at least `time`, that is, with no more than
  * 100 ms between two responses. */
-bool drill_client_is_stable(struct drill_client *c, span time);
-/* Returns the longest time between two responses since drill_client_reset_gap(), including a gap that has not
+bool drill_client_service_is_stable(struct drill_client *c, span time);
+/* Returns the longest time between two responses since drill_client_reset_outage(), including a gap that has not
  * ended yet. */
-span drill_client_longest_gap(struct drill_client *c);
+span drill_client_longest_outage(struct drill_client *c);

@@ -77,7 +77,7 @@ static void print_collected_events(const struct event_reader *r, const json_t *s
 }
 
 /* Requests the last `count` events and, with `follow`, all future events. */
-static void send_request(struct event_reader *r, bool follow, int count)
+static void send_events_request(struct event_reader *r, bool follow, int count)
 {
         json_t *request = json_pack("{s:s, s:b, s:i}", "command", "events", "follow", follow, "count", count);
 
@@ -101,13 +101,13 @@ static json_t *receive_line(struct event_reader *r, enum cli_status *ret_status)
                 /* Flush stdout before blocking, so that a program that reads it through a pipe gets the
                  * events printed so far. */
                 *ret_status = cli_flush();
-                int error = *ret_status == CLI_OK ? connection_fill(&r->connection) : 0;
+                int error = *ret_status == CLI_OK ? connection_read_into_buffer(&r->connection) : 0;
                 if (error && r->args->given[OPTION_FOLLOW] && !r->collected) {
                         /* haven-core may have been restarted, for example by an upgrade. Reconnect, and
                          * request the missed events first. */
                         *ret_status = cli_connection_reconnect(&r->connection, r->args->socket);
                         if (*ret_status == CLI_OK)
-                                send_request(r, true, r->last_number ? EVENT_COUNT_MAX : 0);
+                                send_events_request(r, true, r->last_number ? EVENT_COUNT_MAX : 0);
                 } else if (error) {
                         *ret_status = cli_report_connection_error(error, r->args->given[OPTION_ALL]
                                                                                  ? ALL_NODES_TIMEOUT_S
@@ -162,7 +162,7 @@ enum cli_status command_events(const struct command *command, const struct argum
         struct event_reader r = {.args = a, .subject_filter = a->count ? a->positional[0] : NULL};
         const char *count = a->value[OPTION_COUNT];
         int most = all ? ALL_NODES_EVENT_COUNT_MAX : EVENT_COUNT_MAX;
-        long n = REQUEST_EVENTS_DEFAULT;
+        long n = REQUEST_EVENT_COUNT_DEFAULT;
         char *end;
 
         if (all && follow)
@@ -182,12 +182,12 @@ enum cli_status command_events(const struct command *command, const struct argum
         r.collected = all || r.subject_filter ? json_array() : NULL;
         /* To filter by group or node, request as many events as possible and filter them in this process.
          * Filtering is not left to havend, so that it also works with a havend of an earlier release. */
-        send_request(&r, follow && !r.collected, r.subject_filter ? most : (int)n);
+        send_events_request(&r, follow && !r.collected, r.subject_filter ? most : (int)n);
         status = receive_events(&r);
         if (status == CLI_OK && follow && r.collected) {
                 json_decref(r.collected);
                 r.collected = NULL;
-                send_request(&r, true, EVENT_COUNT_MAX);
+                send_events_request(&r, true, EVENT_COUNT_MAX);
                 status = receive_events(&r);
         }
         json_decref(r.collected);

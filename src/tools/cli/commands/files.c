@@ -96,7 +96,7 @@ static enum cli_status show_mirror_quarantine(const struct config_resource *r, j
         return CLI_OK;
 }
 
-static enum cli_status record_operator_decision(const char *path, const char *word)
+static enum cli_status store_mirror_command(const char *path, const char *word)
 {
         int error = mirror_set_command_xattr(path, word);
 
@@ -105,7 +105,7 @@ static enum cli_status record_operator_decision(const char *path, const char *wo
                      : CLI_OK;
 }
 
-static bool has_decision_option(const struct arguments *a)
+static bool has_force_or_accept_loss(const struct arguments *a)
 {
         return a->given[OPTION_FORCE] || a->given[OPTION_ACCEPT_LOSS];
 }
@@ -116,13 +116,13 @@ static bool is_resource_selected(const struct arguments *a, const struct config_
 
         while (n > 1 && a->positional[0][n - 1] == '/')
                 n--;
-        return (r->kind == RESOURCE_MIRROR || (r->kind == RESOURCE_DRBD && !has_decision_option(a))) &&
+        return (r->kind == RESOURCE_MIRROR || (r->kind == RESOURCE_DRBD && !has_force_or_accept_loss(a))) &&
                (a->count == 0 || (strlen(r->name) == n && strncmp(r->name, a->positional[0], n) == 0));
 }
 
 enum cli_status command_files(const struct command *command, const struct arguments *a)
 {
-        bool orders = has_decision_option(a);
+        bool orders = has_force_or_accept_loss(a);
         enum cli_status status = CLI_OK;
         size_t count = 0;
 
@@ -146,7 +146,7 @@ enum cli_status command_files(const struct command *command, const struct argume
                                 continue;
                         count++;
                         if (orders)
-                                status = cli_result_mark_changed_if_ok(record_operator_decision(
+                                status = cli_result_mark_changed_if_ok(store_mirror_command(
                                         r->name, a->given[OPTION_FORCE] ? "new" : "take"));
                         else if ((r->kind == RESOURCE_DRBD ? cli_show_drbd_snapshots(&c->group[g], r, all)
                                                            : show_mirror_quarantine(r, all)) != CLI_OK)

@@ -53,7 +53,7 @@ static int report_lock_failure(const struct run_context *r, const char *director
                         name);
         else if (isatty(STDERR_FILENO))
                 cli_fail("lock %s is held on node %s; the command was not run", name, r->role.node);
-        return conflict ? run_report_conflict(r) : CLI_NOT_RUN;
+        return conflict ? run_report_conflict(r) : CLI_PROGRAM_NOT_RUN;
 }
 
 /* Tries to acquire the lock until the deadline `due`, and then runs the command. If another program holds the
@@ -63,7 +63,7 @@ static int acquire_lock_and_run(struct run_context *r, const char *directory, bo
         struct haven_role here;
 
         for (;;) {
-                int error = run_refresh_role(r);
+                int error = run_refresh_ownership(r);
                 if (r->role.state == HAVEN_ACTIVE)
                         return run_supervise_command(r, directory);
                 if (r->role.state == HAVEN_AWAY &&
@@ -77,7 +77,7 @@ static int acquire_lock_and_run(struct run_context *r, const char *directory, bo
                         return report_lock_failure(r, directory, error);
                 run_wait_for_event(r, due);
                 if (run_was_interrupted(r))
-                        return CLI_NOT_RUN;
+                        return CLI_PROGRAM_NOT_RUN;
         }
 }
 
@@ -85,7 +85,7 @@ enum cli_status command_lock(const struct command *command, const struct argumen
 {
         char directory[512], name[LOCK_NAME_LENGTH_MAX + 2];
         struct run_context r = {.name = name, .child.argv = a->positional + 1};
-        const char *wait = a->value[OPTION_WAIT_FOR];
+        const char *wait = a->value[OPTION_WAIT_FOR_LOCK];
         span most = SPAN_ZERO;
 
         if (!text_is_valid_name(a->positional[0]) || strlen(a->positional[0]) > LOCK_NAME_LENGTH_MAX)
@@ -101,7 +101,7 @@ enum cli_status command_lock(const struct command *command, const struct argumen
                 return usage;
         snprintf(name, sizeof(name), "@%s", a->positional[0]);
         if (!cli_get_run_dir(a->socket, directory, sizeof(directory)) || !run_context_open(&r, directory))
-                return CLI_NOT_RUN;
+                return CLI_PROGRAM_NOT_RUN;
         bool waits = most.us > 0;
         instant due = instant_add(instant_now(),
                                   waits ? span_max(most, GRANT_TIMEOUT_MIN) : LEADER_ELECTION_TIMEOUT);

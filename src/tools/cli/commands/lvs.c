@@ -17,7 +17,7 @@
 /* Returns true if the response has an IPVS table of an active director (load balancer) that is older than
  * STALE_AFTER_MS. havend reads large tables from the kernel in the background, so it responds with a cached
  * copy and reports the age of that copy. */
-static bool has_stale_table(const json_t *lvs)
+static bool has_stale_ipvs_table(const json_t *lvs)
 {
         const json_t *director;
         size_t i;
@@ -31,7 +31,7 @@ static bool has_stale_table(const json_t *lvs)
         return false;
 }
 
-static enum cli_status fetch_fresh_tables(const char *socket, const char *command, json_t **ret_answer)
+static enum cli_status fetch_fresh_ipvs_tables(const char *socket, const char *command, json_t **ret_answer)
 {
         const struct timespec pause = {.tv_nsec = RETRY_INTERVAL_MS * 1000000L};
 
@@ -39,7 +39,7 @@ static enum cli_status fetch_fresh_tables(const char *socket, const char *comman
                 enum cli_status status = cli_request(socket, json_pack("{s:s}", "command", command),
                                                      CLI_QUERY_TIMEOUT_S, ret_answer);
                 if (status != CLI_OK || i == RETRIES_MAX ||
-                    !has_stale_table(json_object_get(*ret_answer, "lvs")))
+                    !has_stale_ipvs_table(json_object_get(*ret_answer, "lvs")))
                         return status;
                 json_decref(*ret_answer);
                 nanosleep(&pause, NULL);
@@ -51,7 +51,7 @@ enum cli_status command_lvs(const struct command *command, const struct argument
         const json_t *lvs;
         json_t *answer;
 
-        enum cli_status status = fetch_fresh_tables(a->socket, command->name, &answer);
+        enum cli_status status = fetch_fresh_ipvs_tables(a->socket, command->name, &answer);
         if (status != CLI_OK)
                 return status;
         lvs = json_object_get(answer, "lvs");

@@ -11,7 +11,7 @@
 
 #define BIT(option) (1ULL << (option))
 
-static const struct operation {
+static const struct mirror_subcommand {
         const char *name;
         void (*run)(struct cli_mirror_context *run);
         uint64_t options; /* allowed options, in addition to --json */
@@ -67,7 +67,7 @@ static bool resolve_parent_symlinks(const char *path, char resolved[static PATH_
         return false;
 }
 
-static bool set_relative_path(struct cli_mirror_context *run, const char *directory, const char *path)
+static bool set_path_if_inside_mirror(struct cli_mirror_context *run, const char *directory, const char *path)
 {
         size_t n = strlen(directory);
 
@@ -95,7 +95,7 @@ static bool next_mirror(struct cli_mirror_context *run)
         return false;
 }
 
-static bool find_mirror(struct cli_mirror_context *run, const char *given)
+static bool find_mirror_containing_path(struct cli_mirror_context *run, const char *given)
 {
         char path[PATH_MAX], resolved[PATH_MAX], directory[PATH_MAX];
 
@@ -104,13 +104,14 @@ static bool find_mirror(struct cli_mirror_context *run, const char *given)
         if (!resolve_parent_symlinks(path, resolved))
                 text_copy(resolved, sizeof(resolved), path);
         while (next_mirror(run))
-                if ((realpath(run->mirror->name, directory) && set_relative_path(run, directory, resolved)) ||
-                    set_relative_path(run, run->mirror->name, path))
+                if ((realpath(run->mirror->name, directory) &&
+                     set_path_if_inside_mirror(run, directory, resolved)) ||
+                    set_path_if_inside_mirror(run, run->mirror->name, path))
                         return true;
         return false;
 }
 
-static enum cli_status run_on_paths(const struct operation *o, const struct arguments *a,
+static enum cli_status run_on_paths(const struct mirror_subcommand *o, const struct arguments *a,
                                     const struct config *c)
 {
         enum cli_status status = CLI_OK;
@@ -118,7 +119,7 @@ static enum cli_status run_on_paths(const struct operation *o, const struct argu
         for (int i = 1; i < a->count; i++) {
                 struct cli_mirror_context run = {.arguments = a, .config = c};
 
-                if (find_mirror(&run, a->positional[i]))
+                if (find_mirror_containing_path(&run, a->positional[i]))
                         o->run(&run);
                 else
                         run.status = cli_fail(
@@ -129,7 +130,7 @@ static enum cli_status run_on_paths(const struct operation *o, const struct argu
         return status;
 }
 
-static enum cli_status run_on_all_mirrors(const struct operation *o, const struct arguments *a,
+static enum cli_status run_on_all_mirrors(const struct mirror_subcommand *o, const struct arguments *a,
                                           const struct config *c)
 {
         struct cli_mirror_context run = {.arguments = a, .config = c};
@@ -148,7 +149,7 @@ static enum cli_status run_on_all_mirrors(const struct operation *o, const struc
 }
 
 static enum cli_status check_arguments(const struct command *command, const struct arguments *a,
-                                       const struct operation *o)
+                                       const struct mirror_subcommand *o)
 {
         span duration;
 
@@ -170,7 +171,7 @@ static enum cli_status check_arguments(const struct command *command, const stru
 
 enum cli_status command_mirror(const struct command *command, const struct arguments *a)
 {
-        const struct operation *o = operations;
+        const struct mirror_subcommand *o = operations;
 
         while (o < operations + ARRAY_SIZE(operations) && strcmp(o->name, a->positional[0]) != 0)
                 o++;

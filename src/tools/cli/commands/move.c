@@ -13,21 +13,21 @@
 /* If the group is neither starting nor stopping for this long, the move has stalled. */
 #define STALL_TIMEOUT_MS 2000
 
-/* The switchover that `haven move` has requested. `owner` is the node that ran the group beforehand. */
+/* The switchover that `haven move` has requested. `original_node` is the node that ran the group beforehand. */
 struct move_request {
         const char *group;
-        const char *node; /* target node; NULL for any node except `owner` */
-        char owner[NAME_SIZE];
+        const char *node; /* target node; NULL for any node except `original_node` */
+        char original_node[NAME_SIZE];
 };
 
-#define STEP_TEXT_SIZE (2 * NAME_SIZE + 384)
+#define PROGRESS_LINE_SIZE (2 * NAME_SIZE + 384)
 
 struct move_progress {
         instant start;
-        instant last_transition;           /* last time at which the group was seen starting or stopping */
-        bool assigned;                     /* the group has been assigned to the target node at some point */
-        bool explained;                    /* the reason for a delay has been printed */
-        char last_printed[STEP_TEXT_SIZE]; /* the progress line that was printed last */
+        instant last_transition; /* last time at which the group was seen starting or stopping */
+        bool assigned;           /* the group has been assigned to the target node at some point */
+        bool delay_explained;    /* the reason for a delay has been printed */
+        char last_printed[PROGRESS_LINE_SIZE]; /* the progress line that was printed last */
 };
 
 static struct view *parse_status(const json_t *answer, enum cli_status *ret_status)
@@ -53,7 +53,7 @@ static struct view *receive_status(struct control_connection *c, enum cli_status
         bool bad;
 
         while (!(line = connection_next_line(c, &bad)) && !bad) {
-                int error = connection_fill(c);
+                int error = connection_read_into_buffer(c);
                 if (error) {
                         *ret_status = cli_report_connection_error(error, CLI_QUERY_TIMEOUT_S);
                         return NULL;
@@ -72,7 +72,8 @@ static struct view *receive_status(struct control_connection *c, enum cli_status
 /* Returns true if the group is assigned to the target node, whether or not it has started there. */
 static bool is_assigned_to_target(const struct move_request *w, const struct view_group *g)
 {
-        return g->node[0] && (w->node ? strcmp(g->node, w->node) == 0 : strcmp(g->node, w->owner) != 0);
+        return g->node[0] &&
+               (w->node ? strcmp(g->node, w->node) == 0 : strcmp(g->node, w->original_node) != 0);
 }
 
 static bool is_started(const struct view_group *g)
@@ -87,9 +88,9 @@ static bool is_group_settled(const struct view_group *g)
 
 /* Prints the group's state and what the group is waiting for. `told` holds the line that was printed last;
  * the same line is not printed twice in a row. */
-static void print_move_progress(const struct view_group *g, char told[static STEP_TEXT_SIZE])
+static void print_move_progress(const struct view_group *g, char told[static PROGRESS_LINE_SIZE])
 {
-        char text[STEP_TEXT_SIZE];
+        char text[PROGRESS_LINE_SIZE];
         bool waits = !is_group_settled(g) && g->text[0];
 
         snprintf(text, sizeof(text), "%s: %s%s%s%s%s", g->name, g->state, g->node[0] ? " on " : "", g->node,
@@ -167,9 +168,10 @@ static void explain_delay(const struct arguments *a, const struct move_request *
 {
         json_t *answer;
 
-        if (p->explained || span_to_ms(span_between(p->last_transition, instant_now())) <= STALL_TIMEOUT_MS)
+        if (p->delay_explained ||
+            span_to_ms(span_between(p->last_transition, instant_now())) <= STALL_TIMEOUT_MS)
                 return;
-        p->explained = true;
+        p->delay_explained = true;
         if (cli_request(a->socket, json_pack("{s:s, s:s}", "command", "explain", "group", w->group),
                         CLI_QUERY_TIMEOUT_S, &answer) != CLI_OK)
                 return;
@@ -203,7 +205,7 @@ static enum cli_status wait_for_move(const struct arguments *a, const struct mov
         return status;
 }
 
-/* Stores in `w->owner` the node that runs the group before the move, so that the command can tell when the
+/* Stores in `w->original_node` the node that runs the group before the move, so that the command can tell when the
  * group has reached another node. */
 static enum cli_status record_current_owner(const struct arguments *a, struct move_request *w)
 {
@@ -214,7 +216,7 @@ static enum cli_status record_current_owner(const struct arguments *a, struct mo
         const struct view_group *g = v ? view_find_group(v, w->group) : NULL;
 
         if (g)
-                snprintf(w->owner, sizeof(w->owner), "%s", g->node);
+                snprintf(w->original_node, sizeof(w->original_node), "%s", g->node);
         json_decref(answer);
         free(v);
         return status;

@@ -103,7 +103,7 @@ enum cli_status command_token(const struct command *command, const struct argume
         sodium_bin2hex(stpcpy(token, ACCOUNT_TOKEN_PREFIX), 2 * sizeof(random) + 1, random, sizeof(random));
         account_hash_token(token, hash);
         cli_result_set("token", json_string(token));
-        if (!cli_result_is_open())
+        if (!cli_result_is_capturing())
                 fprintf(stderr, "API token for %s (it is not stored and cannot be shown again): %s\n",
                         a->positional[0], token);
         print_users_file_entry(a, hash);

@@ -11,7 +11,7 @@
 
 #define CELL_WIDTH_MIN 6
 
-struct prove_report {
+struct failure_simulation_report {
         const struct cluster_settings *settings;
         const struct config *config;
         json_t *cases; /* JSON output; NULL if a table is printed */
@@ -22,8 +22,8 @@ struct prove_report {
         bool needs_operator; /* some group fails over only after an operator runs `haven confirm-off` */
 };
 
-static const char *format_case_name(const struct prove_report *r, const struct prove_case *c, char *text,
-                                    size_t size)
+static const char *format_failed_node_names(const struct failure_simulation_report *r,
+                                            const struct prove_scenario *c, char *text, size_t size)
 {
         const char *a = c->failed_count > 0 ? r->settings->node_name[c->failed[0]] : "";
         const char *b = c->failed_count > 1 ? r->settings->node_name[c->failed[1]] : "";
@@ -37,7 +37,7 @@ static const char *format_case_name(const struct prove_report *r, const struct p
         return text;
 }
 
-static bool is_any_group_down(const struct prove_report *r, const struct prove_case *c)
+static bool is_any_group_down(const struct failure_simulation_report *r, const struct prove_scenario *c)
 {
         for (uint8_t g = 0; g < r->settings->group_count; g++)
                 if (prove_is_group_down(c, r->settings, g))
@@ -45,14 +45,14 @@ static bool is_any_group_down(const struct prove_report *r, const struct prove_c
         return false;
 }
 
-static const char *group_down_reason(const struct prove_case *c, uint8_t g)
+static const char *group_down_reason(const struct prove_scenario *c, uint8_t g)
 {
         if (c->quorum && c->group[g].to != NODE_NONE)
                 return "it depends on a group that cannot run (setting 'after' or 'restart-with')";
         return c->quorum ? placement_reason_text(c->group[g].reason) : "no quorum";
 }
 
-static const char *group_idle_reason(const struct prove_case *c, uint8_t g)
+static const char *group_not_simulated_reason(const struct prove_scenario *c, uint8_t g)
 {
         if (c->group[g].reason == PLACEMENT_DEPENDENCY_STOPPED)
                 return "it depends on a group that starts out stopped (setting 'initial-state')";
@@ -74,7 +74,7 @@ static int cell_width(const struct cluster_settings *s, uint8_t g)
         return width < CELL_WIDTH_MIN ? CELL_WIDTH_MIN : (int)width;
 }
 
-static void print_table_header(struct prove_report *r)
+static void print_table_header(struct failure_simulation_report *r)
 {
         const struct cluster_settings *s = r->settings;
 
@@ -92,7 +92,7 @@ static void print_table_header(struct prove_report *r)
 
 /* Prints "NODE load/capacity" for each node that survives the simulated failure `c` and has a capacity limit.
  * The load is the capacity that the node's groups use. */
-static void print_node_loads(const struct prove_report *r, const struct prove_case *c)
+static void print_node_loads(const struct failure_simulation_report *r, const struct prove_scenario *c)
 {
         for (uint8_t i = 0; i < r->settings->node_count; i++) {
                 bool failed = memchr(c->failed, i, c->failed_count) != NULL;
@@ -103,12 +103,13 @@ static void print_node_loads(const struct prove_report *r, const struct prove_ca
         }
 }
 
-static void print_case_row(const struct prove_report *r, const struct prove_case *c)
+static void print_failure_scenario_row(const struct failure_simulation_report *r,
+                                       const struct prove_scenario *c)
 {
         const struct cluster_settings *s = r->settings;
         char name[3 * CLUSTER_NAME_SIZE];
 
-        printf("%-*s", r->first_column_width, format_case_name(r, c, name, sizeof(name)));
+        printf("%-*s", r->first_column_width, format_failed_node_names(r, c, name, sizeof(name)));
         for (uint8_t g = 0; g < s->group_count; g++)
                 if (!s->group[g].everywhere)
                         printf("  %-*s", cell_width(s, g),
@@ -116,9 +117,9 @@ static void print_case_row(const struct prove_report *r, const struct prove_case
         print_node_loads(r, c);
         putchar('\n');
         for (uint8_t g = 0; c->failed_count == 0 && g < s->group_count; g++)
-                if (prove_is_group_idle(c, g))
+                if (prove_is_group_kept_stopped(c, g))
                         printf("%-*s  %s is not simulated: %s\n", r->first_column_width, "", s->group[g].name,
-                               group_idle_reason(c, g));
+                               group_not_simulated_reason(c, g));
         for (uint8_t g = 0; c->quorum && g < s->group_count; g++)
                 if (prove_is_group_down(c, s, g))
                         printf("%-*s  %s stops: %s\n", r->first_column_width, "", s->group[g].name,
@@ -131,7 +132,8 @@ static void print_case_row(const struct prove_report *r, const struct prove_case
  * another node to run on is not enough for such a group: it must also wait until the failed node can no
  * longer write the data. The report is appended to the JSON array `to`, or printed as text if `to` is
  * NULL. */
-static void report_failover_conditions(struct prove_report *r, const struct config *c, json_t *to)
+static void report_failover_conditions(struct failure_simulation_report *r, const struct config *c,
+                                       json_t *to)
 {
         for (size_t i = 0; i < c->group_count; i++) {
                 const struct config_group *g = &c->group[i];
@@ -151,7 +153,7 @@ static void report_failover_conditions(struct prove_report *r, const struct conf
         }
 }
 
-static void print_summary(const struct prove_report *r)
+static void print_summary(const struct failure_simulation_report *r)
 {
         for (uint8_t i = 0; i < r->settings->node_count; i++)
                 if (r->settings->initial_standby & 1ULL << i)
@@ -176,8 +178,8 @@ static void print_summary(const struct prove_report *r)
 
 /* Adds to the JSON object `to` the list of nodes that run the instances or replicas of group `g` after the
  * simulated failure `c`, in the order of the group's node list. Does nothing for a group that has neither. */
-static void add_instances_json(const struct prove_report *r, const struct prove_case *c, uint8_t g,
-                               json_t *to)
+static void add_instances_json(const struct failure_simulation_report *r, const struct prove_scenario *c,
+                               uint8_t g, json_t *to)
 {
         const struct cluster_settings *s = r->settings;
         const struct cluster_group *group = &s->group[g];
@@ -191,7 +193,7 @@ static void add_instances_json(const struct prove_report *r, const struct prove_
         for (uint8_t i = 0; i < group->node_count; i++) {
                 bool runs = c->running_on[g] & 1ULL << group->node[i];
                 if (group->everywhere ? runs
-                                      : !runs && !prove_is_group_idle(c, g) &&
+                                      : !runs && !prove_is_group_kept_stopped(c, g) &&
                                                 !(s->initial_standby & 1ULL << group->node[i]) &&
                                                 !memchr(c->failed, group->node[i], c->failed_count))
                         json_array_append_new(nodes, json_string(s->node_name[group->node[i]]));
@@ -199,7 +201,8 @@ static void add_instances_json(const struct prove_report *r, const struct prove_
         json_object_set_new(to, group->everywhere ? "instances" : "replicas", nodes);
 }
 
-static void add_case_json(const struct prove_report *r, const struct prove_case *c)
+static void add_failure_scenario_json(const struct failure_simulation_report *r,
+                                      const struct prove_scenario *c)
 {
         const struct cluster_settings *s = r->settings;
         json_t *failed = json_array(), *groups = json_array(), *nodes = json_array();
@@ -210,13 +213,13 @@ static void add_case_json(const struct prove_report *r, const struct prove_case 
         for (uint8_t g = 0; g < s->group_count; g++) {
                 bool lost = prove_is_group_down(c, s, g), everywhere = s->group[g].everywhere;
                 json_array_append_new(
-                        groups,
-                        json_pack("{s:s, s:s, s:b, s:s}", "name", s->group[g].name, "node",
-                                  !c->running_on[g] || everywhere ? "" : s->node_name[c->group[g].to], "lost",
-                                  lost, "why",
-                                  lost                        ? group_down_reason(c, g)
-                                  : prove_is_group_idle(c, g) ? group_idle_reason(c, g)
-                                                              : placement_reason_text(c->group[g].reason)));
+                        groups, json_pack("{s:s, s:s, s:b, s:s}", "name", s->group[g].name, "node",
+                                          !c->running_on[g] || everywhere ? "" : s->node_name[c->group[g].to],
+                                          "lost", lost, "why",
+                                          lost ? group_down_reason(c, g)
+                                          : prove_is_group_kept_stopped(c, g)
+                                                  ? group_not_simulated_reason(c, g)
+                                                  : placement_reason_text(c->group[g].reason)));
                 add_instances_json(r, c, g, json_array_get(groups, g));
         }
         for (uint8_t i = 0; i < s->node_count; i++)
@@ -229,9 +232,9 @@ static void add_case_json(const struct prove_report *r, const struct prove_case 
                                                   c->quorum, "groups", groups, "nodes", nodes));
 }
 
-static void on_simulated_case(void *user, const struct prove_case *c)
+static void on_failure_scenario_result(void *user, const struct prove_scenario *c)
 {
-        struct prove_report *r = user;
+        struct failure_simulation_report *r = user;
 
         if (is_any_group_down(r, c)) {
                 r->baseline_outages += c->failed_count == 0;
@@ -239,17 +242,17 @@ static void on_simulated_case(void *user, const struct prove_case *c)
                 r->double_failure_outages += c->failed_count == 2;
         }
         if (r->cases)
-                add_case_json(r, c);
+                add_failure_scenario_json(r, c);
         else
-                print_case_row(r, c);
+                print_failure_scenario_row(r, c);
 }
 
-static void simulate_and_report(struct prove_report *r, const struct config *c, bool json)
+static void simulate_and_report(struct failure_simulation_report *r, const struct config *c, bool json)
 {
         r->cases = json ? json_array() : NULL;
         if (!json)
                 print_table_header(r);
-        prove_simulate_failures(r->settings, on_simulated_case, r);
+        prove_simulate_failures(r->settings, on_failure_scenario_result, r);
         json_t *data = json ? json_array() : NULL;
         report_failover_conditions(r, c, data);
         if (!json) {
@@ -271,7 +274,7 @@ enum cli_status command_prove(const struct command *command, const struct argume
 {
         struct config *c = cli_load_config(a);
         struct cluster_settings *s = calloc(1, sizeof(*s));
-        struct prove_report r = {.settings = s, .config = c};
+        struct failure_simulation_report r = {.settings = s, .config = c};
 
         assert(s);
         if (!c) {

@@ -16,7 +16,7 @@
 /* Takes a shared lock on one byte of RUN_COMMANDS_LOCK_FILE, at an offset derived from the group's name.
  * havend delays stopping the group while this lock is held. Returns the descriptor that holds the lock, or
  * prints the reason and returns -1. */
-static int lock_group(const struct run_context *r, const char *directory)
+static int take_group_stop_delay_lock(const struct run_context *r, const char *directory)
 {
         struct flock lock = {
                 .l_type = F_RDLCK, .l_whence = SEEK_SET, .l_start = text_hash(r->name), .l_len = 1};
@@ -41,7 +41,7 @@ static int lock_group(const struct run_context *r, const char *directory)
 static bool wait_for_group(struct run_context *r)
 {
         for (;;) {
-                int error = run_refresh_role(r);
+                int error = run_refresh_ownership(r);
                 if (r->role.state == HAVEN_ACTIVE || error == -ENOENT)
                         /* If the group does not exist, stop waiting too. The caller checks the group again
                          * and reports the error. */
@@ -55,13 +55,13 @@ static bool wait_for_group(struct run_context *r)
 static int run_while_group_active(struct run_context *r, const char *directory, bool wait)
 {
         if (wait && !wait_for_group(r))
-                return CLI_NOT_RUN;
-        int lock = lock_group(r, directory);
+                return CLI_PROGRAM_NOT_RUN;
+        int lock = take_group_stop_delay_lock(r, directory);
         if (lock == -1)
-                return CLI_NOT_RUN;
+                return CLI_PROGRAM_NOT_RUN;
         /* Check that the group is active only after taking the file lock that delays its stop. In the
          * opposite order, the group could stop between the check and the lock. */
-        int error = run_refresh_role(r), status = CLI_NOT_RUN;
+        int error = run_refresh_ownership(r), status = CLI_PROGRAM_NOT_RUN;
         cli_report_role_error(directory, r->name, error);
         if (r->role.state == HAVEN_ACTIVE)
                 status = run_supervise_command(r, directory);
@@ -84,8 +84,8 @@ enum cli_status command_run(const struct command *command, const struct argument
                         command, "'%s' is not a group name; to run a command under a lock, use 'haven lock'",
                         a->positional[0]);
         if (!cli_get_run_dir(a->socket, directory, sizeof(directory)) || !run_context_open(&r, directory))
-                return CLI_NOT_RUN;
-        int status = run_while_group_active(&r, directory, a->given[OPTION_WAIT]);
+                return CLI_PROGRAM_NOT_RUN;
+        int status = run_while_group_active(&r, directory, a->given[OPTION_WAIT_FOR_GROUP]);
         run_context_close(&r);
         return (enum cli_status)status;
 }

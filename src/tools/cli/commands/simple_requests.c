@@ -30,15 +30,15 @@ static enum cli_status send_command(const struct arguments *a, json_t *request)
  * as it has recorded the command, even if the effect is still to come. Scripts rely on that word, so it is
  * normally printed unchanged. On a terminal or with --json, this function checks whether the command has
  * taken effect, and prints "accepted, but not finished yet" if it has not. */
-static void print_accepted(const struct arguments *a, struct goal *goal, const char *text)
+static void print_command_accepted(const struct arguments *a, struct goal *goal, const char *text)
 {
         char missing[GOAL_TEXT_SIZE];
         bool terminal = isatty(STDOUT_FILENO);
-        bool finished = (terminal || cli_result_is_open()) &&
+        bool finished = (terminal || cli_result_is_capturing()) &&
                         goal_check_once(goal, a->socket, missing) == GOAL_REACHED;
 
         cli_result_set("finished", json_boolean(finished));
-        if ((terminal || cli_result_is_open()) && !finished && strncmp(text, "done", 4) == 0)
+        if ((terminal || cli_result_is_capturing()) && !finished && strncmp(text, "done", 4) == 0)
                 printf("accepted, but not finished yet (add --wait to wait for the result)%s\n", text + 4);
         else if (*text)
                 printf("%s\n", text);
@@ -46,10 +46,10 @@ static void print_accepted(const struct arguments *a, struct goal *goal, const c
 
 /* Sends a command whose effect takes time, such as "start". With --wait or --timeout, then waits until the
  * cluster is in the state that `goal` describes. Takes over the reference to `request`. */
-static enum cli_status send_command_with_goal(const struct command *command, const struct arguments *a,
-                                              json_t *request, struct goal *goal)
+static enum cli_status send_command_maybe_wait(const struct command *command, const struct arguments *a,
+                                               json_t *request, struct goal *goal)
 {
-        bool waits = a->given[OPTION_WAIT_DONE] || a->given[OPTION_TIMEOUT];
+        bool waits = a->given[OPTION_WAIT_UNTIL_DONE] || a->given[OPTION_TIMEOUT];
         char unused[GOAL_TEXT_SIZE];
         json_t *answer;
         span timeout;
@@ -59,7 +59,7 @@ static enum cli_status send_command_with_goal(const struct command *command, con
                 json_decref(request);
                 return status;
         }
-        goal->after_command = true;
+        goal->from_wait_option = true;
         /* Look at the status before sending the command, so that `goal` records which groups run on the node
          * now and will have to move. */
         if (waits && goal->type == GOAL_NODE_STANDBY)
@@ -69,7 +69,7 @@ static enum cli_status send_command_with_goal(const struct command *command, con
                 return status;
         const char *text = json_get_string(answer, "text");
         if (!waits)
-                print_accepted(a, goal, text);
+                print_command_accepted(a, goal, text);
         else if (strncmp(text, "done; ", 6) == 0)
                 printf("%s\n", text + 6);
         json_decref(answer);
@@ -110,9 +110,9 @@ enum cli_status command_group_action(const struct command *command, const struct
 
         if (!start && strcmp(command->name, "stop") != 0)
                 return send_command(a, r);
-        return send_command_with_goal(command, a, r,
-                                      &(struct goal){.type = start ? GOAL_GROUP_STARTED : GOAL_GROUP_STOPPED,
-                                                     .group = a->positional[0]});
+        return send_command_maybe_wait(command, a, r,
+                                       &(struct goal){.type = start ? GOAL_GROUP_STARTED : GOAL_GROUP_STOPPED,
+                                                      .group = a->positional[0]});
 }
 
 enum cli_status command_restart_resource(const struct command *command, const struct arguments *a)
@@ -143,7 +143,7 @@ enum cli_status command_node_action(const struct command *command, const struct 
         struct goal goal = {.type = strcmp(command->name, "standby") == 0 ? GOAL_NODE_STANDBY
                                                                           : GOAL_NODE_ONLINE,
                             .node = a->positional[0]};
-        return send_command_with_goal(
+        return send_command_maybe_wait(
                 command, a,
                 add_request_member(new_request(command->name, "node", a->positional[0]), "for", lasts),
                 &goal);
@@ -163,7 +163,7 @@ static const char *join_remaining_args(const struct arguments *a, int from, char
 /* Returns the number of arguments of `haven maintenance` that come before "on" or "off", given the first
  * argument. The result is 2 for "group GROUP" and "node NODE", 3 for "resource GROUP RESOURCE", and otherwise
  * 0. */
-static int count_target_args(const char *first)
+static int count_maintenance_target_args(const char *first)
 {
         if (strcmp(first, "resource") == 0)
                 return 3;
@@ -172,7 +172,7 @@ static int count_target_args(const char *first)
 
 enum cli_status command_maintenance(const struct command *command, const struct arguments *a)
 {
-        int at = count_target_args(a->positional[0]), text = at + 1;
+        int at = count_maintenance_target_args(a->positional[0]), text = at + 1;
         bool node = strcmp(a->positional[0], "node") == 0;
         char words[4096];
 
@@ -192,7 +192,8 @@ enum cli_status command_maintenance(const struct command *command, const struct 
         if (!timed && a->count > text + 1 && a->positional[text][0] >= '0' && a->positional[text][0] <= '9')
                 return command_usage_error(command, "'%s' is not a duration such as 90s, 20m or 2h",
                                            a->positional[text]);
-        if (at == 0 && a->count > text + timed + 1 && count_target_args(a->positional[text + timed]))
+        if (at == 0 && a->count > text + timed + 1 &&
+            count_maintenance_target_args(a->positional[text + timed]))
                 fprintf(stderr,
                         "haven: this applies to the whole cluster, and the words after 'on' are a comment; to name a %s, put it before 'on'\n",
                         a->positional[text + timed]);

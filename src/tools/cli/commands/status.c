@@ -12,7 +12,7 @@
 
 typedef void print_fn(const struct view *v, bool colour, FILE *to);
 
-static enum cli_status print_view(const json_t *json, print_fn *print)
+static enum cli_status decode_and_print_status(const json_t *json, print_fn *print)
 {
         struct view *v = calloc(1, sizeof(*v));
 
@@ -95,7 +95,7 @@ static enum cli_status fetch_and_print_status(const struct arguments *a, print_f
                 putchar('\n');
         } else {
                 char release[VERSION_MESSAGE_SIZE];
-                status = print_view(view, print);
+                status = decode_and_print_status(view, print);
                 if (status == CLI_OK && cli_daemon_version_differs(answer, release))
                         printf("\n%s\n", release);
         }

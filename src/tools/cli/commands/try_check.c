@@ -19,7 +19,7 @@
 #include <unistd.h>
 
 /* how long to wait for haven-checker's result after the health check's own timeout has expired */
-#define GRACE_MS 5000
+#define CHECK_RESULT_GRACE_MS 5000
 /* how often a passive ("trap") health check tests whether the message that it waits for has arrived */
 #define TRAP_POLL_INTERVAL span_ms(50)
 
@@ -59,7 +59,7 @@ static int run_single_probe(int fd, const struct config_check *check, struct che
         struct checker_packet start = {.type = PACKET_START, .health = check_health_new(instant_now())};
         uint8_t bytes[CHECKER_PACKET_MAX], definition[CHECK_ENCODED_MAX];
         instant trap_end = instant_add(instant_now(), check->timeout);
-        instant end = instant_add(trap_end, span_ms(GRACE_MS));
+        instant end = instant_add(trap_end, span_ms(CHECK_RESULT_GRACE_MS));
         bool reported = false;
         size_t rhythm;
         int size = config_check_encode(check, definition, &rhythm);
@@ -136,12 +136,12 @@ enum cli_status command_try_check(const char *text, bool as_json)
 
         if (!c)
                 return CLI_FAILED;
-        secret_register_all(c);
+        secret_register_for_redaction(c);
         struct config_check *check = &c->group[0].check[0];
         enum cli_status status = CLI_FAILED;
         error = path_find_program("haven-checker", program);
         char *argv[] = {program, checker_needs_user_switch(check) ? CHECKER_AS_USERS_OPTION : NULL, NULL};
-        fd = error ? error : child_connect(program, argv, SOCK_SEQPACKET, -1, &pid);
+        fd = error ? error : child_spawn_with_socket(program, argv, SOCK_SEQPACKET, -1, &pid);
         if (fd < 0) {
                 cli_fail("cannot run haven-checker: %s; check that haven is installed completely",
                          strerror(-fd));

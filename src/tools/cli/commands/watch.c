@@ -21,8 +21,8 @@
 
 /* If the node has no load balancer, its load-balancing tables ("lvs") are requested only once per this many
  * status updates. Polling does not stop entirely, because a reload may add a load balancer. */
-#define LVS_IDLE_POLL_UPDATES 10
-#define RETRY_MS              1000 /* reconnection interval; havend may be restarting */
+#define UPDATES_PER_IDLE_LVS_POLL 10
+#define RECONNECT_INTERVAL_MS     1000 /* reconnection interval; havend may be restarting */
 
 /* Escape codes that switch to the alternate screen without cursor and line wrapping, and back. */
 #define ALT_SCREEN_ENTER "\033[?1049h\033[?25l\033[?7l"
@@ -183,7 +183,7 @@ static void handle_lvs_response(struct watch_session *w, json_t *lvs)
         }
         json_decref(w->lvs);
         w->lvs = lvs;
-        w->lvs_countdown = lvs_has_directors(lvs) ? 0 : LVS_IDLE_POLL_UPDATES;
+        w->lvs_countdown = lvs_has_directors(lvs) ? 0 : UPDATES_PER_IDLE_LVS_POLL;
 }
 
 /* Reads havend's responses to the request for the load-balancing tables ("lvs"). After an error, the request
@@ -193,7 +193,7 @@ static void read_lvs_responses(struct watch_session *w)
         bool bad = false;
         json_t *answer, *lvs;
 
-        if (connection_fill(&w->lvs_connection) != 0) {
+        if (connection_read_into_buffer(&w->lvs_connection) != 0) {
                 close_lvs_connection(w);
                 return;
         }
@@ -257,7 +257,7 @@ static enum cli_status run_watch_iteration(struct watch_session *w)
                                {.fd = w->lvs_pending ? w->lvs_connection.fd : -1, .events = POLLIN}};
         char key;
 
-        if (poll_unless_quitting(fds, 3, w->connection.fd == -1 ? RETRY_MS : -1) == -1)
+        if (poll_unless_quitting(fds, 3, w->connection.fd == -1 ? RECONNECT_INTERVAL_MS : -1) == -1)
                 return CLI_OK;
         if (fds[1].revents && (read(STDIN_FILENO, &key, 1) != 1 || key == 'q' || key == 'Q' || key == 3))
                 quit_requested = 1;
@@ -269,7 +269,7 @@ static enum cli_status run_watch_iteration(struct watch_session *w)
         }
         if (!fds[0].revents)
                 return CLI_OK;
-        if (connection_fill(&w->connection) == 0)
+        if (connection_read_into_buffer(&w->connection) == 0)
                 return handle_status_updates(w);
         connection_close(&w->connection);
         close_lvs_connection(w);

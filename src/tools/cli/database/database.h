@@ -46,7 +46,7 @@ json_t *cli_db_start_operation(struct cli_db_context *run, const char *node, con
 bool cli_db_run_operation(struct cli_db_context *run, const char *node, const char *operation,
                           const char *duration);
 
-bool cli_db_fetch_group(struct cli_db_context *run, struct database_group *ret_group);
+bool cli_db_fetch_group_status(struct cli_db_context *run, struct database_group *ret_group);
 /* Waits until the group has started on a node other than `former`, which may be "". */
 bool cli_db_wait_started(struct cli_db_context *run, const char *former, struct database_group *ret_group);
 

@@ -193,7 +193,7 @@ static void parse_group_status(const json_t *json, struct database_group *g)
         }
 }
 
-bool cli_db_fetch_group(struct cli_db_context *run, struct database_group *ret_group)
+bool cli_db_fetch_group_status(struct cli_db_context *run, struct database_group *ret_group)
 {
         json_t *answer = request_or_fail(run, "", json_pack("{s:s}", "command", "status")), *group;
         size_t i;
@@ -216,7 +216,7 @@ bool cli_db_wait_started(struct cli_db_context *run, const char *former, struct 
 {
         instant start = instant_now(), moving = start;
 
-        while (cli_db_fetch_group(run, g)) {
+        while (cli_db_fetch_group_status(run, g)) {
                 bool started = strcmp(g->state, "started") == 0;
                 instant now = instant_now();
 

@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-#define REJOIN_TIMEOUT span_s(600)
+#define REPLICA_CATCH_UP_TIMEOUT span_s(600)
 
 struct restart_plan {
         struct database_group group;
@@ -19,7 +19,7 @@ struct restart_plan {
         bool lowers_limits;
 };
 
-static bool select_nodes(struct cli_db_context *run, const char *node, struct restart_plan *p)
+static bool select_nodes_to_restart(struct cli_db_context *run, const char *node, struct restart_plan *p)
 {
         const struct database_group *g = &p->group;
         bool any = false;
@@ -67,9 +67,9 @@ static bool restart_replica(struct cli_db_context *run, const char *node)
 
 /* Waits until the database server on `node` is a replica that has caught up with the primary. Returns the
  * server's process ID, or -1 on an error or timeout. */
-static long long wait_until_ready(struct cli_db_context *run, const char *node)
+static long long wait_until_replica_ready(struct cli_db_context *run, const char *node)
 {
-        instant end = instant_add(instant_now(), REJOIN_TIMEOUT);
+        instant end = instant_add(instant_now(), REPLICA_CATCH_UP_TIMEOUT);
         long long pid = -1;
 
         while (pid == -1 && run->status == CLI_OK) {
@@ -98,7 +98,7 @@ static bool restart_by_switchover(struct cli_db_context *run, const struct resta
         const char *former = p->group.primary;
         struct database_group now;
 
-        if (!cli_db_fetch_group(run, &now))
+        if (!cli_db_fetch_group_status(run, &now))
                 return false;
         if (strcmp(now.primary, former) != 0)
                 return cli_db_fail(run, "",
@@ -113,7 +113,7 @@ static bool restart_by_switchover(struct cli_db_context *run, const struct resta
         if (!cli_db_send_group_command(run, "move", NULL) || !cli_db_wait_started(run, former, &now))
                 return false;
         cli_db_report_progress(run, "", "the primary is now %s", now.primary);
-        long long pid = wait_until_ready(run, former);
+        long long pid = wait_until_replica_ready(run, former);
         return pid != -1 && (pid != p->primary_pid || restart_replica(run, former));
 }
 
@@ -129,18 +129,18 @@ static bool restart_replicas(struct cli_db_context *run, const struct restart_pl
 /* Restarts the replicas a second time, to apply lowered limits such as max_connections. The first restart
  * could not apply them, because a replica cannot lower such a limit until the primary has done so and the
  * replica has replayed that change. */
-static bool apply_lowered_limits(struct cli_db_context *run, const struct restart_plan *p)
+static bool restart_replicas_for_lower_limits(struct cli_db_context *run, const struct restart_plan *p)
 {
         struct database_group now;
 
-        if (!cli_db_fetch_group(run, &now))
+        if (!cli_db_fetch_group_status(run, &now))
                 return false;
         cli_db_report_progress(
                 run, "",
                 "restarting the replicas again to apply a lowered limit (such as max_connections); a replica can lower such a limit only after the primary has done so");
         for (size_t i = 0; i < p->group.node_count; i++)
                 if (p->selected[i] && strcmp(p->group.node[i], now.primary) != 0 &&
-                    wait_until_ready(run, p->group.node[i]) == -1)
+                    wait_until_replica_ready(run, p->group.node[i]) == -1)
                         return false;
         return restart_replicas(run, p, now.primary);
 }
@@ -149,14 +149,14 @@ void cli_db_restart(struct cli_db_context *run, const char *node)
 {
         struct restart_plan p = {0};
 
-        if (!cli_db_fetch_group(run, &p.group) || !select_nodes(run, node, &p) ||
+        if (!cli_db_fetch_group_status(run, &p.group) || !select_nodes_to_restart(run, node, &p) ||
             !check_server_configs(run, &p) || !restart_replicas(run, &p, p.group.primary))
                 return;
         if (p.selected[p.primary] && !restart_by_switchover(run, &p))
                 return;
-        if (p.lowers_limits && !apply_lowered_limits(run, &p))
+        if (p.lowers_limits && !restart_replicas_for_lower_limits(run, &p))
                 return;
-        if (cli_db_fetch_group(run, &p.group))
+        if (cli_db_fetch_group_status(run, &p.group))
                 cli_db_report_done(run, "", "%s %s restarted; the primary is %s", node ? node : "all servers",
                                    node ? "was" : "were", p.group.primary);
 }

@@ -15,7 +15,7 @@ static void on_config_error(void *user, const char *file, int line, const char *
         config_print_error(stderr, file, line, text);
 }
 
-static bool has_addresses(const struct config_node *n, char *const *address, int count)
+static bool node_addresses_match(const struct config_node *n, char *const *address, int count)
 {
         struct ip ip;
 
@@ -110,7 +110,7 @@ static bool select_named_node(struct invitation *v, const char *name, char *cons
         if (v->invited_node < 0 && !add_node_to_config(v, name, address, (size_t)count))
                 return false;
         v->invited_node = config_find_node_by_hostname(v->config, name);
-        if (has_addresses(&v->config->node[v->invited_node], address, count))
+        if (node_addresses_match(&v->config->node[v->invited_node], address, count))
                 return true;
         cli_fail("%s already has node %s with a different address; change the address in the file "
                  "first, or omit the address from this command",

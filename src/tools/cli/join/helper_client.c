@@ -16,9 +16,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define CONNECT_TIMEOUT   span_s(5) /* timeout for each address */
-#define HANDSHAKE_TIMEOUT span_s(20)
-#define BUNDLE_TIMEOUT    span_s(90)
+#define CONNECT_TIMEOUT        span_s(5) /* timeout for each address */
+#define HANDSHAKE_TIMEOUT      span_s(20)
+#define RECEIVE_BUNDLE_TIMEOUT span_s(90)
 
 static int report_failure(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
@@ -146,7 +146,7 @@ static int run_join_exchange(const char *word, char *hello)
         int error = join_send_encrypted(fd, &keys, &m, instant_add(instant_now(), HANDSHAKE_TIMEOUT));
         if (!error)
                 error = join_receive_encrypted(fd, &keys, JOIN_MESSAGE_SIZE_MAX,
-                                               instant_add(instant_now(), BUNDLE_TIMEOUT), &parcel);
+                                               instant_add(instant_now(), RECEIVE_BUNDLE_TIMEOUT), &parcel);
         if (error)
                 return report_failure(
                         "the connection to %s was lost (%s); run 'haven invite' again on that server", where,

@@ -35,7 +35,7 @@ struct pending_client {
         char address[IP_TEXT_SIZE];
 };
 
-struct listener {
+struct join_listener {
         char token[JOIN_TOKEN_SIZE];
         instant deadline;
         int wrong_tokens;
@@ -52,7 +52,7 @@ static void close_client(struct pending_client *g)
 
 /* Accepts a connection. If all slots are in use, the oldest connection is dropped, so that idle clients
  * cannot lock others out. */
-static void accept_client(struct listener *l)
+static void accept_client(struct join_listener *l)
 {
         struct sockaddr_storage from;
         socklen_t size = sizeof(from);
@@ -71,7 +71,7 @@ static void accept_client(struct listener *l)
         ip_format(&ip, g->address);
 }
 
-static void record_wrong_token(struct listener *l, const struct pending_client *g)
+static void record_wrong_token(struct join_listener *l, const struct pending_client *g)
 {
         join_ipc_send_text(JOIN_IPC_FD, JOIN_MSG_WRONG_TOKEN, g->address);
         if (++l->wrong_tokens < WRONG_TOKENS_MAX)
@@ -108,7 +108,7 @@ static void relay_install_result(struct pending_client *g, struct join_keys *key
                 free(outcome.bytes);
 }
 
-static void serve_client(struct listener *l, struct pending_client *g)
+static void serve_client(struct join_listener *l, struct pending_client *g)
 {
         uint8_t answer[JOIN_ANSWER_SIZE];
         struct join_keys keys;
@@ -140,7 +140,7 @@ static void serve_client(struct listener *l, struct pending_client *g)
         free(given.bytes);
 }
 
-static void receive_hello(struct listener *l, struct pending_client *g)
+static void receive_hello(struct join_listener *l, struct pending_client *g)
 {
         ssize_t n = recv(g->fd, g->hello + g->used, JOIN_HELLO_SIZE - g->used, 0);
 
@@ -156,7 +156,7 @@ static void receive_hello(struct listener *l, struct pending_client *g)
 }
 
 /* Waits until a socket is readable, or until the invitation or a client times out. */
-static void poll_sockets(struct listener *l, struct pollfd p[static PENDING_CLIENTS_MAX + 2])
+static void poll_sockets(struct join_listener *l, struct pollfd p[static PENDING_CLIENTS_MAX + 2])
 {
         instant until = l->deadline, now = instant_now();
 
@@ -177,7 +177,7 @@ static void poll_sockets(struct listener *l, struct pollfd p[static PENDING_CLIE
 
 int join_run_server(span lasts)
 {
-        struct listener l = {.deadline = instant_add(instant_now(), lasts)};
+        struct join_listener l = {.deadline = instant_add(instant_now(), lasts)};
         struct pollfd p[PENDING_CLIENTS_MAX + 2];
         struct join_message word;
 

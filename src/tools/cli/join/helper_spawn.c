@@ -15,7 +15,7 @@ int join_start_helper(char *const *argv, int listening, pid_t *ret_pid)
         char program[PATH_SIZE];
         int error = path_find_program(argv[0], program);
 
-        return error ? error : child_connect(program, argv, SOCK_STREAM, listening, ret_pid);
+        return error ? error : child_spawn_with_socket(program, argv, SOCK_STREAM, listening, ret_pid);
 }
 
 void join_stop_helper(int fd, pid_t pid)

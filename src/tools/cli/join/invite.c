@@ -96,7 +96,7 @@ static bool activate_new_config(const struct invitation *v, bool *ret_everywhere
 }
 
 /* Prints what the operator must do on the other existing nodes, which may not know the new node yet. */
-static void print_steps_for_peers(const struct invitation *v, int node, bool runs, bool everywhere)
+static void print_peer_update_instructions(const struct invitation *v, int node, bool runs, bool everywhere)
 {
         const struct config *c = v->config;
 
@@ -124,7 +124,7 @@ static enum cli_status complete_join(const struct invitation *v, int node)
         if (v->text) {
                 printf("added node %s to %s\n", name, v->path);
                 runs = activate_new_config(v, &everywhere);
-                print_steps_for_peers(v, node, runs, everywhere);
+                print_peer_update_instructions(v, node, runs, everywhere);
         }
         if (!runs || !led)
                 join_print_next_steps(!join_has_persistent_state());

@@ -150,7 +150,7 @@ static bool install_cluster_key(struct install_context *t)
 /* Moves the existing persistent state to a backup, unless this machine already had this cluster's key. If the
  * key was different or missing, the state belongs to another cluster, whose votes and alert state would be
  * meaningless in this one. */
-static bool move_old_cluster_state(struct install_context *t)
+static bool move_old_cluster_state_to_backup(struct install_context *t)
 {
         static const char *const names[] = {PATH_CLUSTER_STATE, "watch"};
         char path[PATH_SIZE];
@@ -173,7 +173,7 @@ static bool check_installed_config(struct install_context *t)
                        "'haven check' failed with the received configuration; fix the problems listed above, then run 'haven invite' and 'haven join' again");
 }
 
-static void print_prerequisites(const struct install_context *t)
+static void print_services_not_to_enable(const struct install_context *t)
 {
         const struct config *c = t->config;
         const char *before = "services that only haven may start (do not enable them in systemd): ";
@@ -196,8 +196,8 @@ static enum cli_status install_bundle(const struct join_message *m, int fd)
         if (join_bundle_decode(m->bytes, m->size, &p) != 0)
                 return cli_fail(
                         "cannot decode the received data; this machine might have an older version of haven than the inviting node; install the same version on both");
-        bool good = install_config_files(&t) && install_cluster_key(&t) && move_old_cluster_state(&t) &&
-                    check_installed_config(&t);
+        bool good = install_config_files(&t) && install_cluster_key(&t) &&
+                    move_old_cluster_state_to_backup(&t) && check_installed_config(&t);
         if (!good)
                 join_undo_install(&t.undo_log);
         join_ipc_send_text(fd, JOIN_MSG_INSTALL_RESULT, t.error);
@@ -211,7 +211,7 @@ static enum cli_status install_bundle(const struct join_message *m, int fd)
                 if (t.undo_log.entry[i].backup_path[0])
                         printf("the previous %s was saved as %s\n", t.undo_log.entry[i].path,
                                t.undo_log.entry[i].backup_path);
-        print_prerequisites(&t);
+        print_services_not_to_enable(&t);
         join_print_next_steps(!p.cluster_started && !join_has_persistent_state());
         config_free(t.config);
         return CLI_OK;

@@ -5,8 +5,8 @@
 #include <sodium.h>
 #include <string.h>
 
-#define TOKEN_SYMBOLS     18
-#define SYMBOLS_PER_GROUP 6 /* symbols between two hyphens */
+#define TOKEN_SYMBOLS           18
+#define SYMBOLS_BETWEEN_HYPHENS 6 /* symbols between two hyphens */
 /* Number of different symbols in a join token. The checksum is computed modulo this number. It is a prime, so
  * that a wrong symbol or a swap of two symbols always changes the checksum. */
 #define ALPHABET_SIZE 29
@@ -15,7 +15,7 @@ static const char alphabet[ALPHABET_SIZE + 1] = "0123456789acdefghjkmnpqrtvwxy";
 static const char lookalike_chars[][2] = {{'o', '0'}, {'i', '1'}, {'l', '1'}, {'z', '2'},
                                           {'s', '5'}, {'b', '8'}, {'u', 'v'}};
 
-static int decode_symbol(char c)
+static int decode_token_symbol(char c)
 {
         c = (char)tolower((unsigned char)c);
         for (size_t i = 0; i < sizeof(lookalike_chars) / sizeof(lookalike_chars[0]); i++)
@@ -37,7 +37,7 @@ static int compute_checksum(const int value[static TOKEN_SYMBOLS])
 static void format_token(const int value[static TOKEN_SYMBOLS], char *to)
 {
         for (int i = 0; i < TOKEN_SYMBOLS; i++) {
-                if (i > 0 && i % SYMBOLS_PER_GROUP == 0)
+                if (i > 0 && i % SYMBOLS_BETWEEN_HYPHENS == 0)
                         *to++ = '-';
                 *to++ = alphabet[value[i]];
         }
@@ -62,7 +62,7 @@ bool join_token_parse(const char *typed, char word[static JOIN_TOKEN_SIZE])
         for (; *typed; typed++) {
                 if (strchr("- \t\r\n", *typed))
                         continue;
-                int v = decode_symbol(*typed);
+                int v = decode_token_symbol(*typed);
                 if (v < 0 || n == TOKEN_SYMBOLS)
                         return false;
                 value[n++] = v;

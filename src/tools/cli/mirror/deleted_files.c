@@ -9,7 +9,7 @@
 #include <string.h>
 #include <time.h>
 
-static json_t *new_request(const struct cli_mirror_context *run, const char *operation)
+static json_t *new_deleted_files_request(const struct cli_mirror_context *run, const char *operation)
 {
         span since = {0};
 
@@ -34,7 +34,7 @@ static void print_deleted_file(const struct cli_mirror_context *run, const json_
 
 void cli_mirror_list_deleted(struct cli_mirror_context *run)
 {
-        cli_mirror_query_and_print(run, new_request(run, "deleted"), print_deleted_file,
+        cli_mirror_query_and_print(run, new_deleted_files_request(run, "deleted"), print_deleted_file,
                                    "no matching deleted files are kept on any node");
 }
 
@@ -56,12 +56,13 @@ static json_t *group_nodes_to_json(const struct cli_mirror_context *run)
 /* Appends one JSON object (row) of haven-mirror's reply to the array `user`. The rows are printed only after
  * the whole reply has arrived, so that a slow reader of the output, such as a pager, cannot block
  * haven-mirror on the primary. */
-static void add_row(struct cli_mirror_context *run, const json_t *row, void *user)
+static void append_reply_row(struct cli_mirror_context *run, const json_t *row, void *user)
 {
         json_array_append_new(user, json_deep_copy(row));
 }
 
-static size_t print_results(const struct cli_mirror_context *run, const json_t *rows, const char *state)
+static size_t print_files_in_state(const struct cli_mirror_context *run, const json_t *rows,
+                                   const char *state)
 {
         const json_t *row;
         size_t i, count = 0;
@@ -86,12 +87,14 @@ static size_t print_results(const struct cli_mirror_context *run, const json_t *
 
 void cli_mirror_restore(struct cli_mirror_context *run)
 {
-        json_t *request = new_request(run, "restore"), *rows = json_array();
+        json_t *request = new_deleted_files_request(run, "restore"), *rows = json_array();
 
         json_object_set_new(request, "nodes", group_nodes_to_json(run));
-        bool succeeded = cli_mirror_request(run, MIRROR_NODE_PRIMARY, request, span_us(0), add_row, rows);
-        size_t restored = print_results(run, rows, "restored"), existing = print_results(run, rows, "exists"),
-               failed = print_results(run, rows, "failed");
+        bool succeeded =
+                cli_mirror_request(run, MIRROR_NODE_PRIMARY, request, span_us(0), append_reply_row, rows);
+        size_t restored = print_files_in_state(run, rows, "restored"),
+               existing = print_files_in_state(run, rows, "exists"),
+               failed = print_files_in_state(run, rows, "failed");
         json_decref(rows);
         if (succeeded && failed > 0)
                 text_format(run->error, sizeof(run->error),

@@ -5,7 +5,7 @@
 #include "base/json.h"
 #include "base/text.h"
 
-static void print_entry(const struct cli_mirror_context *run, const json_t *row)
+static void print_unreplicated_file(const struct cli_mirror_context *run, const json_t *row)
 {
         char columns[128];
 
@@ -20,6 +20,6 @@ static void print_entry(const struct cli_mirror_context *run, const json_t *row)
 
 void cli_mirror_list(struct cli_mirror_context *run)
 {
-        cli_mirror_query_and_print(run, json_pack("{s:s}", "operation", "list"), print_entry,
+        cli_mirror_query_and_print(run, json_pack("{s:s}", "operation", "list"), print_unreplicated_file,
                                    "no files are pending, failed or skipped");
 }

@@ -67,7 +67,7 @@ static void print_mirror_section(const struct config *c, const struct config_gro
 
 enum cli_status cli_print_receiver_config(const struct config *c, const char *receiver)
 {
-        char why[KEY_ERROR_SIZE], data[KEY_PASSWORD_SIZE];
+        char why[KEY_ERROR_SIZE], data[KEY_REPLICATION_PASSWORD_SIZE];
         uint8_t secret[MIRROR_KEY_SIZE];
         struct keyring keys;
         size_t count = 0;

@@ -13,8 +13,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define ROW_TIMEOUT span_s(60)
-#define PATH_SIZE   (2 * PATH_MAX)
+#define REPLY_ROW_TIMEOUT span_s(60)
+#define PATH_SIZE         (2 * PATH_MAX)
 
 static int connect_to_mirror(struct cli_mirror_context *run)
 {
@@ -162,7 +162,7 @@ static json_t *sort_rows(json_t *rows)
         return sorted;
 }
 
-static json_t *collect_rows(struct cli_mirror_context *run, json_t *request)
+static json_t *query_all_group_nodes(struct cli_mirror_context *run, json_t *request)
 {
         struct row_collector c = {.rows = json_array()};
 
@@ -170,7 +170,8 @@ static json_t *collect_rows(struct cli_mirror_context *run, json_t *request)
                 int node = run->group->node[i];
 
                 c.node = run->config->node[node].name;
-                if (!cli_mirror_request(run, node, json_deep_copy(request), ROW_TIMEOUT, collect_row, &c))
+                if (!cli_mirror_request(run, node, json_deep_copy(request), REPLY_ROW_TIMEOUT, collect_row,
+                                        &c))
                         cli_mirror_report_error(run, node);
         }
         json_decref(request);
@@ -181,7 +182,7 @@ void cli_mirror_query_and_print(struct cli_mirror_context *run, json_t *request,
                                 void (*print)(const struct cli_mirror_context *run, const json_t *row),
                                 const char *none)
 {
-        json_t *rows = collect_rows(run, request);
+        json_t *rows = query_all_group_nodes(run, request);
         bool as_json = run->arguments->given[OPTION_JSON];
 
         for (size_t i = 0; i < json_array_size(rows); i++)

@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-#define ROW_TIMEOUT span_s(300)
+#define REPLY_ROW_TIMEOUT span_s(300)
 
 struct verify_result {
         char node[64]; /* the node that answered the last request */
@@ -48,7 +48,7 @@ static void print_summary(const struct cli_mirror_context *run, const json_t *ro
                      : "; not compared with the primary, because the replica is not connected");
 }
 
-static void on_row(struct cli_mirror_context *run, const json_t *row, void *user)
+static void on_verify_reply_row(struct cli_mirror_context *run, const json_t *row, void *user)
 {
         const char *type = json_get_string(row, "type");
         bool summary = strcmp(type, "summary") == 0;
@@ -76,7 +76,7 @@ static bool verify_node(struct cli_mirror_context *run, int node, struct verify_
                                     (int)run->arguments->given[OPTION_REPAIR]);
 
         o->node[0] = '\0';
-        return cli_mirror_request(run, node, request, ROW_TIMEOUT, on_row, o);
+        return cli_mirror_request(run, node, request, REPLY_ROW_TIMEOUT, on_verify_reply_row, o);
 }
 
 /* Verifies the checksums of the mirrored files on all nodes. The primary comes first, because the replicas

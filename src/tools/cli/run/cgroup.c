@@ -20,8 +20,8 @@
 #include <unistd.h>
 
 /* timeout for havend to move the command into a cgroup; long enough to outlast a restart of haven-core */
-#define ANSWER_TIMEOUT_S 10
-#define RETRY_US         50000
+#define CGROUP_REQUEST_TIMEOUT_S 10
+#define RETRY_US                 50000
 
 static bool write_cgroup_file(const char *cgroup, const char *file, const char *text)
 {
@@ -89,7 +89,8 @@ static json_t *request_cgroup(const char *socket, const char *name)
 
         if (cli_connection_open(&c, socket, true) != CLI_OK)
                 return NULL;
-        json_t *answer = connection_request(&c, json_pack("{s:s}", "confine", name), ANSWER_TIMEOUT_S);
+        json_t *answer =
+                connection_request(&c, json_pack("{s:s}", "confine", name), CGROUP_REQUEST_TIMEOUT_S);
         connection_close(&c);
         const char *code = json_string_value(json_object_get(answer, "code"));
         if (code && strcmp(code, "busy") == 0) {
@@ -102,7 +103,7 @@ static json_t *request_cgroup(const char *socket, const char *name)
 enum run_cgroup_result run_cgroup_enter(const struct run_child *c, const char *directory, const char *name,
                                         char *why, size_t size)
 {
-        instant deadline = instant_add(instant_now(), span_s(ANSWER_TIMEOUT_S));
+        instant deadline = instant_add(instant_now(), span_s(CGROUP_REQUEST_TIMEOUT_S));
         char socket[600];
         json_t *answer;
 

@@ -32,7 +32,7 @@ static void set_environment(const char *group, const struct haven_role *role)
         setenv("HAVEN_TOKEN", text, 1);
 }
 
-static bool is_still_owner(const struct run_context *r)
+static bool still_holds_group_or_lock(const struct run_context *r)
 {
         struct haven_role now;
 
@@ -43,7 +43,7 @@ static bool is_still_owner(const struct run_context *r)
 /* Runs in the child process. Enters the command's cgroup, and then returns true if this node still holds the
  * group or lock. The order matters, because havend can kill the process only once it is in the cgroup. If the
  * check came first, the command could survive a loss of the group or lock between the two steps. */
-static bool enter_cgroup_and_recheck(const struct run_context *r, const char *directory)
+static bool enter_cgroup_and_check_ownership(const struct run_context *r, const char *directory)
 {
         const char *program = r->child.argv[0];
         char why[200];
@@ -55,7 +55,7 @@ static bool enter_cgroup_and_recheck(const struct run_context *r, const char *di
                          program);
                 return false;
         }
-        if (!is_still_owner(r))
+        if (!still_holds_group_or_lock(r))
                 return false;
         if (confined == RUN_CGROUP_FAILED)
                 cli_fail(
@@ -101,8 +101,8 @@ exec_command(const struct run_context *r, const char *directory, pid_t parent)
         cli_result_end_child_capture();
         if (!c->shares_terminal)
                 setpgid(0, 0);
-        if (!enter_cgroup_and_recheck(r, directory) || (c->user && !switch_user(c->user)))
-                _exit(CLI_NOT_RUN);
+        if (!enter_cgroup_and_check_ownership(r, directory) || (c->user && !switch_user(c->user)))
+                _exit(CLI_PROGRAM_NOT_RUN);
         set_parent_death_signal(parent);
         sigprocmask(SIG_SETMASK, &c->mask, NULL);
         execvp(c->argv[0], c->argv);

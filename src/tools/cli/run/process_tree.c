@@ -29,10 +29,10 @@ static void append_pid(struct pid_list *list, pid_t pid)
         list->pid[list->count++] = pid;
 }
 
-static bool is_inherited_child(const struct run_child *c, pid_t pid)
+static bool is_preexisting_child(const struct run_child *c, pid_t pid)
 {
-        for (size_t i = 0; i < c->inherited_count; i++)
-                if (c->inherited[i] == pid)
+        for (size_t i = 0; i < c->preexisting_count; i++)
+                if (c->preexisting_children[i] == pid)
                         return true;
         return false;
 }
@@ -50,7 +50,7 @@ static void list_children(const struct run_child *c, pid_t parent, struct pid_li
                 snprintf(path, sizeof(path), "/proc/%d/task/%s/children", (int)parent, thread->d_name);
                 FILE *children = thread->d_name[0] == '.' ? NULL : fopen(path, "re");
                 while (children && fscanf(children, "%d", &pid) == 1)
-                        if (!is_inherited_child(c, pid))
+                        if (!is_preexisting_child(c, pid))
                                 append_pid(list, pid);
                 if (children)
                         fclose(children);
@@ -68,8 +68,9 @@ void run_become_subreaper(struct run_child *c)
 
         prctl(PR_SET_CHILD_SUBREAPER, 1);
         list_children(c, getpid(), &children);
-        for (size_t i = 0; i < children.count && c->inherited_count < ARRAY_SIZE(c->inherited); i++)
-                c->inherited[c->inherited_count++] = children.pid[i];
+        for (size_t i = 0; i < children.count && c->preexisting_count < ARRAY_SIZE(c->preexisting_children);
+             i++)
+                c->preexisting_children[c->preexisting_count++] = children.pid[i];
         free(children.pid);
 }
 

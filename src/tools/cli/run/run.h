@@ -26,8 +26,8 @@ struct run_child {
         char cgroup[1024]; /* path of the cgroup that this process has created for the command; "" if none */
         /* children that the supervising `haven` process already had before it started the command; they are
          * not part of the command */
-        pid_t inherited[64];
-        size_t inherited_count;
+        pid_t preexisting_children[64];
+        size_t preexisting_count;
 };
 
 struct run_context {
@@ -60,7 +60,7 @@ enum cli_status run_parse_options(struct run_context *r, const struct command *c
 /* Updates `r->role`, which says whether this node holds the group or lock. Also consumes pending libhaven
  * events so that the handle's descriptor is no longer readable. Returns the result of haven_role() or, for a
  * lock, of haven_lock(). */
-int run_refresh_role(struct run_context *r);
+int run_refresh_ownership(struct run_context *r);
 /* Waits for a signal, a libhaven event or the time `due`. */
 void run_wait_for_event(const struct run_context *r, instant due);
 /* Returns true if a signal has ended the wait for the group or lock, and prints a message in that case. */

@@ -27,7 +27,7 @@ void run_wait_for_event(const struct run_context *r, instant due)
         ppoll(fds, ARRAY_SIZE(fds), due.us == INSTANT_NEVER.us ? NULL : &ts, NULL);
 }
 
-int run_refresh_role(struct run_context *r)
+int run_refresh_ownership(struct run_context *r)
 {
         struct haven_event event;
 
@@ -72,7 +72,7 @@ static void terminate_if_ownership_lost(struct run_context *r)
 {
         instant now = instant_now();
 
-        run_refresh_role(r);
+        run_refresh_ownership(r);
         bool here = r->role.state == HAVEN_ACTIVE, leaving = r->role.state == HAVEN_LEAVING;
         if (!here && !r->ownership_lost) {
                 r->ownership_lost = true;
@@ -125,7 +125,7 @@ int run_supervise_command(struct run_context *r, const char *directory)
                         ? "this node no longer holds lock %s, so %s was terminated; look for the cause in 'haven events'"
                         : "group %s is stopping on this node, so %s was terminated",
                 r->name + (r->name[0] == '@'), r->child.argv[0]);
-        return CLI_GROUP_LEFT;
+        return CLI_GROUP_LEFT_NODE;
 }
 
 static bool is_signal_ignored(int number)
@@ -167,11 +167,11 @@ static bool parse_exit_status(const char *text, int *ret_status)
 enum cli_status run_parse_options(struct run_context *r, const struct command *command,
                                   const struct arguments *a)
 {
-        const char *grace = a->value[OPTION_GRACE], *conflict = a->value[OPTION_CONFLICT];
+        const char *grace = a->value[OPTION_GRACE], *conflict = a->value[OPTION_CONFLICT_EXIT_CODE];
         const char *user = a->value[OPTION_USER];
 
         r->grace = GRACE_PERIOD_DEFAULT;
-        r->conflict_status = CLI_NOT_RUN;
+        r->conflict_status = CLI_PROGRAM_NOT_RUN;
         if (grace && (span_parse(grace, &r->grace) != 0 || r->grace.us > GRACE_PERIOD_MAX.us))
                 return command_usage_error(command,
                                            "--grace: '%s' is not a duration of up to 1h, such as 30s", grace);
@@ -183,7 +183,7 @@ enum cli_status run_parse_options(struct run_context *r, const struct command *c
         r->child.user = user ? getpwnam(user) : NULL;
         if (user && !r->child.user) {
                 cli_fail("--user: user '%s' does not exist on this machine", user);
-                return CLI_NOT_RUN;
+                return CLI_PROGRAM_NOT_RUN;
         }
         return CLI_OK;
 }

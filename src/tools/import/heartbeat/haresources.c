@@ -13,7 +13,7 @@
 
 /* Heartbeat's resource scripts that only call an OCF agent. `parameter` lists the agent's parameters in the
  * order of the script's arguments. */
-static const struct ocf_wrapper {
+static const struct ocf_wrapper_script {
         const char *name;
         const char *parameter[4];
         bool holds_data; /* the resource holds data, and must never run on two nodes at once */
@@ -136,8 +136,8 @@ static void convert_script(struct haresources_line *l, const char *name, char *c
                 name);
 }
 
-static void convert_ocf_wrapper(struct haresources_line *l, const struct ocf_wrapper *w, char *const *part,
-                                int parts)
+static void convert_ocf_wrapper(struct haresources_line *l, const struct ocf_wrapper_script *w,
+                                char *const *part, int parts)
 {
         struct import *im = l->importer->im;
         struct import_item *o =
@@ -364,10 +364,10 @@ static void convert_haresources_line(struct heartbeat_importer *h, struct direct
         else if (l.holds_data) {
                 struct import_item settings = {.is_section = true};
                 import_set_value(h->im, &settings, "exclusive", "data");
-                if (!h->protected)
+                if (!h->had_split_brain_protection)
                         import_set_value(h->im, &settings, "accept-split", "yes");
                 import_insert_items(l.group, after, &settings);
-                if (!h->protected)
+                if (!h->had_split_brain_protection)
                         import_add_remark(
                                 h->im, REMARK_CHANGED, d->location, l.group,
                                 "group %s has 'accept-split = yes': as with Heartbeat, a network partition can cause both nodes to "

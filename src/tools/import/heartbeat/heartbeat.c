@@ -284,7 +284,7 @@ static void report_unimported_fencing(struct heartbeat_importer *h)
                                 "on both sides (split brain); use 'arbiter witness'");
                 else
                         continue;
-                d->used = h->protected = true;
+                d->used = h->had_split_brain_protection = true;
         }
 }
 

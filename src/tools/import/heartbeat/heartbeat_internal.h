@@ -12,8 +12,8 @@ struct heartbeat_importer {
         const char *node[NODES_MAX];
         struct input_location node_location[NODES_MAX];
         struct import_item *node_item[NODES_MAX];
-        bool protected;       /* Heartbeat used fencing or a quorum server */
-        const char *failback; /* failback setting for all groups */
+        bool had_split_brain_protection; /* Heartbeat used fencing or a quorum server */
+        const char *failback;            /* failback setting for all groups */
 };
 
 /* Returns true if the line is blank or contains only a comment. A comment is added to `waiting`, which

@@ -95,7 +95,7 @@ static const char *peek_directive_value(const struct directive *in, const char *
 
 /* Returns a string made of the instance's virtual_router_id, interface, multicast address and IP version.
  * keepalived does not start if two multicast instances in one file agree in all of these. */
-static const char *multicast_key(struct import *im, const struct directive *instance)
+static const char *multicast_instance_identity(struct import *im, const struct directive *instance)
 {
         const struct directive *address = first_block_entry(instance, "virtual_ipaddress");
 
@@ -113,7 +113,7 @@ static const char *find_fatal_error(struct keepalived_importer *k, const struct 
         const struct directive *in = i->block[node], *version = peek_directive(in, "version");
         bool is_unicast = first_block_entry(in, "unicast_peer"), is_strict = ka_is_strict_mode(k, i, node);
         int id = ka_parse_int(peek_directive(in, "virtual_router_id"), 0);
-        const char *key = multicast_key(k->im, in);
+        const char *key = multicast_instance_identity(k->im, in);
 
         if (id < 1 || id > 255)
                 return "has no virtual_router_id between 1 and 255";

@@ -70,8 +70,8 @@ static struct import_item *add_check_section(struct lvs_context *l, struct impor
         return check;
 }
 
-static void set_check_target(struct lvs_context *l, struct import_item *check, struct directive *checker,
-                             const char *port)
+static void set_check_source_and_port(struct lvs_context *l, struct import_item *check,
+                                      struct directive *checker, const char *port)
 {
         const struct directive *ip = directive_lookup(checker, "connect_ip"),
                                *source = directive_lookup(checker, "bindto");
@@ -105,7 +105,7 @@ static void convert_url_check(struct lvs_context *l, struct import_item *in, str
         const char *port = get_checker_port(l, real, checker);
 
         url->used = true;
-        import_report_placeholders(im, path ? directive_word(path, 1) : "", url->location);
+        import_warn_literal_placeholders(im, path ? directive_word(path, 1) : "", url->location);
         host = host ? host : ka_find_inherited_setting(l, real, checker, "virtualhost");
         const char *known = *ka_get_real_server_port(l, real) ? "%p" : "";
         const char *where = port ? port : known;
@@ -122,7 +122,7 @@ static void convert_url_check(struct lvs_context *l, struct import_item *in, str
                 import_set_value(im, check, "expect", "(*PERL)%s", directive_join_args(im, regex));
         if (digest)
                 import_set_value(im, check, "digest", "%s", directive_word(digest, 1));
-        set_check_target(l, check, checker, NULL);
+        set_check_source_and_port(l, check, checker, NULL);
         convert_check_timing(l, check, real, checker, 1, 3000000);
 }
 
@@ -148,7 +148,7 @@ static void convert_tcp_check(struct lvs_context *l, struct import_item *in, str
 {
         struct import_item *check = add_check_section(l, in, checker, "tcp");
 
-        set_check_target(l, check, checker, get_checker_port(l, real, checker));
+        set_check_source_and_port(l, check, checker, get_checker_port(l, real, checker));
         convert_check_timing(l, check, real, checker, 1, 1000000);
 }
 
@@ -158,7 +158,8 @@ static void convert_smtp_check(struct lvs_context *l, struct import_item *in, st
         struct import_item *check = add_check_section(l, in, checker, "smtp");
         struct directive *host = directive_lookup(checker, "host");
 
-        set_check_target(l, check, host ? host : checker, get_checker_port(l, real, host ? host : checker));
+        set_check_source_and_port(l, check, host ? host : checker,
+                                  get_checker_port(l, real, host ? host : checker));
         convert_check_timing(l, check, real, checker, 1, 1000000);
 }
 
@@ -169,7 +170,7 @@ static void convert_dns_check(struct lvs_context *l, struct import_item *in, str
         const struct directive *name = directive_lookup(checker, "name"),
                                *type = directive_lookup(checker, "type");
 
-        set_check_target(l, check, checker, get_checker_port(l, real, checker));
+        set_check_source_and_port(l, check, checker, get_checker_port(l, real, checker));
         import_set_value(l->importer->im, check, "query", "%s", name ? directive_word(name, 1) : ".");
         import_set_value(l->importer->im, check, "type", "%s", type ? directive_word(type, 1) : "SOA");
         convert_check_timing(
@@ -192,12 +193,13 @@ static void convert_misc_check(struct lvs_context *l, struct import_item *in, st
                                *dynamic = directive_lookup(checker, "misc_dynamic");
         const char *command = path ? directive_word(path, 1) : "";
 
-        import_report_placeholders(im, command, checker->location);
-        import_set_value(im, check, "command", "%s",
-                         ka_convert_command(l->importer,
-                                            import_insert_placeholders(im, command, directive_word(real, 1),
-                                                                       ka_get_real_server_port(l, real)),
-                                            checker->location));
+        import_warn_literal_placeholders(im, command, checker->location);
+        import_set_value(
+                im, check, "command", "%s",
+                ka_convert_command(l->importer,
+                                   import_templatize_host_and_port(im, command, directive_word(real, 1),
+                                                                   ka_get_real_server_port(l, real)),
+                                   checker->location));
         if (!strstr(import_find_item(check, "command")->value->text, "%h"))
                 import_add_empty_list(im, check, "hosts");
         convert_check_timing(l, check, real, checker, 0, 1000000);

@@ -50,20 +50,20 @@ struct directive *ka_find_setting(const struct keepalived_importer *k, int node,
 
 /* Maximum number of vrrp_instance blocks per node. The limit bounds the running time, which is quadratic
  * because the importer scans all instances for each group. */
-#define INSTANCES_MAX 2048
+#define VRRP_INSTANCES_MAX 2048
 
 static void refuse_excess_instances(struct import *im, struct directive *conf)
 {
         struct directive *d = directive_lookup(conf, "vrrp_instance");
 
-        for (int i = 0; d && i < INSTANCES_MAX; i++)
+        for (int i = 0; d && i < VRRP_INSTANCES_MAX; i++)
                 d = directive_lookup_next(d, "vrrp_instance");
         if (d)
                 import_reject_input(
                         im, d->location,
                         "too many vrrp_instance blocks: the import accepts at most %d for each node; divide the "
                         "configuration",
-                        INSTANCES_MAX);
+                        VRRP_INSTANCES_MAX);
 }
 
 /* Reads the file of one node from an argument NAME=FILE. A FILE without a name belongs to this machine. */
@@ -161,7 +161,7 @@ static int64_t master_down_interval(struct keepalived_importer *k, const struct 
 
 /* Warns about each VRRP instance whose advertisement interval (advert_int) differs from `heartbeat`, the one
  * interval in microseconds that haven will use for all groups. */
-static void report_advert_intervals(struct keepalived_importer *k, int64_t heartbeat)
+static void warn_changed_advert_intervals(struct keepalived_importer *k, int64_t heartbeat)
 {
         for (const struct ka_instance *i = k->instance; i; i = i->next)
                 for (int n = 0; n < k->node_count; n++) {
@@ -199,7 +199,7 @@ static void convert_timing(struct keepalived_importer *k, struct import_item *cl
                 }
         if (!said)
                 return;
-        report_advert_intervals(k, least);
+        warn_changed_advert_intervals(k, least);
         if (least > 10 * US_PER_SECOND) {
                 import_add_remark(k->im, REMARK_CHANGED, said->location, NULL,
                                   "advert_int was reduced to haven's maximum heartbeat interval of 10 s");
@@ -429,10 +429,10 @@ void import_keepalived(struct import *im, int count, char *const *word)
         convert_timing(&k, cluster);
         add_node_sections(&k);
         ka_add_group_sections(&k);
-        ka_convert_tracking(&k);
+        ka_convert_track_blocks(&k);
         ka_convert_virtual_servers(&k);
         ka_convert_addresses(&k);
-        ka_audit_addresses(&k);
+        ka_report_missing_vips(&k);
         ka_convert_routes_and_notify(&k);
         ka_convert_priorities(&k);
         convert_mail_alerts(&k);

@@ -37,7 +37,7 @@ struct ka_group {
         int priority[KA_NODES_MAX];
         /* For each node, the sum of the positive weights of its tracked scripts, processes and interfaces.
          * keepalived adds these to the VRRP priority while the tests succeed. */
-        int bonus[KA_NODES_MAX];
+        int positive_weight_sum[KA_NODES_MAX];
         /* True if a tracked script, process or interface has a `weight`, and so changes the VRRP priority.
          * `weight_location` is the input line of the first such entry. */
         bool has_weights;
@@ -114,13 +114,13 @@ void ka_collect_vrrp_instances(struct keepalived_importer *k);
 void ka_add_group_sections(struct keepalived_importer *k); /* adds the group sections, without resources */
 /* Converts keepalived's track_script, track_process and track_interface entries to health checks in the node
  * sections. */
-void ka_convert_tracking(struct keepalived_importer *k);
+void ka_convert_track_blocks(struct keepalived_importer *k);
 /* converts virtual_server blocks to load balancer (`director`) sections */
 void ka_convert_virtual_servers(struct keepalived_importer *k);
 void ka_convert_addresses(struct keepalived_importer *k);
 /* Reports each virtual IP that occurs in the keepalived files but is missing from the generated
  * configuration. */
-void ka_audit_addresses(struct keepalived_importer *k);
+void ka_report_missing_vips(struct keepalived_importer *k);
 void ka_convert_routes_and_notify(struct keepalived_importer *k); /* adds routes, rules and notify scripts */
 /* writes the VRRP priorities to the groups' `preference` setting where needed */
 void ka_convert_priorities(struct keepalived_importer *k);

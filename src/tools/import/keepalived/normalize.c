@@ -32,7 +32,7 @@ static void mark_ignored(struct directive *d)
         d->used = true;
 }
 
-static void unlink_ignored(struct directive *in)
+static void remove_ignored_directives(struct directive *in)
 {
         struct directive **at = &in->first;
 
@@ -128,7 +128,7 @@ static bool is_possible_account_name(const char *word)
 /* Checks the user and group that follow the command of a notify script, because keepalived ignores the script
  * if they do not exist. Drops the script if the words cannot be account names at all. If the account is
  * merely missing on this machine, keeps the script and warns in the import report. */
-static void drop_script_without_account(struct import *im, struct directive *d)
+static void drop_script_if_account_invalid(struct import *im, struct directive *d)
 {
         if (!is_possible_account_name(d->word[2]) ||
             (d->count > 3 && !is_possible_account_name(d->word[3]))) {
@@ -163,7 +163,7 @@ static void drop_unquoted_arguments(struct import *im, struct directive *d)
                         keyword);
                 d->count = 2;
         } else if (d->count > 2 && text_list_contains(FIRST_WINS_KEYWORDS, keyword)) {
-                drop_script_without_account(im, d);
+                drop_script_if_account_invalid(im, d);
         }
 }
 
@@ -263,7 +263,7 @@ void ka_normalize_config(struct import *im, struct directive *in)
                 }
                 drop_duplicate_directives(im, in);
         }
-        unlink_ignored(in);
+        remove_ignored_directives(in);
         for (struct directive *d = in->first; d; d = d->next)
                 if (d->first)
                         ka_normalize_config(im, d);

@@ -7,17 +7,17 @@
 #include <string.h>
 
 /* Shell commands to run when a node becomes master, and when it stops being master. */
-struct transition_commands {
+struct start_stop_commands {
         struct arena_string start, stop;
         /* the input line that the commands came from; `location.file` is NULL if there are no commands */
         struct input_location location;
 };
 
-static struct transition_commands empty_transition_commands(struct keepalived_importer *k)
+static struct start_stop_commands empty_start_stop_commands(struct keepalived_importer *k)
 {
         struct arena_string nothing = {.arena = &k->im->arena};
 
-        return (struct transition_commands){.start = nothing, .stop = nothing};
+        return (struct start_stop_commands){.start = nothing, .stop = nothing};
 }
 
 static bool runs_as_root(struct keepalived_importer *k, int node, const struct directive *d)
@@ -135,7 +135,7 @@ static struct route_spec parse_route(struct keepalived_importer *k, const struct
  * is marked with keepalived's routing protocol number, 18. The node's own route to that destination is
  * therefore neither replaced nor deleted. */
 static void append_route_commands(struct keepalived_importer *k, struct directive *in, const char *word,
-                                  const char *object, struct transition_commands *s)
+                                  const char *object, struct start_stop_commands *s)
 {
         struct directive *block = directive_lookup(in, word);
         bool is_rule = strcmp(object, "rule") == 0;
@@ -156,8 +156,9 @@ static void append_route_commands(struct keepalived_importer *k, struct directiv
 
 /* Adds to the group a `script` resource that runs the shell commands `s->start` when the group starts and
  * `s->stop` when it stops. The script answers the "status" action from a marker file in /run. */
-static void add_transition_script(struct keepalived_importer *k, const struct ka_group *g,
-                                  const struct transition_commands *s, const char *what, const char *name)
+static void add_start_stop_script_resource(struct keepalived_importer *k, const struct ka_group *g,
+                                           const struct start_stop_commands *s, const char *what,
+                                           const char *name)
 {
         struct import *im = k->im;
 
@@ -178,8 +179,8 @@ static void add_transition_script(struct keepalived_importer *k, const struct ka
                 "when the group starts and removes them when the group stops");
 }
 
-static void report_route_differences(struct keepalived_importer *k, const struct transition_commands *a,
-                                     const struct transition_commands *b, const char *name)
+static void report_route_differences(struct keepalived_importer *k, const struct start_stop_commands *a,
+                                     const struct start_stop_commands *b, const char *name)
 {
         const char *const at[] = {a->start.text, b->start.text, a->stop.text, b->stop.text};
 
@@ -197,12 +198,12 @@ static void report_route_differences(struct keepalived_importer *k, const struct
 
 static void convert_routes(struct keepalived_importer *k, const struct ka_instance *i)
 {
-        struct transition_commands first = empty_transition_commands(k);
+        struct start_stop_commands first = empty_start_stop_commands(k);
         bool lacks = false;
 
         for (int at = 0; at < i->group->node_count; at++) {
                 int n = i->group->order[at];
-                struct transition_commands routes = empty_transition_commands(k);
+                struct start_stop_commands routes = empty_start_stop_commands(k);
                 append_route_commands(k, i->block[n], "virtual_routes", "route", &routes);
                 append_route_commands(k, i->block[n], "virtual_rules", "rule", &routes);
                 if (!first.location.file)
@@ -216,7 +217,7 @@ static void convert_routes(struct keepalived_importer *k, const struct ka_instan
                         "only some nodes have routes or rules for %.100s, but haven adds them on whichever node runs the "
                         "group; check that they are valid on every node",
                         i->name);
-        add_transition_script(k, i->group, &first, "routes", i->name);
+        add_start_stop_script_resource(k, i->group, &first, "routes", i->name);
 }
 
 /* Collects the notify scripts of the group on one node: those of its instances, and those of the sync
@@ -336,7 +337,8 @@ void ka_convert_priorities(struct keepalived_importer *k)
                 for (int at = 0; g->needs_preference && at < g->node_count; at++) {
                         int n = g->order[at];
                         import_append_value(k->im, g->item, "preference",
-                                            arena_format(&k->im->arena, "%d", g->priority[n] + g->bonus[n]));
+                                            arena_format(&k->im->arena, "%d",
+                                                         g->priority[n] + g->positive_weight_sum[n]));
                 }
         }
 }

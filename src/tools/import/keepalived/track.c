@@ -35,7 +35,7 @@ struct track_context {
 /* Recognizes commands such as "killall -0 haproxy" and "pidof haproxy", which test whether a program is
  * running. Returns the program's name, or NULL. killall qualifies only if it runs as root, because only root
  * can signal every process. */
-static const char *parse_process_test(struct import *im, const char *command, bool as_root)
+static const char *parse_process_running_test(struct import *im, const char *command, bool as_root)
 {
         char *copy = arena_strndup(&im->arena, command, strlen(command)), *save = NULL;
         char *program = strtok_r(copy, " \t", &save), *base = program ? strrchr(program, '/') : NULL;
@@ -100,7 +100,7 @@ static void convert_track_script(struct keepalived_importer *k, int node, struct
         bool as_root =
                 strcmp(ka_get_script_account(k, node, directive_lookup(d, "user"), 1).user, "root") == 0;
         const char *command = script ? directive_word(script, 1) : "",
-                   *program = parse_process_test(k->im, command, as_root);
+                   *program = parse_process_running_test(k->im, command, as_root);
         struct import_item *check = NULL;
         bool is_port = convert_dev_tcp_test(k->im, in, command, &check);
 
@@ -192,19 +192,19 @@ static int get_track_weight(const struct directive *line, struct directive *of)
 /* Converts the keepalived weight of a tracked script, process or interface to haven's `penalty`, the priority
  * that a node loses while the check fails. keepalived subtracts a negative weight on failure, and adds a
  * positive weight on success. In both cases, a failure lowers the priority by the absolute value. A positive
- * weight is therefore also added to the node's base preference (`bonus`). */
+ * weight is therefore also added to the node's base preference (`positive_weight_sum`). */
 static void record_track_weight(struct tracked_item *what, struct ka_group *g, int node, int weight,
                                 struct input_location at)
 {
         what->penalty[node] = weight > 1000 ? 1000 : weight < -1000 ? 1000 : abs(weight);
-        g->bonus[node] += weight > 0 ? what->penalty[node] : 0;
+        g->positive_weight_sum[node] += weight > 0 ? what->penalty[node] : 0;
         g->needs_preference |= weight != 0;
         if (weight && !g->has_weights)
                 g->weight_location = at;
         g->has_weights |= weight != 0;
 }
 
-static void index_definitions(struct track_context *t, int node, const char *word)
+static void index_track_definitions(struct track_context *t, int node, const char *word)
 {
         for (struct directive *d = directive_lookup(t->importer->node[node].conf, word); d;
              d = directive_lookup_next(d, word)) {
@@ -214,8 +214,8 @@ static void index_definitions(struct track_context *t, int node, const char *wor
         }
 }
 
-static struct directive *find_definition(struct track_context *t, int node, const char *word,
-                                         const char *name)
+static struct directive *find_track_definition(struct track_context *t, int node, const char *word,
+                                               const char *name)
 {
         return arena_map_get(&t->definitions[node],
                              arena_format(&t->importer->im->arena, "%s %s", word, name));
@@ -278,8 +278,8 @@ static bool has_reverse_weight(const struct track_entry *e)
 /* Handles the cases in which keepalived ignores the weight of a track_* entry, or the whole entry, and
  * rejects the unsupported option `reverse`. `i` is the VRRP instance, or NULL for an entry of a sync group.
  * Returns false if the entry is not imported. */
-static bool apply_weight_rules(struct keepalived_importer *k, const struct ka_instance *i, int node,
-                               struct track_entry *e)
+static bool apply_track_weight_rules(struct keepalived_importer *k, const struct ka_instance *i, int node,
+                                     struct track_entry *e)
 {
         struct directive *sync = i ? i->group->sync_block[node] : NULL;
         bool in_sync = sync && !directive_lookup(sync, "sync_group_tracking_weight") &&
@@ -324,8 +324,8 @@ static void collect_track_entries(struct track_context *t, struct ka_group *g, c
                 struct directive *block = directive_lookup(in, track_types[kind].track);
                 for (struct directive *line = block ? block->first : NULL; line; line = line->next) {
                         const char *name = directive_word(line, 0), *define = track_types[kind].define;
-                        struct track_entry e = {kind, line,
-                                                define ? find_definition(t, node, define, name) : line, 0};
+                        struct track_entry e = {
+                                kind, line, define ? find_track_definition(t, node, define, name) : line, 0};
                         line->used = true;
                         if (!define && own && strcmp(directive_word(own, 1), name) == 0)
                                 /* keepalived ignores an entry for the instance's own interface, which it
@@ -339,7 +339,7 @@ static void collect_track_entries(struct track_context *t, struct ka_group *g, c
                                 continue;
                         }
                         e.weight = get_track_weight(line, define ? e.definition : NULL);
-                        if (apply_weight_rules(t->importer, i, node, &e))
+                        if (apply_track_weight_rules(t->importer, i, node, &e))
                                 add_track_entry(t, g, node, &e);
                 }
         }
@@ -422,15 +422,15 @@ static void report_unused_definitions(struct track_context *t, int node, const c
         }
 }
 
-void ka_convert_tracking(struct keepalived_importer *k)
+void ka_convert_track_blocks(struct keepalived_importer *k)
 {
         struct track_context t = {.importer = k, .by_name.arena = &k->im->arena};
 
         t.tail = &t.first;
         for (int n = 0; n < k->node_count; n++) {
                 t.definitions[n].arena = &k->im->arena;
-                index_definitions(&t, n, "vrrp_script");
-                index_definitions(&t, n, "vrrp_track_process");
+                index_track_definitions(&t, n, "vrrp_script");
+                index_track_definitions(&t, n, "vrrp_track_process");
         }
         for (const struct ka_instance *i = k->instance; i; i = i->next)
                 for (int n = 0; n < k->node_count; n++) {

@@ -289,7 +289,8 @@ void ka_collect_vrrp_instances(struct keepalived_importer *k)
 
 /* Records in `k->group_by_vip` the group that each virtual IP of the instance belongs to. Virtual servers are
  * converted before the `address` sections exist, so they need this map to find their group. */
-static void index_vips_by_group(struct keepalived_importer *k, const struct ka_instance *i, const char *word)
+static void record_group_of_each_vip(struct keepalived_importer *k, const struct ka_instance *i,
+                                     const char *word)
 {
         char text[IP_TEXT_SIZE];
         uint8_t bits;
@@ -309,8 +310,8 @@ void ka_add_group_sections(struct keepalived_importer *k)
 {
         for (struct ka_instance *i = k->instance; i; i = i->next) {
                 struct ka_group *g = i->group;
-                index_vips_by_group(k, i, "virtual_ipaddress");
-                index_vips_by_group(k, i, "virtual_ipaddress_excluded");
+                record_group_of_each_vip(k, i, "virtual_ipaddress");
+                record_group_of_each_vip(k, i, "virtual_ipaddress_excluded");
                 if (g->item) {
                         report_failback_conflict(k, i);
                         continue;
@@ -444,8 +445,8 @@ static struct ka_address_options parse_address_options(struct keepalived_importe
 /* Returns true if this virtual IP has already been imported; otherwise records it and returns false. An
  * address from an earlier node's file is always a duplicate. Within one file, it is a duplicate only on the
  * same interface, because an address such as fe80::1 is often on several. */
-static bool test_and_mark_imported(struct keepalived_importer *k, struct arena_map *drafted,
-                                   const char *address, int node, const char *device)
+static bool test_and_mark_vip_imported(struct keepalived_importer *k, struct arena_map *drafted,
+                                       const char *address, int node, const char *device)
 {
         const struct ka_node *first = arena_map_get(drafted, address);
         const char *key = arena_format(&k->im->arena, "%s %s", address, device ? device : "");
@@ -525,7 +526,7 @@ static void convert_address(struct keepalived_importer *k, const struct ka_insta
         }
         name = arena_format(&k->im->arena, "%s", ip_format(&ip, text));
         device = device ? device : get_instance_interface(k, i);
-        if (test_and_mark_imported(k, drafted, name, node, device)) {
+        if (test_and_mark_vip_imported(k, drafted, name, node, device)) {
                 if (arena_map_get(drafted, name) == &k->node[node])
                         import_add_remark(
                                 k->im, REMARK_NOT_IMPORTED, d->location, NULL,
@@ -590,8 +591,8 @@ static const char *canonical_address(struct keepalived_importer *k, const char *
         return arena_format(&k->im->arena, "%s", ip_format(&ip, text));
 }
 
-static void audit_block_addresses(struct keepalived_importer *k, const struct directive *in,
-                                  const struct arena_map *drafted)
+static void report_missing_vips_in_block(struct keepalived_importer *k, const struct directive *in,
+                                         const struct arena_map *drafted)
 {
         for (const struct directive *d = in->first; d; d = d->next) {
                 bool addresses = strncmp(directive_word(in, 0), "virtual_ipaddress", 17) == 0 ||
@@ -606,14 +607,14 @@ static void audit_block_addresses(struct keepalived_importer *k, const struct di
                                         "'address' section for it to a group",
                                         address);
                 }
-                audit_block_addresses(k, d, drafted);
+                report_missing_vips_in_block(k, d, drafted);
         }
 }
 
 /* Searches the keepalived files for virtual IPs, and reports each one that is missing from the generated
  * configuration. This check is independent of the conversion code, so that it catches addresses that the
  * conversion has dropped. */
-void ka_audit_addresses(struct keepalived_importer *k)
+void ka_report_missing_vips(struct keepalived_importer *k)
 {
         struct arena_map drafted = {.arena = &k->im->arena};
 
@@ -626,5 +627,5 @@ void ka_audit_addresses(struct keepalived_importer *k)
                                 arena_map_put(&drafted, address, i);
                 }
         for (int n = 0; n < k->node_count; n++)
-                audit_block_addresses(k, k->node[n].conf, &drafted);
+                report_missing_vips_in_block(k, k->node[n].conf, &drafted);
 }

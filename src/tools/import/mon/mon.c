@@ -49,7 +49,7 @@ static const char *convert_hostgroup(struct mon_importer *m, struct import_item 
                 return NULL;
         }
         group->used = true;
-        if (mon_is_local_watch(d)) {
+        if (mon_watch_passes_no_hosts(d)) {
                 import_add_remark(
                         m->im, REMARK_CHANGED, d->location, watch,
                         "watch %.100s: mon passes no host names to any monitor of this watch, so the "

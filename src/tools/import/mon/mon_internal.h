@@ -28,7 +28,7 @@ const char *mon_convert_period(struct import *im, const struct directive *period
 const char *mon_find_program(struct mon_importer *m, const char *kind, const char *name);
 /* Returns true if mon passes no host names to any monitor program of this `watch` block. In mon.cf, a monitor
  * line suppresses the host names by ending in ";;". */
-bool mon_is_local_watch(const struct directive *watch);
+bool mon_watch_passes_no_hosts(const struct directive *watch);
 void mon_convert_monitor(struct mon_importer *m, struct import_item *service, struct directive *d,
                          const struct directive *watch, const char *odd_hosts);
 void mon_convert_alerts(struct mon_importer *m, struct directive *service, const char *about);

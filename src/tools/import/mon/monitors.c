@@ -108,7 +108,7 @@ static void convert_to_command_check(struct mon_importer *m, struct import_item 
                 else
                         import_append_argument(im, &command, d->word[w]);
         if (strstr(command.text, "%h"))
-                import_report_placeholders(im, command.text, d->location);
+                import_warn_literal_placeholders(im, command.text, d->location);
         if (odd_hosts && !no_hosts)
                 arena_string_append(&command, " %s", odd_hosts);
         import_set_value(im, check, "command", "%s", command.text);
@@ -131,7 +131,7 @@ static void convert_to_command_check(struct mon_importer *m, struct import_item 
                 "haven (or nobody); if the monitor needs mon's files or privileges, set 'user' in the check");
 }
 
-bool mon_is_local_watch(const struct directive *watch)
+bool mon_watch_passes_no_hosts(const struct directive *watch)
 {
         bool all = true;
 
@@ -152,7 +152,7 @@ static bool convert_freespace_monitor(struct mon_importer *m, struct import_item
         unsigned long long kib;
 
         if (strcmp(directive_word(d, 1), "freespace.monitor") != 0 || d->count < 3 ||
-            !mon_is_local_watch(watch))
+            !mon_watch_passes_no_hosts(watch))
                 return false;
         for (size_t w = 2; w < d->count; w++)
                 if (strcmp(d->word[w], ";;") != 0 &&

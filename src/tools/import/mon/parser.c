@@ -16,7 +16,7 @@
 #define M4_MEMORY_LIMIT (512 << 20)
 /* maximum bytes accepted from m4; this only stops endless output, because import_read_fd() enforces a lower
  * limit afterwards */
-#define M4_OUTPUT (32 << 20)
+#define M4_OUTPUT_SIZE_MAX (32 << 20)
 
 static bool needs_m4(const char *path, const char *text)
 {
@@ -26,7 +26,7 @@ static bool needs_m4(const char *path, const char *text)
                strstr(text, "\ndefine(");
 }
 
-static void limit_m4(void)
+static void set_m4_resource_limits(void)
 {
         struct rlimit time = {M4_CPU_LIMIT_S, M4_CPU_LIMIT_S}, memory = {M4_MEMORY_LIMIT, M4_MEMORY_LIMIT};
 
@@ -34,11 +34,11 @@ static void limit_m4(void)
         setrlimit(RLIMIT_AS, &memory);
 }
 
-static bool store_output(void *user, const char *bytes, size_t n)
+static bool store_m4_output(void *user, const char *bytes, size_t n)
 {
         const int *fd = user;
 
-        return write(*fd, bytes, n) == (ssize_t)n && lseek(*fd, 0, SEEK_CUR) <= M4_OUTPUT;
+        return write(*fd, bytes, n) == (ssize_t)n && lseek(*fd, 0, SEEK_CUR) <= M4_OUTPUT_SIZE_MAX;
 }
 
 /* Expands the file with m4. The macros that run programs or write files are disabled, and CPU time and memory
@@ -54,8 +54,8 @@ static char *run_m4(struct import *im, const char *path)
                                 .env = environ,
                                 .limit = SPAN_FOREVER,
                                 .foreground = true,
-                                .prepare = limit_m4,
-                                .on_output = store_output,
+                                .prepare = set_m4_resource_limits,
+                                .on_output = store_m4_output,
                                 .user = &output};
 
         if (output == -1)

@@ -8,7 +8,7 @@
 
 #define NESTING_MAX 8
 
-static const char *pointer_key(const struct audit_context *a, const void *element)
+static const char *format_pointer_as_key(const struct audit_context *a, const void *element)
 {
         return arena_format(&a->im->arena, "%p", element);
 }
@@ -16,7 +16,7 @@ static const char *pointer_key(const struct audit_context *a, const void *elemen
 const struct audit_position *audit_find_primitive(const struct audit_context *a,
                                                   const struct directive *primitive)
 {
-        return arena_map_get(&a->origins, pointer_key(a, primitive));
+        return arena_map_get(&a->origins, format_pointer_as_key(a, primitive));
 }
 
 void audit_report_omission(const struct audit_context *a, bool unsafe, const char *noun,
@@ -29,8 +29,8 @@ void audit_report_omission(const struct audit_context *a, bool unsafe, const cha
                           unsafe ? " is not imported" : "", explanation ? explanation : why);
 }
 
-static void index_section(struct audit_context *a, const struct import_item *section,
-                          struct audit_group *group, int position)
+static void record_section_position(struct audit_context *a, const struct import_item *section,
+                                    struct audit_group *group, int position)
 {
         if (!section->keyword || !section->origin)
                 return;
@@ -41,7 +41,7 @@ static void index_section(struct audit_context *a, const struct import_item *sec
                                          .last = position,
                                          .promotable = strcmp(section->keyword, "drbd") == 0 ||
                                                        import_has_value(section, "promotable", "yes")};
-        arena_map_put(&a->origins, pointer_key(a, section->origin), place);
+        arena_map_put(&a->origins, format_pointer_as_key(a, section->origin), place);
 }
 
 static void index_output_sections(struct audit_context *a)
@@ -54,9 +54,9 @@ static void index_output_sections(struct audit_context *a)
                         group->item = top;
                         arena_map_put(&a->groups, top->title, group);
                 }
-                index_section(a, top, NULL, 0);
+                record_section_position(a, top, NULL, 0);
                 for (const struct import_item *i = top->first; i; i = i->next)
-                        index_section(a, i, group, position++);
+                        record_section_position(a, i, group, position++);
         }
 }
 
@@ -124,7 +124,7 @@ static bool is_parameter_preserved(const struct audit_position *place, const cha
         const struct import_item *section = place->section;
 
         if (strcmp(section->keyword, "ocf") == 0)
-                return import_has_value(section, name, value) || pcm_is_legacy_meta(name);
+                return import_has_value(section, name, value) || pcm_is_legacy_meta_attribute(name);
         if (strcmp(section->keyword, "filesystem") == 0 && strcmp(name, "device") == 0)
                 return is_same_device(place, value);
         if (strcmp(section->keyword, "filesystem") == 0 && strcmp(name, "directory") == 0)

@@ -23,7 +23,7 @@ struct constraint_member {
 
 /* How serious it is that the generated haven.conf does not enforce a Pacemaker constraint, in increasing
  * order. */
-enum loss_severity { LOSS_NONE, LOSS_HARMLESS, LOSS_UNSAFE };
+enum constraint_loss { CONSTRAINT_KEPT, CONSTRAINT_LOST_HARMLESS, CONSTRAINT_LOST_UNSAFE };
 
 static const struct item_value *get_setting_values(const struct audit_group *g, const char *word)
 {
@@ -93,7 +93,8 @@ static bool starts_before(struct audit_context *a, const struct audit_position *
 
 /* Counts the nodes in the `nodes` list of group `g`. If `shared` is true, counts only those that group
  * `other` lists too; otherwise, only those that it does not list. */
-static int count_nodes(const struct audit_group *g, const struct audit_group *other, bool shared)
+static int count_shared_or_unshared_nodes(const struct audit_group *g, const struct audit_group *other,
+                                          bool shared)
 {
         int count = 0;
 
@@ -133,7 +134,7 @@ static bool is_colocation_enforced(const struct constraint_member *rsc, const st
         if (!runs_everywhere(g))
                 return runs_everywhere(other) ? import_has_value(g->item, "with", other->item->title)
                                               : find_colocation_root(g) == find_colocation_root(other);
-        return runs_everywhere(other) && count_nodes(g, other, false) == 0 &&
+        return runs_everywhere(other) && count_shared_or_unshared_nodes(g, other, false) == 0 &&
                import_has_value(g->item, "with", other->item->title);
 }
 
@@ -144,7 +145,7 @@ static bool is_anti_colocation_enforced(const struct directive *e, const struct 
 
         if (*element_attribute(e, "node-attribute"))
                 return false;
-        if (count_nodes(g, other, true) == 0)
+        if (count_shared_or_unshared_nodes(g, other, true) == 0)
                 return true;
         if (with->position->promotable && pcm_role_is_unpromoted(with->qualifier) &&
             !includes_unpromoted_role(rsc) && find_colocation_root(g) == find_colocation_root(other))
@@ -202,23 +203,23 @@ static double get_constraint_score(const struct directive *e)
 }
 
 /* Tests whether the generated haven.conf enforces the Pacemaker constraint `e` between two resources, where
- * `x` precedes `y` in the constraint. Returns LOSS_NONE if so. Otherwise returns the severity, and sets
+ * `x` precedes `y` in the constraint. Returns CONSTRAINT_KEPT if so. Otherwise returns the severity, and sets
  * `*ret_why` to the reason. */
-static enum loss_severity audit_resource_pair(struct audit_context *a, const struct directive *e,
-                                              const struct constraint_member *x,
-                                              const struct constraint_member *y, const char **ret_why)
+static enum constraint_loss audit_constraint_for_pair(struct audit_context *a, const struct directive *e,
+                                                      const struct constraint_member *x,
+                                                      const struct constraint_member *y, const char **ret_why)
 {
         bool order = element_has_name(e, "rsc_order"), same_set = x->set_number == y->set_number;
         double score =
                 get_constraint_score(same_set && !order && *element_attribute(x->set, "score") ? x->set : e);
         bool backward = same_set && strcmp(element_attribute(x->set, "ordering"), "listed") != 0;
-        enum loss_severity loss = isinf(score) ? LOSS_UNSAFE : LOSS_HARMLESS;
+        enum constraint_loss loss = isinf(score) ? CONSTRAINT_LOST_UNSAFE : CONSTRAINT_LOST_HARMLESS;
 
         if (same_set ? pcm_is_false(element_attribute(x->set, "sequential"))
                      : !order && y->set_number > x->set_number + 1)
-                return LOSS_NONE;
+                return CONSTRAINT_KEPT;
         if (!order && same_set && score > 0 && y != x + 1)
-                return LOSS_NONE;
+                return CONSTRAINT_KEPT;
         if (x->position->missing || y->position->missing) {
                 *ret_why = arena_format(&a->im->arena, "resource %.200s is not in the new configuration",
                                         (x->position->missing ? x : y)->id);
@@ -230,12 +231,12 @@ static enum loss_severity audit_resource_pair(struct audit_context *a, const str
                         "%.200s became a fence device or a check of the nodes; haven does not assign those to a "
                         "node, so constraints cannot refer to them",
                         (x->position->group ? y : x)->id);
-                return LOSS_HARMLESS;
+                return CONSTRAINT_LOST_HARMLESS;
         }
         if (order       ? is_order_enforced(a, x, y)
             : score < 0 ? is_anti_colocation_enforced(e, x, y)
                         : is_colocation_enforced(backward ? y : x, backward ? x : y))
-                return LOSS_NONE;
+                return CONSTRAINT_KEPT;
         *ret_why = arena_format(
                 &a->im->arena, "the new configuration does not enforce this constraint for %.200s and %.200s",
                 x->id, y->id);
@@ -247,14 +248,15 @@ static void audit_order_or_colocation(struct audit_context *a, const struct dire
         struct constraint_member term[CONSTRAINT_MEMBERS_MAX];
         size_t count = collect_constraint_members(a, e, term);
         bool readable = count > 0 && count <= CONSTRAINT_MEMBERS_MAX;
-        enum loss_severity worst = readable ? LOSS_NONE : LOSS_UNSAFE;
+        enum constraint_loss worst = readable ? CONSTRAINT_KEPT : CONSTRAINT_LOST_UNSAFE;
         const char *why = "the importer cannot verify this constraint, because it names no resources or "
                           "too many; compare it with the new configuration by hand";
 
         for (size_t i = 0; readable && i < count; i++)
-                for (size_t k = i + 1; k < count && worst != LOSS_UNSAFE; k++) {
+                for (size_t k = i + 1; k < count && worst != CONSTRAINT_LOST_UNSAFE; k++) {
                         const char *pair_why = NULL;
-                        enum loss_severity loss = audit_resource_pair(a, e, &term[i], &term[k], &pair_why);
+                        enum constraint_loss loss =
+                                audit_constraint_for_pair(a, e, &term[i], &term[k], &pair_why);
                         why = loss > worst ? pair_why : why;
                         worst = loss > worst ? loss : worst;
                 }
@@ -262,32 +264,32 @@ static void audit_order_or_colocation(struct audit_context *a, const struct dire
             /* A single unknown name is probably a tag or a template that stands for several resources. */
             term[0].position->missing) {
                 why = "the constraint names a tag, a template or an unknown resource";
-                worst = isinf(get_constraint_score(e)) ? LOSS_UNSAFE : LOSS_HARMLESS;
+                worst = isinf(get_constraint_score(e)) ? CONSTRAINT_LOST_UNSAFE : CONSTRAINT_LOST_HARMLESS;
         }
-        if (worst != LOSS_NONE)
-                audit_report_omission(a, worst == LOSS_UNSAFE,
+        if (worst != CONSTRAINT_KEPT)
+                audit_report_omission(a, worst == CONSTRAINT_LOST_UNSAFE,
                                       element_has_name(e, "rsc_order") ? "order" : "colocation", e, why);
 }
 
 /* Tests whether the generated haven.conf honors one score of a Pacemaker location constraint. Returns
- * LOSS_NONE if so, and otherwise the severity. `scored` is the constraint itself, or one of its rules. A ban
+ * CONSTRAINT_KEPT if so, and otherwise the severity. `scored` is the constraint itself, or one of its rules. A ban
  * (score -INFINITY) counts as enforced if the banned node is not in the group's `nodes` list. */
-static enum loss_severity audit_location_score(const struct audit_context *a, const struct directive *e,
-                                               const struct directive *scored,
-                                               const struct audit_position *place)
+static enum constraint_loss audit_location_score(const struct audit_context *a, const struct directive *e,
+                                                 const struct directive *scored,
+                                                 const struct audit_position *place)
 {
         double score = pcm_parse_score(element_attribute(scored, "score"));
-        enum loss_severity loss = score == -INFINITY && strncmp(element_attribute(e, "id"), "cli-", 4) != 0
-                                          ? LOSS_UNSAFE
-                                          : LOSS_HARMLESS;
+        enum constraint_loss loss = score == -INFINITY && strncmp(element_attribute(e, "id"), "cli-", 4) != 0
+                                            ? CONSTRAINT_LOST_UNSAFE
+                                            : CONSTRAINT_LOST_HARMLESS;
 
         if (place->missing)
                 return loss;
         if (!place->group)
-                return LOSS_HARMLESS;
+                return CONSTRAINT_LOST_HARMLESS;
         if (!place->promotable &&
             pcm_role_is_promoted(element_attribute(*element_attribute(scored, "role") ? scored : e, "role")))
-                return LOSS_NONE;
+                return CONSTRAINT_KEPT;
         for (int n = 0; n < a->importer->node_count; n++) {
                 int matches = scored == e
                                       ? strcasecmp(element_attribute(e, "node"), a->importer->uname[n]) == 0
@@ -296,24 +298,24 @@ static enum loss_severity audit_location_score(const struct audit_context *a, co
                                     import_has_value(place->group->item, "nodes", a->importer->node[n])))
                         return loss;
         }
-        return LOSS_NONE;
+        return CONSTRAINT_KEPT;
 }
 
 static void audit_location(struct audit_context *a, const struct directive *e)
 {
         const struct audit_position *place = audit_locate_resource(a, element_attribute(e, "rsc"));
         bool has_node = *element_attribute(e, "node");
-        enum loss_severity worst = has_node   ? audit_location_score(a, e, e, place)
-                                   : e->first ? LOSS_NONE
-                                              : LOSS_HARMLESS;
+        enum constraint_loss worst = has_node   ? audit_location_score(a, e, e, place)
+                                     : e->first ? CONSTRAINT_KEPT
+                                                : CONSTRAINT_LOST_HARMLESS;
 
         for (const struct directive *rule = has_node ? NULL : e->first; rule; rule = rule->next) {
-                enum loss_severity loss = audit_location_score(a, e, rule, place);
+                enum constraint_loss loss = audit_location_score(a, e, rule, place);
                 worst = loss > worst ? loss : worst;
         }
-        if (worst != LOSS_NONE || pcm_get_skip_reason(a->importer, e))
+        if (worst != CONSTRAINT_KEPT || pcm_get_skip_reason(a->importer, e))
                 audit_report_omission(
-                        a, worst == LOSS_UNSAFE, "location", e,
+                        a, worst == CONSTRAINT_LOST_UNSAFE, "location", e,
                         place->missing
                                 ? "the resource that the constraint names is not in the new configuration"
                         : place->group ? "the new configuration does not enforce this constraint"

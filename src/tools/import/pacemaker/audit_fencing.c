@@ -32,7 +32,8 @@ static bool has_fence_section(const struct audit_context *a, int node, const cha
  * contains it. */
 static bool is_device_stopped(const struct audit_context *a, const struct directive *device)
 {
-        const struct pcm_unit *u = arena_map_get(&a->importer->units, element_attribute(device, "id"));
+        const struct pcm_top_resource *u =
+                arena_map_get(&a->importer->top_resource_by_id, element_attribute(device, "id"));
 
         for (const struct pcm_member *m = u ? u->member : NULL; m; m = m->next) {
                 const char *role =
@@ -59,10 +60,12 @@ static void audit_fence_device(const struct audit_context *a, const struct direc
 
 /* Returns true if Pacemaker ignores the fencing-level element `level` for the node, because another element
  * selects the node more specifically. A name overrides a pattern, and a pattern overrides an attribute. */
-static bool has_higher_ranked_level(const struct audit_context *a, const struct directive *level, int node)
+static bool is_fencing_level_overridden(const struct audit_context *a, const struct directive *level,
+                                        int node)
 {
         for (const struct directive *l = level->parent->first; l; l = l->next)
-                if (pcm_level_rank(l) > pcm_level_rank(level) && pcm_level_matches(a->importer, l, node) > 0)
+                if (pcm_fencing_level_specificity(l) > pcm_fencing_level_specificity(level) &&
+                    pcm_fencing_level_matches(a->importer, l, node) > 0)
                         return true;
         return false;
 }
@@ -75,7 +78,7 @@ static void audit_fencing_level(const struct audit_context *a, const struct dire
         const char *index = element_attribute(level, "index"), *devices = element_attribute(level, "devices");
 
         for (int n = 0; n < a->importer->node_count; n++) {
-                int matches = pcm_level_matches(a->importer, level, n);
+                int matches = pcm_fencing_level_matches(a->importer, level, n);
                 char *copy = arena_format(&a->im->arena, "%s", devices), *save = NULL;
                 if (matches < 0) {
                         import_add_remark(
@@ -85,7 +88,7 @@ static void audit_fencing_level(const struct audit_context *a, const struct dire
                                 index, devices);
                         return;
                 }
-                if (!matches || has_higher_ranked_level(a, level, n))
+                if (!matches || is_fencing_level_overridden(a, level, n))
                         continue;
                 for (char *id = strtok_r(copy, ", ", &save); id; id = strtok_r(NULL, ", ", &save))
                         if (!has_fence_section(a, n, id, index))
@@ -131,7 +134,7 @@ static bool has_majority_quorum(const struct audit_context *a)
 /* Returns true if the generated configuration can rely on its watchdog instead of fence devices. That
  * requires majority quorum, so that one side of a network partition is certain to lose the quorum and reset
  * itself. */
-static bool is_self_fencing(const struct audit_context *a)
+static bool has_watchdog_self_fencing(const struct audit_context *a)
 {
         return import_find_item(&a->im->root, "watchdog") && has_majority_quorum(a);
 }
@@ -155,7 +158,7 @@ static void audit_fencing_coverage(const struct audit_context *a)
         bool arbiter = has_arbiter(a, "fence"), covered = true;
 
         for (int n = 0; n < p->node_count; n++)
-                if (!has_fence_section(a, n, NULL, NULL) && !is_self_fencing(a)) {
+                if (!has_fence_section(a, n, NULL, NULL) && !has_watchdog_self_fencing(a)) {
                         import_add_remark(
                                 a->im, REMARK_UNSAFE, p->location, NULL,
                                 "the original configuration uses fencing, but no fence device of the new configuration can fence node %s%s",
@@ -219,7 +222,7 @@ void audit_fencing(struct audit_context *a)
                         audit_on_fail(a, e);
                 }
         if (watchdog && (watchdog[0] == '-' || pcm_convert_duration(a->im, watchdog)) && enabled &&
-            !devices && !is_self_fencing(a))
+            !devices && !has_watchdog_self_fencing(a))
                 import_add_remark(
                         a->im, REMARK_UNSAFE, p->location, NULL,
                         "watchdog fencing (stonith-watchdog-timeout = %.30s) is not sufficient for an even number of "
@@ -235,7 +238,7 @@ void audit_fencing(struct audit_context *a)
                         "fencing");
         if (p->node_count < 2)
                 return;
-        if (enabled && (devices || setting || is_self_fencing(a))) {
+        if (enabled && (devices || setting || has_watchdog_self_fencing(a))) {
                 audit_fencing_coverage(a);
                 if (p->quorum_device.file)
                         import_add_remark(

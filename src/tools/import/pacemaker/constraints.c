@@ -9,7 +9,7 @@
  * its role in a colocation. */
 struct constraint_side {
         /* the top-level Pacemaker resource that is or contains `id`; NULL if `id` is unknown */
-        struct pcm_unit *unit;
+        struct pcm_top_resource *unit;
         const char *qualifier, *id;
 };
 
@@ -22,7 +22,7 @@ typedef void resource_pair_fn(struct pcm_importer *p, const struct directive *e,
 static struct constraint_side side_from_resource_ref(const struct pcm_importer *p,
                                                      const struct directive *ref, bool order)
 {
-        return (struct constraint_side){arena_map_get(&p->units, element_attribute(ref, "id")),
+        return (struct constraint_side){arena_map_get(&p->top_resource_by_id, element_attribute(ref, "id")),
                                         element_attribute(ref->parent, order ? "action" : "role"),
                                         element_attribute(ref, "id")};
 }
@@ -78,12 +78,12 @@ static void for_each_resource_pair(struct pcm_importer *p, const struct directiv
         const char *first = element_attribute(e, order ? "first" : "rsc");
 
         if (*first) {
-                struct constraint_side a = {arena_map_get(&p->units, first),
+                struct constraint_side a = {arena_map_get(&p->top_resource_by_id, first),
                                             element_attribute(e, order ? "first-action" : "rsc-role"), first};
-                struct constraint_side b = {
-                        arena_map_get(&p->units, element_attribute(e, order ? "then" : "with-rsc")),
-                        element_attribute(e, order ? "then-action" : "with-rsc-role"),
-                        element_attribute(e, order ? "then" : "with-rsc")};
+                struct constraint_side b = {arena_map_get(&p->top_resource_by_id,
+                                                          element_attribute(e, order ? "then" : "with-rsc")),
+                                            element_attribute(e, order ? "then-action" : "with-rsc-role"),
+                                            element_attribute(e, order ? "then" : "with-rsc")};
                 if (order && !*b.qualifier)
                         b.qualifier = a.qualifier;
                 on_pair(p, e, e, a, b);
@@ -128,11 +128,12 @@ static const char *unsupported_colocation_reason(const struct directive *e, doub
         return NULL;
 }
 
-static void add_link(struct pcm_importer *p, struct pcm_link **list, struct pcm_unit *to)
+static void add_constraint_edge(struct pcm_importer *p, struct pcm_constraint_edge **list,
+                                struct pcm_top_resource *to)
 {
-        struct pcm_link *l = arena_alloc(&p->im->arena, sizeof(*l));
+        struct pcm_constraint_edge *l = arena_alloc(&p->im->arena, sizeof(*l));
 
-        *l = (struct pcm_link){to, *list};
+        *l = (struct pcm_constraint_edge){to, *list};
         *list = l;
 }
 
@@ -143,17 +144,18 @@ static bool is_optional_order(const struct directive *order)
         return *kind ? strcasecmp(kind, "Mandatory") != 0 : get_constraint_score(order) <= 0;
 }
 
-static void record_order(struct pcm_importer *p, const struct directive *e, const struct directive *scored,
-                         struct constraint_side a, struct constraint_side b)
+static void record_order_constraint(struct pcm_importer *p, const struct directive *e,
+                                    const struct directive *scored, struct constraint_side a,
+                                    struct constraint_side b)
 {
         bool stops = pcm_is_stop_action(a.qualifier);
-        struct pcm_unit *first = stops ? b.unit : a.unit, *then = stops ? a.unit : b.unit;
+        struct pcm_top_resource *first = stops ? b.unit : a.unit, *then = stops ? a.unit : b.unit;
 
         if (!first || !then || first == then || unsupported_order_reason(e, a, b))
                 return;
-        add_link(p, &first->successors, then);
+        add_constraint_edge(p, &first->successors, then);
         if (!is_optional_order(e))
-                add_link(p, &then->prerequisites, first);
+                add_constraint_edge(p, &then->prerequisites, first);
 }
 
 static void record_colocation(struct pcm_importer *p, const struct directive *e,
@@ -176,8 +178,8 @@ static void record_colocation(struct pcm_importer *p, const struct directive *e,
         if (c->score != INFINITY || pcm_role_is_unpromoted(a.qualifier) ||
             pcm_role_is_unpromoted(b.qualifier))
                 return;
-        add_link(p, &a.unit->with, b.unit);
-        add_link(p, &b.unit->colocated_dependents, a.unit);
+        add_constraint_edge(p, &a.unit->with, b.unit);
+        add_constraint_edge(p, &b.unit->colocated_dependents, a.unit);
 }
 
 static void add_group_relation(struct pcm_importer *p, struct import_item *group, const char *word,
@@ -197,8 +199,8 @@ static bool are_different_groups(struct constraint_side a, struct constraint_sid
 
 /* Returns why a mandatory order constraint cannot become the setting 'restart-with', which restarts a group
  * whenever its prerequisite restarts, or NULL if it can. */
-static const char *unsupported_restart_reason(const struct pcm_importer *p, struct constraint_side first,
-                                              struct constraint_side then)
+static const char *unsupported_restart_with_reason(const struct pcm_importer *p, struct constraint_side first,
+                                                   struct constraint_side then)
 {
         if (first.unit->promotable && strcasecmp(first.qualifier, "promote") != 0 &&
             strcasecmp(first.qualifier, "demote") != 0)
@@ -220,8 +222,9 @@ static bool has_require_all_false(const struct directive *order)
         return false;
 }
 
-static void convert_order(struct pcm_importer *p, const struct directive *e, const struct directive *scored,
-                          struct constraint_side a, struct constraint_side b)
+static void convert_order_constraint(struct pcm_importer *p, const struct directive *e,
+                                     const struct directive *scored, struct constraint_side a,
+                                     struct constraint_side b)
 {
         const char *why = unsupported_order_reason(e, a, b);
 
@@ -232,7 +235,7 @@ static void convert_order(struct pcm_importer *p, const struct directive *e, con
         bool stops = pcm_is_stop_action(a.qualifier), optional = is_optional_order(e),
              one_way = pcm_is_false(element_attribute(e, "symmetrical"));
         struct import_item *first = (stops ? b : a).unit->item, *then = (stops ? a : b).unit->item;
-        const struct pcm_unit *awaited = (stops ? b : a).unit;
+        const struct pcm_top_resource *awaited = (stops ? b : a).unit;
         if (optional && (awaited->stopped || awaited->blocked || awaited->unmanaged)) {
                 pcm_set_skip_reason(
                         p, e,
@@ -240,7 +243,7 @@ static void convert_order(struct pcm_importer *p, const struct directive *e, con
                         then->title, first->title);
                 return;
         }
-        why = unsupported_restart_reason(p, stops ? b : a, stops ? a : b);
+        why = unsupported_restart_with_reason(p, stops ? b : a, stops ? a : b);
         add_group_relation(p, then, optional || one_way || why ? "after" : "restart-with", first->title);
         if (has_require_all_false(e))
                 import_add_remark(
@@ -334,10 +337,10 @@ static void for_each_constraint(struct pcm_importer *p, resource_pair_fn *on_ord
 
 void pcm_build_constraint_graph(struct pcm_importer *p)
 {
-        for_each_constraint(p, record_order, record_colocation);
+        for_each_constraint(p, record_order_constraint, record_colocation);
 }
 
 void pcm_convert_constraints(struct pcm_importer *p)
 {
-        for_each_constraint(p, convert_order, convert_colocation);
+        for_each_constraint(p, convert_order_constraint, convert_colocation);
 }

@@ -155,7 +155,7 @@ struct directive *pcm_disk_element(const struct pcm_disk *disk)
         return disk->element;
 }
 
-const char *pcm_disk_device(const struct pcm_disk *disk, const char *device)
+const char *pcm_canonical_drbd_device(const struct pcm_disk *disk, const char *device)
 {
         if (!disk || !device)
                 return NULL;
@@ -169,7 +169,7 @@ const char *pcm_disk_device(const struct pcm_disk *disk, const char *device)
                                                                                                       : NULL;
 }
 
-void pcm_convert_drbd_disk(struct pcm_importer *p, const struct pcm_unit *u)
+void pcm_convert_drbd_disk(struct pcm_importer *p, const struct pcm_top_resource *u)
 {
         const struct pcm_disk *disk = u->disk;
         const struct drbd_file_settings *f = &disk->settings;
@@ -189,8 +189,8 @@ void pcm_convert_drbd_disk(struct pcm_importer *p, const struct pcm_unit *u)
 
 /* Returns true if order constraints make `goal` start after `from`, directly or indirectly. A DRBD clone that
  * has been merged into another resource's haven group counts as that resource. */
-static bool is_ordered_before(struct pcm_importer *p, struct pcm_unit *from, const struct pcm_unit *goal,
-                              int depth)
+static bool is_ordered_before(struct pcm_importer *p, struct pcm_top_resource *from,
+                              const struct pcm_top_resource *goal, int depth)
 {
         from = from->merged_into ? from->merged_into : from;
         if (from == goal || depth > GROUPS_MAX)
@@ -198,12 +198,15 @@ static bool is_ordered_before(struct pcm_importer *p, struct pcm_unit *from, con
         if (from->visit_id == p->visit_id)
                 return false;
         from->visit_id = p->visit_id;
-        const struct pcm_unit *clone =
-                from->disk ? arena_map_get(&p->units, element_attribute(from->disk->element, "id")) : NULL;
-        for (const struct pcm_link *l = from->successors; l; l = l->next)
+        const struct pcm_top_resource *clone =
+                from->disk
+                        ? arena_map_get(&p->top_resource_by_id, element_attribute(from->disk->element, "id"))
+                        : NULL;
+        for (const struct pcm_constraint_edge *l = from->successors; l; l = l->next)
                 if (is_ordered_before(p, l->to, goal, depth + 1))
                         return true;
-        for (const struct pcm_link *l = clone && clone != from ? clone->successors : NULL; l; l = l->next)
+        for (const struct pcm_constraint_edge *l = clone && clone != from ? clone->successors : NULL; l;
+             l = l->next)
                 if (is_ordered_before(p, l->to, goal, depth + 1))
                         return true;
         return false;
@@ -212,9 +215,10 @@ static bool is_ordered_before(struct pcm_importer *p, struct pcm_unit *from, con
 /* Returns true if the DRBD disk of `clone` can become the first resource of the group of `u`. That must not
  * change the start order: `u` must not start before the clone, and no other resource may start between the
  * two. The group must also have as many nodes as the clone, and a compatible initial state. */
-static bool can_merge_disk_into(struct pcm_importer *p, struct pcm_unit *u, struct pcm_unit *clone)
+static bool can_merge_disk_into(struct pcm_importer *p, struct pcm_top_resource *u,
+                                struct pcm_top_resource *clone)
 {
-        if (!pcm_has_group_resources(u) || !u->node_count || u->node_count != clone->node_count || u->disk ||
+        if (!pcm_needs_haven_group(u) || !u->node_count || u->node_count != clone->node_count || u->disk ||
             u->everywhere || u->promotable || element_has_name(u->element, "bundle"))
                 return false;
         if (u->unmanaged != clone->unmanaged ||
@@ -224,25 +228,27 @@ static bool can_merge_disk_into(struct pcm_importer *p, struct pcm_unit *u, stru
         if (is_ordered_before(p, u, clone, 0))
                 return false;
         p->visit_id++;
-        for (const struct pcm_link *l = clone->successors; l; l = l->next)
+        for (const struct pcm_constraint_edge *l = clone->successors; l; l = l->next)
                 if (l->to != u && l->to != clone && is_ordered_before(p, l->to, u, 0))
                         return false;
         return true;
 }
 
-static bool uses_disk_device(const struct pcm_unit *u, const struct pcm_disk *disk)
+static bool uses_disk_device(const struct pcm_top_resource *u, const struct pcm_disk *disk)
 {
         for (const struct pcm_member *m = u->member; m; m = m->next)
-                if (pcm_disk_device(disk, element_parameter(m->element, "device")))
+                if (pcm_canonical_drbd_device(disk, element_parameter(m->element, "device")))
                         return true;
         return false;
 }
 
 /* Merges the DRBD clone into the haven group of the first suitable Pacemaker resource that is colocated with
  * it. If `mounted` is set, only a resource whose "device" parameter names the DRBD device qualifies. */
-static void assign_disk(struct pcm_importer *p, struct pcm_unit *clone, bool mounted)
+static void merge_drbd_into_colocated_group(struct pcm_importer *p, struct pcm_top_resource *clone,
+                                            bool mounted)
 {
-        for (const struct pcm_link *l = clone->colocated_dependents; l && !clone->merged_into; l = l->next)
+        for (const struct pcm_constraint_edge *l = clone->colocated_dependents; l && !clone->merged_into;
+             l = l->next)
                 if ((!mounted || uses_disk_device(l->to, clone->disk)) &&
                     can_merge_disk_into(p, l->to, clone)) {
                         clone->merged_into = l->to;
@@ -267,11 +273,11 @@ static struct pcm_disk *load_drbd_disk(struct pcm_importer *p, struct directive 
  * becomes a group of its own. */
 void pcm_assign_drbd_disks(struct pcm_importer *p)
 {
-        for (struct pcm_unit *u = p->unit; u; u = u->next)
+        for (struct pcm_top_resource *u = p->unit; u; u = u->next)
                 if (u->promotable && u->member && !u->member->next && element_is_drbd(u->member->element))
                         u->disk = load_drbd_disk(p, u->member->element);
         for (int pass = 0; pass < 2; pass++)
-                for (struct pcm_unit *u = p->unit; u; u = u->next)
+                for (struct pcm_top_resource *u = p->unit; u; u = u->next)
                         if (u->promotable && u->disk)
-                                assign_disk(p, u, pass == 0);
+                                merge_drbd_into_colocated_group(p, u, pass == 0);
 }

@@ -123,7 +123,7 @@ bool pcm_is_stop_action(const char *action)
         return is_one_of(action, (const char *const[]){"stop", "demote", NULL});
 }
 
-bool pcm_is_legacy_meta(const char *name)
+bool pcm_is_legacy_meta_attribute(const char *name)
 {
         return is_one_of(name, (const char *const[]){"target-role", "target_role", "is-managed", "is_managed",
                                                      "allow-migrate", "allow_migrate", "resource_stickiness",

@@ -10,14 +10,15 @@
 #define COPIED_ELEMENTS_MAX 100000
 #define NESTING_MAX         16
 
-struct expansion {
+struct cib_expansion {
         struct pcm_importer *importer;
         /* all CIB elements that have an ID, keyed by element name and ID, as in "template web" */
         struct arena_map by_id;
-        int budget;
+        int copies_left;
 };
 
-static struct directive *find_element_by_id(const struct expansion *x, const char *element, const char *id)
+static struct directive *find_element_by_id(const struct cib_expansion *x, const char *element,
+                                            const char *id)
 {
         return *id ? arena_map_get(&x->by_id, arena_format(&x->importer->im->arena, "%s %s", element, id))
                    : NULL;
@@ -25,7 +26,7 @@ static struct directive *find_element_by_id(const struct expansion *x, const cha
 
 /* Overrides an attribute. element_attribute() returns the first value of a name, so the new value is put at
  * the front. */
-static void set_attribute(struct expansion *x, struct directive *e, const char *name, const char *value)
+static void set_attribute(struct cib_expansion *x, struct directive *e, const char *name, const char *value)
 {
         const char **word = arena_alloc(&x->importer->im->arena, (e->count + 2) * sizeof(*word));
 
@@ -37,13 +38,14 @@ static void set_attribute(struct expansion *x, struct directive *e, const char *
         e->count += 2;
 }
 
-/* Appends a deep copy of `from` to `in`, and deducts the copied elements from `x->budget`. The budget is not
+/* Appends a deep copy of `from` to `in`, and deducts the copied elements from `x->copies_left`. The budget is not
  * enforced here. Callers test it before they start an expansion, so that no copy is left incomplete. */
-static struct directive *copy_element(struct expansion *x, const struct directive *from, struct directive *in)
+static struct directive *copy_element(struct cib_expansion *x, const struct directive *from,
+                                      struct directive *in)
 {
         struct directive *e = directive_new(x->importer->im, in, from->location, from->count, from->word);
 
-        x->budget--;
+        x->copies_left--;
         for (const struct directive *c = from->first; c; c = c->next)
                 copy_element(x, c, e);
         return e;
@@ -58,7 +60,7 @@ static bool can_copy_element(const struct directive *source, const struct direct
         return source != NULL;
 }
 
-static void resolve_reference(struct expansion *x, struct directive *e)
+static void resolve_reference(struct cib_expansion *x, struct directive *e)
 {
         const struct directive *target =
                 find_element_by_id(x, directive_word(e, 0), element_attribute(e, "id-ref"));
@@ -85,7 +87,7 @@ static bool has_operation(const struct directive *operations, const struct direc
 
 /* Copies the template's definitions into the resource. The resource's own values come first, and therefore
  * take precedence. */
-static void apply_template(struct expansion *x, struct directive *e)
+static void apply_template(struct cib_expansion *x, struct directive *e)
 {
         static const char *const inherited[] = {"class", "provider", "type"};
         const struct directive *template =
@@ -109,7 +111,7 @@ static void apply_template(struct expansion *x, struct directive *e)
 }
 
 /* Adds the colocation and the order that the meta attribute 'container' implies. */
-static void add_container_constraints(struct expansion *x, struct directive *e)
+static void add_container_constraints(struct cib_expansion *x, struct directive *e)
 {
         const char *id = element_attribute(e, "id"),
                    *container = element_nvpair_value(e, "meta_attributes", "container");
@@ -125,7 +127,7 @@ static void add_container_constraints(struct expansion *x, struct directive *e)
 
 void pcm_expand_definitions(struct pcm_importer *p)
 {
-        struct expansion x = {p, {.arena = &p->im->arena}, COPIED_ELEMENTS_MAX};
+        struct cib_expansion x = {p, {.arena = &p->im->arena}, COPIED_ELEMENTS_MAX};
 
         for (struct directive *e = p->root; e; e = element_next(p->root, e))
                 if (*element_attribute(e, "id"))
@@ -133,9 +135,9 @@ void pcm_expand_definitions(struct pcm_importer *p)
                                 &x.by_id,
                                 arena_format(&p->im->arena, "%s %s", e->word[0], element_attribute(e, "id")),
                                 e);
-        for (struct directive *e = p->root; e && x.budget > 0; e = element_next(p->root, e))
+        for (struct directive *e = p->root; e && x.copies_left > 0; e = element_next(p->root, e))
                 resolve_reference(&x, e);
-        for (struct directive *e = p->root; e && x.budget > 0; e = element_next(p->root, e))
+        for (struct directive *e = p->root; e && x.copies_left > 0; e = element_next(p->root, e))
                 if (element_has_name(e, "primitive")) {
                         apply_template(&x, e);
                         add_container_constraints(&x, e);
@@ -147,8 +149,8 @@ void pcm_expand_definitions(struct pcm_importer *p)
 /* Returns 1 if the location constraint's pattern or resource sets select the top-level resource `u`, 0 if
  * not, or -1 if that cannot be determined. A pattern is tested only against the ID of `u`, not against those
  * of its members. */
-static int location_matches_unit(const struct pcm_importer *p, const struct directive *e,
-                                 const struct pcm_unit *u)
+static int location_selects_resource(const struct pcm_importer *p, const struct directive *e,
+                                     const struct pcm_top_resource *u)
 {
         const char *pattern = element_attribute(e, "rsc-pattern");
         bool inverted = *pattern == '!';
@@ -161,7 +163,8 @@ static int location_matches_unit(const struct pcm_importer *p, const struct dire
         for (const struct directive *set = e->first; set; set = set->next)
                 for (const struct directive *ref = element_has_name(set, "resource_set") ? set->first : NULL;
                      ref; ref = ref->next) {
-                        const struct pcm_unit *named = arena_map_get(&p->units, element_attribute(ref, "id"));
+                        const struct pcm_top_resource *named =
+                                arena_map_get(&p->top_resource_by_id, element_attribute(ref, "id"));
                         if (!named || *element_attribute(set, "role"))
                                 return -1;
                         found |= named == u;
@@ -172,11 +175,11 @@ static int location_matches_unit(const struct pcm_importer *p, const struct dire
 /* Replaces a location constraint for several resources with one copy for each top-level resource that it
  * selects. The original is disabled by clearing its name and attributes. If the constraint cannot be
  * expanded, the original stays in place. */
-static void expand_location(struct expansion *x, struct directive *e)
+static void expand_location(struct cib_expansion *x, struct directive *e)
 {
-        for (const struct pcm_unit *u = x->importer->unit; u; u = u->next) {
-                int selected = location_matches_unit(x->importer, e, u);
-                if (selected < 0 || --x->budget < 0)
+        for (const struct pcm_top_resource *u = x->importer->unit; u; u = u->next) {
+                int selected = location_selects_resource(x->importer, e, u);
+                if (selected < 0 || --x->copies_left < 0)
                         return;
                 if (!selected)
                         continue;
@@ -193,7 +196,7 @@ static void expand_location(struct expansion *x, struct directive *e)
 
 void pcm_expand_locations(struct pcm_importer *p)
 {
-        struct expansion x = {.importer = p, .budget = COPIED_ELEMENTS_MAX};
+        struct cib_expansion x = {.importer = p, .copies_left = COPIED_ELEMENTS_MAX};
 
         for (struct directive *e = p->root; e; e = element_next(p->root, e))
                 if (element_has_name(e, "rsc_location") && !*element_attribute(e, "rsc") &&

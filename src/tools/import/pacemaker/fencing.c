@@ -27,7 +27,7 @@ struct stonith_device {
 };
 
 /* Returns whether `word` is in the comma-separated `list`. */
-static bool is_listed(const char *word, const char *list)
+static bool is_in_comma_list(const char *word, const char *list)
 {
         return text_list_contains(list, word);
 }
@@ -37,7 +37,7 @@ static bool is_listed(const char *word, const char *list)
  * "on" action would undo the fencing. */
 static bool is_non_power_agent(const char *agent)
 {
-        return is_listed(
+        return is_in_comma_list(
                 agent,
                 "fence_scsi,fence_mpath,fence_brocade,fence_cisco_mds,fence_sanbox2,fence_ifmib,fence_mcdata,fence_vixel,fence_compute,fence_kdump");
 }
@@ -70,7 +70,7 @@ static const char *find_fence_agent(struct pcm_importer *p, const struct directi
                         "the plugin %s is meant for tests, and can report success while the node is running; write a "
                         "'fence' section for a device that cuts the power",
                         type);
-        else if (is_listed(type, "fence_legacy,suicide") || !fence_plugin_name_is_valid(type))
+        else if (is_in_comma_list(type, "fence_legacy,suicide") || !fence_plugin_name_is_valid(type))
                 pcm_set_skip_reason(
                         p, e,
                         "haven cannot fence another node with a device of this type; write a 'fence' section with an "
@@ -118,7 +118,7 @@ static unsigned get_topology_levels(struct pcm_importer *p, const struct stonith
                         continue;
                 *ret_defined = true;
                 if (index >= 1 && index <= FENCING_LEVEL_MAX &&
-                    is_listed(d->id, element_attribute(l->element, "devices")))
+                    is_in_comma_list(d->id, element_attribute(l->element, "devices")))
                         levels |= 1U << index;
         }
         return levels;
@@ -135,13 +135,15 @@ static void collect_fencing_levels(struct pcm_importer *p)
                 *l = (struct pcm_fencing_level){.element = e, .next = p->level};
                 p->level = l;
                 for (int n = 0; n < p->node_count; n++) {
-                        l->applies[n] = pcm_level_matches(p, e, n) > 0;
-                        rank[n] = l->applies[n] && pcm_level_rank(e) > rank[n] ? pcm_level_rank(e) : rank[n];
+                        l->applies[n] = pcm_fencing_level_matches(p, e, n) > 0;
+                        rank[n] = l->applies[n] && pcm_fencing_level_specificity(e) > rank[n]
+                                          ? pcm_fencing_level_specificity(e)
+                                          : rank[n];
                 }
         }
         for (struct pcm_fencing_level *l = p->level; l; l = l->next)
                 for (int n = 0; n < p->node_count; n++)
-                        l->applies[n] &= pcm_level_rank(l->element) == rank[n];
+                        l->applies[n] &= pcm_fencing_level_specificity(l->element) == rank[n];
 }
 
 /* Returns true if the agent selects the machine by its name, and fails for a name that it does not know. Only
@@ -149,7 +151,7 @@ static void collect_fencing_levels(struct pcm_importer *p)
  * single BMC ignores the name, and would power off the wrong node. */
 static bool agent_selects_node_by_name(const struct stonith_device *d)
 {
-        return is_listed(
+        return is_in_comma_list(
                        d->agent,
                        "fence_xvm,fence_virt,fence_virsh,fence_vbox,fence_vmware_soap,fence_vmware_rest,fence_rhevm,fence_gce,"
                        "fence_azure_arm") &&
@@ -162,7 +164,8 @@ static bool agent_selects_node_by_name(const struct stonith_device *d)
 /* Determines the nodes that the device fences, and returns whether they are known. Without a host list,
  * Pacemaker asks the device. The generated configuration does the same if the agent is known to be able to
  * list its nodes. */
-static bool find_fence_targets(struct pcm_importer *p, struct stonith_device *d, const struct pcm_unit *u)
+static bool find_fence_targets(struct pcm_importer *p, struct stonith_device *d,
+                               const struct pcm_top_resource *u)
 {
         const char *list = element_parameter(d->element, "pcmk_host_list"),
                    *map = element_parameter(d->element, "pcmk_host_map"),
@@ -225,7 +228,8 @@ static void assign_fencing_levels(struct pcm_importer *p, struct stonith_device 
  * fence_mpath, haven interprets `plug` as the node's SCSI reservation key. In Pacemaker, the plug for
  * fence_scsi is a corosync node name, never a key. The plug for fence_mpath is not a key if it equals the
  * node's name, or if the parameter `key` is set. */
-static bool must_omit_reservation_plug(const struct pcm_importer *p, const struct stonith_device *d, int node)
+static bool is_plug_invalid_as_scsi_key(const struct pcm_importer *p, const struct stonith_device *d,
+                                        int node)
 {
         return strcmp(d->agent, "fence_scsi") == 0 ||
                (strcmp(d->agent, "fence_mpath") == 0 &&
@@ -239,7 +243,7 @@ static void convert_plug(struct pcm_importer *p, struct import_item *f, const st
                          int node)
 {
         const char *argument = element_parameter(d->element, "pcmk_host_argument");
-        bool usual = !argument || is_listed(argument, "port,plug");
+        bool usual = !argument || is_in_comma_list(argument, "port,plug");
         const char *fixed = element_parameter(d->element, usual ? "port" : argument);
 
         fixed = fixed || !usual ? fixed : element_parameter(d->element, "plug");
@@ -247,9 +251,9 @@ static void convert_plug(struct pcm_importer *p, struct import_item *f, const st
                 import_append_value(p->im, f, "plug",
                                     arena_format(&p->im->arena, "%s=%s", p->node[node], d->plug[node]));
         if (d->is_glue_plugin || d->is_external_ipmi || (fixed && strcasecmp(fixed, "dynamic") != 0) ||
-            is_listed(d->agent, "fence_kdump,fence_heuristics_ping"))
+            is_in_comma_list(d->agent, "fence_kdump,fence_heuristics_ping"))
                 return;
-        if (usual && must_omit_reservation_plug(p, d, node))
+        if (usual && is_plug_invalid_as_scsi_key(p, d, node))
                 return;
         if (usual)
                 import_append_value(p->im, f, "plug",
@@ -281,7 +285,7 @@ static void add_agent_option(struct pcm_importer *p, struct import_item *f, cons
 {
         struct import *im = p->im;
 
-        if (is_listed(name, "passwd,password")) {
+        if (is_in_comma_list(name, "passwd,password")) {
                 struct import_item *i =
                         import_set_value(im, f, "password-file", "/etc/haven/%s.password", f->title);
                 import_add_remark(
@@ -309,7 +313,7 @@ static void add_agent_option(struct pcm_importer *p, struct import_item *f, cons
          * therefore made readable only by its owner unless this parameter is known to be harmless. */
         im->has_secret |=
                 is_secret_parameter(name, value) ||
-                !is_listed(
+                !is_in_comma_list(
                         name,
                         "hostname,hostlist,ip,ipaddr,ipport,username,login,lanplus,privlvl,port,plug,delay,method,ssl,ssl_insecure,"
                         "secure,ssh,power_wait,power_timeout,login_timeout,shell_timeout,identity_file,key_file,devices,region,verbose");
@@ -328,7 +332,7 @@ static void convert_ipmi_option(struct pcm_importer *p, struct import_item *f, c
                         name = names[i][1];
         if (strcmp(name, "interface") == 0 && strcmp(value, "lanplus") == 0)
                 add_agent_option(p, f, d, at, "lanplus", "1");
-        else if (!is_listed(name, "interface,passwd_method"))
+        else if (!is_in_comma_list(name, "interface,passwd_method"))
                 add_agent_option(p, f, d, at, name, value);
 }
 
@@ -336,12 +340,12 @@ static void convert_device_parameter(struct pcm_importer *p, struct import_item 
                                      const struct stonith_device *d, const struct directive *pair)
 {
         const char *name = element_attribute(pair, "name"), *value = element_attribute(pair, "value");
-        bool action = is_listed(name, "action,option,pcmk_reboot_action");
+        bool action = is_in_comma_list(name, "action,option,pcmk_reboot_action");
 
-        if (!*name || pcm_is_legacy_meta(name) || strcasecmp(value, "dynamic") == 0 ||
-            (action && is_listed(value, "off,reboot")) ||
-            (!d->is_glue_plugin && is_listed(name, "hostlist,hostname")) ||
-            is_listed(
+        if (!*name || pcm_is_legacy_meta_attribute(name) || strcasecmp(value, "dynamic") == 0 ||
+            (action && is_in_comma_list(value, "off,reboot")) ||
+            (!d->is_glue_plugin && is_in_comma_list(name, "hostlist,hostname")) ||
+            is_in_comma_list(
                     name,
                     "pcmk_host_list,pcmk_host_map,pcmk_host_check,pcmk_host_argument,pcmk_off_timeout,pcmk_reboot_timeout"))
                 return;
@@ -370,9 +374,9 @@ static bool convert_unfencing(struct pcm_importer *p, struct import_item *f, con
         const char *provides = pcm_meta_attribute(p, m, "provides");
         bool asked = provides && strcmp(provides, "unfencing") == 0;
         bool possible = !d->is_glue_plugin && !fence_agent_is_bmc(d->agent) &&
-                        !is_listed(d->agent, "fence_kdump,fence_heuristics_ping,fence_ovh");
+                        !is_in_comma_list(d->agent, "fence_kdump,fence_heuristics_ping,fence_ovh");
 
-        if (possible && (asked || is_listed(d->agent, "fence_scsi,fence_mpath"))) {
+        if (possible && (asked || is_in_comma_list(d->agent, "fence_scsi,fence_mpath"))) {
                 p->has_unfencing = true;
                 import_add_remark(
                         p->im, REMARK_CHANGED, d->element->location,
@@ -403,12 +407,13 @@ static void convert_fence_action(struct pcm_importer *p, struct import_item *f,
         bool off = convert_unfencing(p, f, d, m);
 
         for (size_t i = 0; i < ARRAY_SIZE(actions); i++)
-                off |= actions[i] && is_listed(actions[i], "off,poweroff");
+                off |= actions[i] && is_in_comma_list(actions[i], "off,poweroff");
         if (off)
                 import_set_value(p->im, f, "action", "off");
-        if (is_listed(d->agent,
-                      /* These agents have no status action, so haven cannot confirm that the node is off. */
-                      "fence_kdump,fence_heuristics_ping,fence_ovh"))
+        if (is_in_comma_list(
+                    d->agent,
+                    /* These agents have no status action, so haven cannot confirm that the node is off. */
+                    "fence_kdump,fence_heuristics_ping,fence_ovh"))
                 import_set_value(p->im, f, "confirm", "no");
         timeout = timeout ? timeout : element_parameter(d->element, "pcmk_reboot_timeout");
         timeout = pcm_convert_duration(p->im, timeout ? timeout : pcm_fencing_property(p, "timeout"));
@@ -462,7 +467,7 @@ static void add_device_sections(struct pcm_importer *p, const struct stonith_dev
                                 const struct pcm_member *m)
 {
         const char *argument = element_parameter(d->element, "pcmk_host_argument");
-        bool each = argument && !is_listed(argument, "port,plug,none");
+        bool each = argument && !is_in_comma_list(argument, "port,plug,none");
 
         for (int level = 1; level <= FENCING_LEVEL_MAX; level++) {
                 unsigned nodes = 0;
@@ -476,8 +481,8 @@ static void add_device_sections(struct pcm_importer *p, const struct stonith_dev
         }
 }
 
-static void convert_fence_device(struct pcm_importer *p, const struct pcm_unit *u, const struct pcm_member *m,
-                                 int last_level[static NODES_MAX])
+static void convert_fence_device(struct pcm_importer *p, const struct pcm_top_resource *u,
+                                 const struct pcm_member *m, int last_level[static NODES_MAX])
 {
         const char *role = pcm_meta_attribute(p, m, "target-role");
         struct stonith_device d = {.element = m->element, .id = element_attribute(m->element, "id")};
@@ -530,7 +535,7 @@ void pcm_convert_fencing(struct pcm_importer *p)
         int last_level[NODES_MAX] = {0};
 
         collect_fencing_levels(p);
-        for (const struct pcm_unit *u = p->unit; u; u = u->next)
+        for (const struct pcm_top_resource *u = p->unit; u; u = u->next)
                 for (const struct pcm_member *m = u->member; m; m = m->next)
                         if (element_is_stonith(m->element))
                                 convert_fence_device(p, u, m, last_level);

@@ -23,7 +23,7 @@ static bool is_unmanaged(const struct pcm_importer *p, const struct pcm_member *
 
 /* Determines whether Pacemaker keeps the top-level resource `u` stopped or unmanaged. In a resource group, a
  * stopped member also stops all later members. */
-static void read_unit_state(const struct pcm_importer *p, struct pcm_unit *u)
+static void read_stopped_and_unmanaged(const struct pcm_importer *p, struct pcm_top_resource *u)
 {
         bool stopped = false;
 
@@ -41,7 +41,7 @@ static void read_unit_state(const struct pcm_importer *p, struct pcm_unit *u)
         u->stopped = u->active_members == 0 || u->clone_max == 0;
 }
 
-void pcm_read_states(struct pcm_importer *p)
+void pcm_read_initial_states(struct pcm_importer *p)
 {
         for (int n = 0; n < p->node_count; n++) {
                 if (!pcm_is_true(element_parameter(p->node_element[n], "standby")))
@@ -53,11 +53,11 @@ void pcm_read_states(struct pcm_importer *p)
                         "node %s is in standby, and has 'initial-state = standby'; 'haven online %s' ends the standby",
                         p->node[n], p->node[n]);
         }
-        for (struct pcm_unit *u = p->unit; u; u = u->next)
-                read_unit_state(p, u);
+        for (struct pcm_top_resource *u = p->unit; u; u = u->next)
+                read_stopped_and_unmanaged(p, u);
 }
 
-static bool is_stopped_or_blocked(const struct pcm_unit *u)
+static bool is_stopped_or_blocked(const struct pcm_top_resource *u)
 {
         return u->stopped || u->blocked;
 }
@@ -66,28 +66,28 @@ static bool is_stopped_or_blocked(const struct pcm_unit *u)
  * resource that does not start. In haven, `after` makes a group wait for a stopped group, but `with` does
  * not. A resource that is blocked by a colocation is therefore also marked as `blocked_by_colocation`, so
  * that its group can get `initial-state = stopped`. */
-void pcm_block_dependents(struct pcm_importer *p)
+void pcm_mark_blocked_dependents(struct pcm_importer *p)
 {
         bool changed = true;
 
         for (int depth = 0; changed && depth < GROUPS_MAX; depth++) {
                 changed = false;
-                for (struct pcm_unit *u = p->unit; u; u = u->next) {
+                for (struct pcm_top_resource *u = p->unit; u; u = u->next) {
                         bool before = is_stopped_or_blocked(u);
-                        for (const struct pcm_link *l = u->prerequisites; l; l = l->next)
-                                u->blocked |= is_stopped_or_blocked(l->to) && pcm_has_group_resources(l->to);
-                        for (const struct pcm_link *l = u->with; l; l = l->next)
+                        for (const struct pcm_constraint_edge *l = u->prerequisites; l; l = l->next)
+                                u->blocked |= is_stopped_or_blocked(l->to) && pcm_needs_haven_group(l->to);
+                        for (const struct pcm_constraint_edge *l = u->with; l; l = l->next)
                                 u->blocked_by_colocation |=
-                                        is_stopped_or_blocked(l->to) && pcm_has_group_resources(l->to);
+                                        is_stopped_or_blocked(l->to) && pcm_needs_haven_group(l->to);
                         u->blocked |= u->blocked_by_colocation;
                         changed |= is_stopped_or_blocked(u) != before;
                 }
         }
 }
 
-static bool depends_on_stopped_group(const struct pcm_unit *u)
+static bool depends_on_stopped_group(const struct pcm_top_resource *u)
 {
-        for (const struct pcm_link *l = u->prerequisites; l; l = l->next)
+        for (const struct pcm_constraint_edge *l = u->prerequisites; l; l = l->next)
                 if (is_stopped_or_blocked(l->to) && l->to->item && l->to->item != u->item)
                         return true;
         return false;
@@ -95,7 +95,8 @@ static bool depends_on_stopped_group(const struct pcm_unit *u)
 
 /* Warns if only some members of a Pacemaker resource group are stopped or unmanaged. haven has one
  * `initial-state` for a whole group. */
-static void report_mixed_member_states(struct pcm_importer *p, const struct pcm_unit *u, bool unmanaged)
+static void report_mixed_member_states(struct pcm_importer *p, const struct pcm_top_resource *u,
+                                       bool unmanaged)
 {
         for (const struct pcm_member *m = u->member; m; m = m->next)
                 if (unmanaged && !is_unmanaged(p, m))
@@ -113,14 +114,16 @@ static void report_mixed_member_states(struct pcm_importer *p, const struct pcm_
                                 unmanaged ? " when the maintenance ends" : "");
 }
 
-void pcm_convert_initial_state(struct pcm_importer *p, const struct pcm_unit *u)
+void pcm_convert_initial_state(struct pcm_importer *p, const struct pcm_top_resource *u)
 {
-        const struct pcm_unit *disk =
-                u->disk ? arena_map_get(&p->units, element_attribute(pcm_disk_element(u->disk), "id")) : u;
+        const struct pcm_top_resource *disk =
+                u->disk ? arena_map_get(&p->top_resource_by_id,
+                                        element_attribute(pcm_disk_element(u->disk), "id"))
+                        : u;
         const char *group = u->item->title;
 
         report_mixed_member_states(p, u, u->unmanaged);
-        for (const struct pcm_link *l = u->stopped ? NULL : u->with; l; l = l->next)
+        for (const struct pcm_constraint_edge *l = u->stopped ? NULL : u->with; l; l = l->next)
                 if (l->to->blocked && !l->to->stopped && !l->to->blocked_by_colocation && !u->prerequisites)
                         import_add_remark(
                                 p->im, REMARK_CHANGED, u->element->location, NULL,

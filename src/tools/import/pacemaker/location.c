@@ -5,7 +5,7 @@
 #include <math.h>
 #include <string.h>
 
-static void add_score(struct pcm_unit *u, int node, double score)
+static void add_score(struct pcm_top_resource *u, int node, double score)
 {
         u->score[node] += score;
         if (isnan(u->score[node]))
@@ -21,7 +21,7 @@ static bool is_for_promoted_role(const struct directive *e, const struct directi
                 element_attribute(*element_attribute(scored, "role") ? scored : e, "role"));
 }
 
-bool pcm_is_non_first_member(const struct pcm_unit *u, const char *id)
+bool pcm_is_non_first_member(const struct pcm_top_resource *u, const char *id)
 {
         for (const struct pcm_member *m = u->member ? u->member->next : NULL; m; m = m->next)
                 if (strcmp(element_attribute(m->element, "id"), id) == 0)
@@ -29,8 +29,8 @@ bool pcm_is_non_first_member(const struct pcm_unit *u, const char *id)
         return false;
 }
 
-static void apply_location_score(struct pcm_importer *p, const struct directive *e, struct pcm_unit *u,
-                                 int node, double score, bool promoted)
+static void apply_location_score(struct pcm_importer *p, const struct directive *e,
+                                 struct pcm_top_resource *u, int node, double score, bool promoted)
 {
         if (promoted && score < 0 && u->score[node] != -INFINITY)
                 import_add_remark(p->im, REMARK_CHANGED, e->location, NULL,
@@ -47,7 +47,7 @@ static void apply_location_score(struct pcm_importer *p, const struct directive 
         u->named_in_location[node] |= !promoted;
 }
 
-static void apply_location_rule(struct pcm_importer *p, const struct directive *e, struct pcm_unit *u,
+static void apply_location_rule(struct pcm_importer *p, const struct directive *e, struct pcm_top_resource *u,
                                 struct directive *rule)
 {
         double score = pcm_parse_score(element_attribute(rule, "score"));
@@ -80,7 +80,7 @@ static void apply_location_rule(struct pcm_importer *p, const struct directive *
 
 static void apply_location_constraint(struct pcm_importer *p, const struct directive *e)
 {
-        struct pcm_unit *u = arena_map_get(&p->units, element_attribute(e, "rsc"));
+        struct pcm_top_resource *u = arena_map_get(&p->top_resource_by_id, element_attribute(e, "rsc"));
         const char *node = element_attribute(e, "node");
         int n = pcm_find_node(p, node);
 
@@ -112,11 +112,11 @@ static void apply_location_constraint(struct pcm_importer *p, const struct direc
 
 /* If resource `u` must be colocated with another resource, bans `u` from the nodes from which that resource
  * is banned. Returns true if a ban was added. */
-static bool inherit_bans(const struct pcm_importer *p, struct pcm_unit *u)
+static bool inherit_bans_from_colocations(const struct pcm_importer *p, struct pcm_top_resource *u)
 {
         bool added = false;
 
-        for (const struct pcm_link *l = u->with; l; l = l->next)
+        for (const struct pcm_constraint_edge *l = u->with; l; l = l->next)
                 for (int n = 0; n < p->node_count; n++)
                         if (l->to->score[n] == -INFINITY) {
                                 added |= u->score[n] != -INFINITY;
@@ -129,9 +129,9 @@ static bool inherit_bans(const struct pcm_importer *p, struct pcm_unit *u)
 /* Applies the rules of an opt-in cluster (symmetric-cluster = false), where a resource may run only on nodes
  * that a location constraint names. Bans `u` from all other nodes. A resource without any location constraint
  * runs nowhere, even if it is colocated with another, so it is marked as stopped. */
-static void apply_opt_in_policy(struct pcm_importer *p, struct pcm_unit *u)
+static void apply_opt_in_policy(struct pcm_importer *p, struct pcm_top_resource *u)
 {
-        if (!u->has_location && pcm_has_group_resources(u)) {
+        if (!u->has_location && pcm_needs_haven_group(u)) {
                 u->stopped = true;
                 return;
         }
@@ -149,37 +149,38 @@ void pcm_compute_location_scores(struct pcm_importer *p)
         for (struct directive *e = p->root; e; e = element_next(p->root, e))
                 if (element_has_name(e, "rsc_location")) {
                         apply_location_constraint(p, e);
-                        understood &= arena_map_get(&p->units, element_attribute(e, "rsc")) != NULL;
+                        understood &=
+                                arena_map_get(&p->top_resource_by_id, element_attribute(e, "rsc")) != NULL;
                 }
-        for (struct pcm_unit *u = p->unit; u && p->opt_in; u = u->next) {
+        for (struct pcm_top_resource *u = p->unit; u && p->opt_in; u = u->next) {
                 u->has_location |= !understood;
                 apply_opt_in_policy(p, u);
         }
         bool added = true;
         for (int depth = 0; added && depth < GROUPS_MAX; depth++) {
                 added = false;
-                for (struct pcm_unit *u = p->unit; u; u = u->next)
-                        added |= inherit_bans(p, u);
+                for (struct pcm_top_resource *u = p->unit; u; u = u->next)
+                        added |= inherit_bans_from_colocations(p, u);
         }
 }
 
-void pcm_add_group_nodes(struct pcm_importer *p, const struct pcm_unit *u)
+void pcm_add_group_nodes(struct pcm_importer *p, const struct pcm_top_resource *u)
 {
         for (int i = 0; i < u->node_count; i++)
                 import_append_value(p->im, u->item, "nodes", p->node[u->node[i]]);
-        if (u->deviation)
+        if (u->placement_warning)
                 import_add_remark(
                         p->im, REMARK_CHANGED, u->element->location, u->item,
                         "placement of resource %.100s: %s. haven has no scores, and follows the 'nodes', 'with' and 'apart' settings of "
                         "group %s instead; check the result with 'haven prove'",
-                        u->id, u->deviation, u->item->title);
+                        u->id, u->placement_warning, u->item->title);
 }
 
 void pcm_report_score_ties(struct pcm_importer *p)
 {
         struct arena_string names = {.arena = &p->im->arena};
 
-        for (const struct pcm_unit *u = p->unit; u; u = u->next)
+        for (const struct pcm_top_resource *u = p->unit; u; u = u->next)
                 if (u->has_score_tie && u->item)
                         arena_string_append(&names, "%s%.100s", names.text ? ", " : "", u->id);
         if (names.text)
@@ -193,7 +194,7 @@ void pcm_report_score_ties(struct pcm_importer *p)
 
 /* Returns true if all nodes that meet the attribute condition `c` already come first in the node list of `u`.
  * Adding `c` as a 'prefer' setting then does not change the current placement. */
-static bool is_sorted_by_condition(const struct pcm_unit *u, const struct pcm_condition *c)
+static bool matching_nodes_come_first(const struct pcm_top_resource *u, const struct pcm_condition *c)
 {
         for (int i = 1; i < u->node_count; i++)
                 if (c->matching_nodes & 1U << u->node[i] && !(c->matching_nodes & 1U << u->node[i - 1]))
@@ -205,11 +206,11 @@ static bool is_sorted_by_condition(const struct pcm_unit *u, const struct pcm_co
  * already reflects Pacemaker's rules for the current node attributes, but the conditions keep the placement
  * correct when an attribute changes. For that to work, a node that was excluded only by such a rule is put
  * back into `nodes`, where `require` now excludes it. */
-void pcm_convert_conditions(struct pcm_importer *p, const struct pcm_unit *u)
+void pcm_add_require_and_prefer(struct pcm_importer *p, const struct pcm_top_resource *u)
 {
         for (const struct pcm_condition *c = u->condition; c; c = c->next) {
-                if (c->required ||
-                    (is_sorted_by_condition(u, c) && !u->everywhere && !import_find_item(u->item, "prefer")))
+                if (c->required || (matching_nodes_come_first(u, c) && !u->everywhere &&
+                                    !import_find_item(u->item, "prefer")))
                         pcm_add_condition(p, u->item, c->required ? "require" : "prefer", c->text);
                 for (int n = 0; n < p->node_count && c->required; n++)
                         if (!((c->matching_nodes | u->banned_nodes) & 1U << n) &&

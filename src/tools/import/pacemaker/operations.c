@@ -123,14 +123,14 @@ void pcm_convert_operations(struct pcm_importer *p, struct import_item *r, struc
 
 /* Returns the top-level Pacemaker resource whose haven group contains `u`. This is `u` itself, unless `u` is
  * a DRBD clone that was merged into another resource's group. */
-static const struct pcm_unit *containing_unit(const struct pcm_unit *u)
+static const struct pcm_top_resource *merge_target_or_self(const struct pcm_top_resource *u)
 {
         return u->merged_into ? u->merged_into : u;
 }
 
-static bool has_link_to_unit(const struct pcm_link *link, const struct pcm_unit *u)
+static bool has_edge_to_resource(const struct pcm_constraint_edge *link, const struct pcm_top_resource *u)
 {
-        while (link && containing_unit(link->to) != containing_unit(u))
+        while (link && merge_target_or_self(link->to) != merge_target_or_self(u))
                 link = link->next;
         return link != NULL;
 }
@@ -149,20 +149,21 @@ static struct import_item *find_sole_ocf_resource(const struct import_item *grou
 }
 
 /* Returns why haven cannot live-migrate the Pacemaker resource `u`, or NULL if it can. */
-static const char *unsupported_migration_reason(const struct pcm_importer *p, const struct pcm_unit *u)
+static const char *unsupported_migration_reason(const struct pcm_importer *p,
+                                                const struct pcm_top_resource *u)
 {
         if (u->everywhere || u->promotable)
                 return "haven does not migrate the instances of a clone";
         if (!find_sole_ocf_resource(u->item))
                 return "haven migrates only an OCF resource that is alone in its group";
-        for (const struct pcm_unit *o = p->unit; o; o = o->next)
-                if (!o->everywhere && has_link_to_unit(o->successors, u) &&
-                    (has_link_to_unit(u->with, o) || has_link_to_unit(u->colocated_dependents, o)))
+        for (const struct pcm_top_resource *o = p->unit; o; o = o->next)
+                if (!o->everywhere && has_edge_to_resource(o->successors, u) &&
+                    (has_edge_to_resource(u->with, o) || has_edge_to_resource(u->colocated_dependents, o)))
                         return "the resource needs another one that moves with it";
         return NULL;
 }
 
-bool pcm_convert_migration(struct pcm_importer *p, const struct pcm_unit *u)
+bool pcm_convert_migration(struct pcm_importer *p, const struct pcm_top_resource *u)
 {
         for (const struct pcm_member *m = u->member; m; m = m->next) {
                 if (!pcm_is_true(pcm_meta_attribute(p, m, "allow-migrate")))
@@ -186,7 +187,7 @@ bool pcm_convert_migration(struct pcm_importer *p, const struct pcm_unit *u)
 
 /* --- on-fail --- */
 
-static bool can_fence_all_nodes(const struct pcm_importer *p, const struct pcm_unit *u)
+static bool can_fence_all_nodes(const struct pcm_importer *p, const struct pcm_top_resource *u)
 {
         for (int n = 0; n < p->node_count; n++)
                 if (u->score[n] > -PCM_INFINITY || !(u->banned_nodes & 1U << n))
@@ -209,7 +210,7 @@ static const char *get_on_fail_action(const struct pcm_importer *p, struct direc
 /* Returns the value for the group's 'on-failure' setting. If the monitor operations of all members have the
  * same on-fail action, and haven supports it for this group, that action is used. Otherwise the result is
  * "restart". */
-static const char *choose_failure_action(const struct pcm_importer *p, const struct pcm_unit *u)
+static const char *choose_failure_action(const struct pcm_importer *p, const struct pcm_top_resource *u)
 {
         const char *common = NULL;
 
@@ -232,7 +233,7 @@ static const char *choose_failure_action(const struct pcm_importer *p, const str
 /* Returns the group's 'on-stop-failure' value. Pacemaker's default after a failed stop is to fence the node.
  * If the on-fail setting of any member's stop operation rules out fencing, the result is "block" for the
  * whole group. */
-static const char *choose_stop_failure_action(const struct pcm_importer *p, const struct pcm_unit *u)
+static const char *choose_stop_failure_action(const struct pcm_importer *p, const struct pcm_top_resource *u)
 {
         for (const struct pcm_member *m = u->member; m; m = m->next)
                 if (!text_list_contains("restart,fence,standby",
@@ -265,7 +266,7 @@ static void report_changed_on_fail(struct pcm_importer *p, const struct directiv
                         stop ? "on-stop-failure" : "on-failure", stop ? on_stop : action);
 }
 
-void pcm_convert_on_fail(struct pcm_importer *p, const struct pcm_unit *u)
+void pcm_convert_on_fail(struct pcm_importer *p, const struct pcm_top_resource *u)
 {
         const char *action = choose_failure_action(p, u), *on_stop = choose_stop_failure_action(p, u);
         struct directive *disk = u->disk && !u->promotable ? pcm_disk_element(u->disk) : NULL;

@@ -74,7 +74,7 @@ static double get_meta_score(const struct pcm_importer *p, const struct pcm_memb
 
 /* Reads the stickiness, priority and clone options of the top-level resource `u`. The stickiness of a group
  * is the sum over its members. */
-void pcm_read_unit_options(const struct pcm_importer *p, struct pcm_unit *u)
+void pcm_read_resource_options(const struct pcm_importer *p, struct pcm_top_resource *u)
 {
         const struct pcm_member top = {.element = u->element};
         const char *fallback = pcm_cluster_property(p, "default-resource-stickiness"),
@@ -99,7 +99,7 @@ void pcm_read_unit_options(const struct pcm_importer *p, struct pcm_unit *u)
 /* Converts Pacemaker's stickiness, migration-threshold and failure-timeout to the group's `failback`,
  * `restart` and `forgive` settings. The lowest migration-threshold of all members is used, because the
  * failure of any member moves the whole group. */
-void pcm_convert_unit_options(struct pcm_importer *p, struct pcm_unit *u)
+void pcm_convert_resource_options(struct pcm_importer *p, struct pcm_top_resource *u)
 {
         const char *forgive = NULL;
         double threshold = 0;
@@ -121,7 +121,7 @@ void pcm_convert_unit_options(struct pcm_importer *p, struct pcm_unit *u)
                 import_set_value(p->im, u->item, "forgive", "%s", forgive);
 }
 
-static bool is_listed(const char *name, const char *list)
+static bool is_in_word_list(const char *name, const char *list)
 {
         size_t n = strlen(name);
 
@@ -137,7 +137,7 @@ static bool is_listed(const char *name, const char *list)
 
 static const char *property_remark_text(const struct pcm_importer *p, const char *name, const char *value)
 {
-        if (is_listed(
+        if (is_in_word_list(
                     name,
                     "stonith-enabled fencing-enabled stonith-action fencing-action stonith-timeout fencing-timeout "
                     "stonith-watchdog-timeout fencing-watchdog-timeout symmetric-cluster placement-strategy have-watchdog default-resource-stickiness "
@@ -156,20 +156,20 @@ static const char *property_remark_text(const struct pcm_importer *p, const char
                                  "node, add a 'check' section to its node section";
         if (strcmp(name, "default-action-timeout") == 0)
                 return "set 'start-timeout' and 'stop-timeout' in each resource instead";
-        if (is_listed(name, "migration-threshold failure-timeout"))
+        if (is_in_word_list(name, "migration-threshold failure-timeout"))
                 return "haven has no cluster-wide setting for this; in each group, set 'restart' "
                        "(local restarts before a failover) and 'forgive' (time until a failure is "
                        "cleared) instead";
         return "haven has no equivalent";
 }
 
-static const char *clone_option_remark_text(const struct pcm_importer *p, const struct pcm_unit *u,
+static const char *clone_option_remark_text(const struct pcm_importer *p, const struct pcm_top_resource *u,
                                             const char *name, const char *value)
 {
         const struct import_item *nodes = u && u->item ? import_find_item(u->item, "nodes") : NULL;
         int count = 0;
 
-        if (is_listed(name, "master-max promoted-max master-node-max promoted-node-max"))
+        if (is_in_word_list(name, "master-max promoted-max master-node-max promoted-node-max"))
                 return atoi(value) == 1 ? NULL
                                         : "haven promotes exactly one instance of a promotable resource";
         if (strcmp(name, "clone-node-max") == 0)
@@ -195,17 +195,18 @@ static const char *clone_option_remark_text(const struct pcm_importer *p, const 
 static const char *meta_attribute_remark_text(const struct pcm_importer *p, const struct directive *resource,
                                               const char *name, const char *value)
 {
-        const struct pcm_unit *u = arena_map_get(&p->units, element_attribute(resource, "id"));
+        const struct pcm_top_resource *u =
+                arena_map_get(&p->top_resource_by_id, element_attribute(resource, "id"));
         bool device = element_is_stonith(resource) ||
                       (u && !u->item && u->member && element_is_stonith(u->member->element));
 
-        if (is_listed(
+        if (is_in_word_list(
                     name,
                     "resource-stickiness migration-threshold failure-timeout promotable interleave ordered notify priority is-managed maintenance allow-migrate"))
                 return NULL;
-        if (device && is_listed(name, "target-role provides clone-max"))
+        if (device && is_in_word_list(name, "target-role provides clone-max"))
                 return NULL;
-        if (is_listed(
+        if (is_in_word_list(
                     name,
                     "clone-max clone-node-max master-max promoted-max master-node-max promoted-node-max clone-min globally-unique"))
                 return clone_option_remark_text(p, u, name, value);
@@ -246,7 +247,7 @@ static const char *node_attribute_remark_text(const struct pcm_importer *p, cons
                "location rules that test the attribute were converted into the groups' 'nodes' settings";
 }
 
-static void report_nvpair(struct pcm_importer *p, const struct directive *pair)
+static void report_nvpair_if_not_imported(struct pcm_importer *p, const struct directive *pair)
 {
         const char *name = element_attribute(pair, "name"), *value = element_attribute(pair, "value"),
                    *advice = NULL, *of = "";
@@ -265,7 +266,7 @@ static void report_nvpair(struct pcm_importer *p, const struct directive *pair)
                         "this default depends on a Pacemaker rule, which the importer does not evaluate; if you need "
                         "the value, set its equivalent in the new configuration by hand";
         } else if (element_has_name(owner, "op_defaults")) {
-                advice = is_listed(name, "timeout on-fail record-pending")
+                advice = is_in_word_list(name, "timeout on-fail record-pending")
                                  ? NULL
                                  : "haven has no equivalent of this operation default";
         } else if (element_has_name(owner, "cluster_property_set")) {
@@ -279,10 +280,10 @@ static void report_nvpair(struct pcm_importer *p, const struct directive *pair)
         } else {
                 of = arena_format(&p->im->arena, " of resource %.100s", element_attribute(owner, "id"));
                 if (element_has_name(set, "utilization"))
-                        pcm_report_utilization(p, pair, element_attribute(owner, "id"));
+                        pcm_report_ignored_utilization(p, pair, element_attribute(owner, "id"));
                 else if (element_has_name(set, "meta_attributes"))
                         advice = meta_attribute_remark_text(p, owner, name, value);
-                else if (pcm_is_legacy_meta(name))
+                else if (pcm_is_legacy_meta_attribute(name))
                         import_add_remark(
                                 p->im, REMARK_NOT_IMPORTED, pair->location, NULL,
                                 "parameter %.60s%s: Pacemaker 2.0 and later ignore this option too, because it is not among the meta "
@@ -301,9 +302,9 @@ static void report_nvpair(struct pcm_importer *p, const struct directive *pair)
                                   advice);
 }
 
-void pcm_report_options(struct pcm_importer *p)
+void pcm_report_unimported_options(struct pcm_importer *p)
 {
         for (struct directive *e = p->root; e; e = element_next(p->root, e))
                 if (element_has_name(e, "nvpair"))
-                        report_nvpair(p, e);
+                        report_nvpair_if_not_imported(p, e);
 }

@@ -122,14 +122,14 @@ static void collect_nodes(struct pcm_importer *p)
 }
 
 /* Adds the element `e` to the top-level resource `u`, descending into groups and clones. Afterwards,
- * `p->units` maps the ID of `e` and of everything in it to `u`. */
-static void add_unit_member(struct pcm_importer *p, struct pcm_unit *u, struct directive *e,
-                            const struct pcm_member *parent, int depth)
+ * `p->top_resource_by_id` maps the ID of `e` and of everything in it to `u`. */
+static void add_top_resource_member(struct pcm_importer *p, struct pcm_top_resource *u, struct directive *e,
+                                    const struct pcm_member *parent, int depth)
 {
         struct pcm_member *m = arena_alloc(&p->im->arena, sizeof(*m));
 
         *m = (struct pcm_member){.element = e, .parent = parent};
-        arena_map_put(&p->units, element_attribute(e, "id"), u);
+        arena_map_put(&p->top_resource_by_id, element_attribute(e, "id"), u);
         if (element_has_name(e, "primitive")) {
                 *u->member_tail = m;
                 u->member_tail = &m->next;
@@ -141,8 +141,8 @@ static void add_unit_member(struct pcm_importer *p, struct pcm_unit *u, struct d
                 struct directive *member = refers ? arena_map_get(&p->resources, id) : c;
                 if (!refers && !element_has_name(c, "primitive") && !element_is_container(c))
                         continue;
-                if (member && !arena_map_get(&p->units, id) && depth < NESTING_MAX)
-                        add_unit_member(p, u, member, m, depth + 1);
+                if (member && !arena_map_get(&p->top_resource_by_id, id) && depth < NESTING_MAX)
+                        add_top_resource_member(p, u, member, m, depth + 1);
                 else
                         import_add_remark(
                                 p->im, REMARK_UNSAFE, c->location, NULL,
@@ -154,23 +154,23 @@ static void add_unit_member(struct pcm_importer *p, struct pcm_unit *u, struct d
         }
 }
 
-static void add_unit(struct pcm_importer *p, struct directive *e, struct pcm_unit ***end)
+static void add_top_resource(struct pcm_importer *p, struct directive *e, struct pcm_top_resource ***end)
 {
-        if (arena_map_get(&p->units, element_attribute(e, "id")))
+        if (arena_map_get(&p->top_resource_by_id, element_attribute(e, "id")))
                 return;
-        struct pcm_unit *u = arena_alloc(&p->im->arena, sizeof(*u));
+        struct pcm_top_resource *u = arena_alloc(&p->im->arena, sizeof(*u));
         u->id = element_attribute(e, "id");
         u->element = e;
         u->member_tail = &u->member;
         **end = u;
         *end = &u->next;
-        add_unit_member(p, u, e, NULL, 0);
-        pcm_read_unit_options(p, u);
+        add_top_resource_member(p, u, e, NULL, 0);
+        pcm_read_resource_options(p, u);
 }
 
-static void collect_units(struct pcm_importer *p)
+static void collect_top_resources(struct pcm_importer *p)
 {
-        struct pcm_unit **end = &p->unit;
+        struct pcm_top_resource **end = &p->unit;
 
         for (struct directive *e = p->root; e; e = element_next(p->root, e))
                 if (element_has_name(e, "primitive") || element_is_container(e))
@@ -181,29 +181,30 @@ static void collect_units(struct pcm_importer *p)
         for (size_t i = 0; i < ARRAY_SIZE(order); i++)
                 for (struct directive *e = p->root; e; e = element_next(p->root, e))
                         if (element_has_name(e, order[i]))
-                                add_unit(p, e, &end);
+                                add_top_resource(p, e, &end);
         int position = 0;
         for (struct directive *e = p->root; e; e = element_next(p->root, e)) {
-                struct pcm_unit *u = arena_map_get(&p->units, element_attribute(e, "id"));
+                struct pcm_top_resource *u =
+                        arena_map_get(&p->top_resource_by_id, element_attribute(e, "id"));
                 if (u && u->element == e)
                         u->position = position++;
         }
 }
 
-static bool is_group_resource(struct directive *e)
+static bool belongs_in_haven_group(struct directive *e)
 {
         return !element_is_stonith(e) && !element_is_sensor(e) && !element_is_remote(e);
 }
 
-bool pcm_has_group_resources(const struct pcm_unit *u)
+bool pcm_needs_haven_group(const struct pcm_top_resource *u)
 {
         for (const struct pcm_member *m = u->member; m; m = m->next)
-                if (is_group_resource(m->element))
+                if (belongs_in_haven_group(m->element))
                         return true;
         return false;
 }
 
-static void mark_resources_promotable(struct pcm_importer *p, const struct pcm_unit *u)
+static void mark_resources_promotable(struct pcm_importer *p, const struct pcm_top_resource *u)
 {
         int count = 0;
 
@@ -236,7 +237,7 @@ static bool has_only_addresses(const struct import_item *group)
  * recovers any resource. With `arbiter fence`, haven does the same for all groups. With other arbiters
  * (quorum tiebreakers), haven waits for fencing only in groups with exclusive = data, so that setting is
  * added. A group of only virtual IPs does not need the setting if quorum requires a majority. */
-static void set_split_brain_protection(struct pcm_importer *p, const struct pcm_unit *u, bool data)
+static void set_split_brain_protection(struct pcm_importer *p, const struct pcm_top_resource *u, bool data)
 {
         bool fence_arbiter = p->arbiter && strcmp(p->arbiter->title, "fence") == 0,
              majority = p->node_count % 2 || (p->arbiter && !fence_arbiter);
@@ -268,7 +269,7 @@ static void set_split_brain_protection(struct pcm_importer *p, const struct pcm_
                           u->item->title, majority ? "waits" : "may have to wait");
 }
 
-static void convert_unit_to_group(struct pcm_importer *p, struct pcm_unit *u)
+static void convert_top_resource_to_group(struct pcm_importer *p, struct pcm_top_resource *u)
 {
         bool data = u->disk || u->promotable;
 
@@ -283,13 +284,13 @@ static void convert_unit_to_group(struct pcm_importer *p, struct pcm_unit *u)
                 import_add_remark(p->im, REMARK_CHANGED, u->element->location, u->item,
                                   "clone %s has clone-max = 1, so it became a group that runs on one node",
                                   u->id);
-        pcm_convert_unit_options(p, u);
+        pcm_convert_resource_options(p, u);
         pcm_convert_on_fail(p, u);
         pcm_convert_load(p, u);
         if (u->disk)
                 pcm_convert_drbd_disk(p, u);
         for (const struct pcm_member *m = u->disk && u->promotable ? NULL : u->member; m; m = m->next)
-                if (is_group_resource(m->element))
+                if (belongs_in_haven_group(m->element))
                         pcm_convert_resource(p, u, m->element, &data);
         if (u->promotable && !u->disk)
                 mark_resources_promotable(p, u);
@@ -298,7 +299,7 @@ static void convert_unit_to_group(struct pcm_importer *p, struct pcm_unit *u)
 }
 
 /* Returns why the top-level Pacemaker resource `u` cannot become a haven group, or NULL if it can. */
-static const char *unsupported_unit_reason(const struct pcm_unit *u)
+static const char *unsupported_resource_reason(const struct pcm_top_resource *u)
 {
         if (element_has_name(u->element, "bundle"))
                 return "bundles are not supported; run the container as a 'process' or 'service' of a group";
@@ -313,27 +314,27 @@ static const char *unsupported_unit_reason(const struct pcm_unit *u)
 
 /* Maximum number of top-level Pacemaker resources. The limit bounds the running time, because several steps
  * compare each resource with all others. */
-#define INPUT_UNITS_MAX 2048
+#define TOP_RESOURCES_MAX 2048
 
-static bool refuse_excess_units(struct pcm_importer *p)
+static bool reject_if_too_many_resources(struct pcm_importer *p)
 {
-        const struct pcm_unit *u = p->unit;
+        const struct pcm_top_resource *u = p->unit;
 
-        for (int i = 0; u && i < INPUT_UNITS_MAX; i++)
+        for (int i = 0; u && i < TOP_RESOURCES_MAX; i++)
                 u = u->next;
         if (u)
                 import_reject_input(
                         p->im, u->element->location,
                         "too many resources: the import accepts at most %d top-level resources, and a haven "
                         "cluster has at most %d groups; divide the configuration",
-                        INPUT_UNITS_MAX, GROUPS_MAX);
+                        TOP_RESOURCES_MAX, GROUPS_MAX);
         return u != NULL;
 }
 
-static void convert_units(struct pcm_importer *p)
+static void convert_top_resources(struct pcm_importer *p)
 {
-        for (struct pcm_unit *u = p->unit; u; u = u->next) {
-                const char *why = unsupported_unit_reason(u);
+        for (struct pcm_top_resource *u = p->unit; u; u = u->next) {
+                const char *why = unsupported_resource_reason(u);
                 bool is_group = false;
                 if (why)
                         pcm_set_skip_reason(p, u->element, "%s", why);
@@ -352,12 +353,12 @@ static void convert_units(struct pcm_importer *p)
                                 is_group = true;
                 }
                 if (is_group && !u->merged_into)
-                        convert_unit_to_group(p, u);
+                        convert_top_resource_to_group(p, u);
         }
-        for (struct pcm_unit *u = p->unit; u; u = u->next)
+        for (struct pcm_top_resource *u = p->unit; u; u = u->next)
                 if (u->merged_into)
                         u->item = u->merged_into->item;
-        for (const struct pcm_unit *u = p->unit; u; u = u->next)
+        for (const struct pcm_top_resource *u = p->unit; u; u = u->next)
                 if (u->item && !u->merged_into)
                         pcm_convert_initial_state(p, u);
 }
@@ -409,7 +410,7 @@ static const char *classify_input_files(struct pcm_importer *p, int count, char 
 
 /* Marks two kinds of element as used, so that the final report does not list them as unknown keywords:
  * structural elements such as <cib> and <resources>, and the elements that pcm_audit_import() or
- * pcm_report_options() has already reported on. */
+ * pcm_report_unimported_options() has already reported on. */
 static void mark_known_elements_used(struct pcm_importer *p)
 {
         static const char *const containers[] = {"cib",   "configuration", "crm_config",
@@ -450,7 +451,7 @@ void import_pacemaker(struct import *im, int count, char *const *word)
                                  .resources.arena = &im->arena,
                                  .sensors.arena = &im->arena,
                                  .attributes.arena = &im->arena,
-                                 .units.arena = &im->arena,
+                                 .top_resource_by_id.arena = &im->arena,
                                  .skip_reasons.arena = &im->arena,
                                  .options = &(struct arena_map){.arena = &im->arena},
                                  .added_relations.arena = &im->arena};
@@ -471,21 +472,21 @@ void import_pacemaker(struct import *im, int count, char *const *word)
         import_add_section(im, NULL, "cluster", "ha");
         pcm_expand_definitions(&p);
         collect_nodes(&p);
-        collect_units(&p);
-        if (refuse_excess_units(&p))
+        collect_top_resources(&p);
+        if (reject_if_too_many_resources(&p))
                 return;
-        pcm_read_states(&p);
+        pcm_read_initial_states(&p);
         pcm_expand_locations(&p);
         p.opt_in = pcm_is_false(pcm_cluster_property(&p, "symmetric-cluster"));
         pcm_build_constraint_graph(&p);
         pcm_collect_sensors(&p);
         pcm_convert_capacities(&p);
         pcm_compute_location_scores(&p);
-        pcm_block_dependents(&p);
+        pcm_mark_blocked_dependents(&p);
         pcm_compute_node_lists(&p);
         pcm_assign_drbd_disks(&p);
         pcm_convert_fencing(&p);
-        convert_units(&p);
+        convert_top_resources(&p);
         pcm_convert_constraints(&p);
         pcm_convert_priorities(&p);
         pcm_report_score_ties(&p);
@@ -494,14 +495,14 @@ void import_pacemaker(struct import *im, int count, char *const *word)
                         im, REMARK_NEEDS_EDIT, p.location, import_add_section(im, NULL, "group", "NAME"),
                         "add a group to the new configuration: the Pacemaker configuration defines no "
                         "resources");
-        /* Compare the output with the input before calling pcm_convert_conditions(). That function puts
+        /* Compare the output with the input before calling pcm_add_require_and_prefer(). That function puts
          * banned nodes back into the `nodes` lists and excludes them with `require` instead, which
          * pcm_audit_import() would misreport as a lost ban. */
         pcm_audit_import(&p);
-        for (const struct pcm_unit *u = p.unit; u; u = u->next)
+        for (const struct pcm_top_resource *u = p.unit; u; u = u->next)
                 if (u->item && !u->merged_into)
-                        pcm_convert_conditions(&p, u);
-        pcm_report_options(&p);
+                        pcm_add_require_and_prefer(&p, u);
+        pcm_report_unimported_options(&p);
         mark_known_elements_used(&p);
         directive_report_unused(im, p.root, skip_reasons);
         import_add_remark(

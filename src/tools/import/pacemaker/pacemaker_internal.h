@@ -42,7 +42,7 @@ bool pcm_role_is_unpromoted(const char *role);
 /* Returns whether the action of an order constraint is stop or demote. */
 bool pcm_is_stop_action(const char *action);
 /* Returns whether `name` is a meta attribute that old CIBs keep among the agent's parameters. */
-bool pcm_is_legacy_meta(const char *name);
+bool pcm_is_legacy_meta_attribute(const char *name);
 
 /* These two functions parse `text` into `root`. They return false, after recording an error for the import
  * report, if the text is not in their format or cannot be parsed. */
@@ -62,7 +62,7 @@ struct corosync_node {
 struct corosync_node *pcm_read_corosync(struct import *im, const char *path,
                                         struct input_location *ret_device);
 
-/* A Pacemaker resource within a top-level resource (struct pcm_unit). `parent` is the enclosing group or
+/* A Pacemaker resource within a top-level resource (struct pcm_top_resource). `parent` is the enclosing group or
  * clone, from which it inherits meta attributes. */
 struct pcm_member {
         struct directive *element;
@@ -73,7 +73,7 @@ struct pcm_member {
 /* A colocation constraint between two top-level resources, with any score. Pacemaker places `dependent`
  * relative to `primary`. "Primary" has nothing to do with replication here. */
 struct pcm_colocation {
-        struct pcm_unit *dependent, *primary;
+        struct pcm_top_resource *dependent, *primary;
         double score;
         bool dependent_promoted; /* the colocation applies only to the promoted instance of `dependent` */
         /* set if the colocation refers only to the promoted instance of `primary`, or only to its unpromoted
@@ -93,7 +93,7 @@ struct pcm_condition {
 
 /* A top-level Pacemaker resource: a primitive, a group, or a clone of either. It is placed as a whole, and
  * normally becomes one haven group. Variables and fields of this type are called "unit". */
-struct pcm_unit {
+struct pcm_top_resource {
         const char *id;
         struct directive *element;
         struct pcm_member *member, **member_tail; /* the primitives in this resource, in start order */
@@ -127,7 +127,7 @@ struct pcm_unit {
         bool no_failback;
         /* for the import report: a placement decision of Pacemaker that an ordered node list cannot
          * reproduce; NULL if none */
-        const char *deviation;
+        const char *placement_warning;
         int haven_priority; /* the group's 'priority' in haven */
         /* a location constraint refers to this resource, or might do so because its target could not be
          * resolved */
@@ -138,19 +138,19 @@ struct pcm_unit {
         struct import_item *item;
         struct pcm_disk *disk; /* the DRBD device that belongs to this resource's haven group, or NULL */
         /* for a DRBD clone: the resource whose haven group now includes the DRBD device; otherwise NULL */
-        struct pcm_unit *merged_into;
+        struct pcm_top_resource *merged_into;
         /* Order constraints. `successors` lists the resources that start after this one, and `prerequisites`
          * those that must start before it. */
-        struct pcm_link {
-                struct pcm_unit *to;
-                struct pcm_link *next;
+        struct pcm_constraint_edge {
+                struct pcm_top_resource *to;
+                struct pcm_constraint_edge *next;
         } * successors, *prerequisites;
         /* Mandatory colocations. `with` lists the resources that this one must run with, and
          * `colocated_dependents` those that must run with this one. */
-        struct pcm_link *with, *colocated_dependents;
+        struct pcm_constraint_edge *with, *colocated_dependents;
         /* ID of the last graph search that visited this resource; prevents repeated visits */
         unsigned visit_id;
-        struct pcm_unit *next;
+        struct pcm_top_resource *next;
 };
 
 struct pcm_importer {
@@ -189,11 +189,11 @@ struct pcm_importer {
          * duplicates */
         struct arena_map added_relations;
         /* maps each Pacemaker resource ID to the top-level resource that is or contains it */
-        struct arena_map units;
+        struct arena_map top_resource_by_id;
         /* for each CIB element that was not converted, the reason; see pcm_set_skip_reason() */
         struct arena_map skip_reasons;
         struct arena_map *options; /* cache of cluster properties and resource defaults */
-        struct pcm_unit *unit;
+        struct pcm_top_resource *unit;
         struct pcm_fencing_level {
                 const struct directive *element;
                 bool applies[NODES_MAX];
@@ -215,7 +215,7 @@ struct pcm_importer {
 int pcm_find_node(const struct pcm_importer *p, const char *uname);
 /* Returns true if `u` contains a primitive that becomes a resource of a haven group. Fence devices, remote
  * nodes and monitoring resources such as ping do not. */
-bool pcm_has_group_resources(const struct pcm_unit *u);
+bool pcm_needs_haven_group(const struct pcm_top_resource *u);
 /* Records why the element `e` was not translated. Nothing is reported yet: pcm_audit_import() decides later
  * whether the omission matters, and then uses this text. */
 void pcm_set_skip_reason(struct pcm_importer *p, const struct directive *e, const char *format, ...)
@@ -235,14 +235,14 @@ const char *pcm_fencing_property(const struct pcm_importer *p, const char *name)
  * rsc_defaults. */
 const char *pcm_meta_attribute(const struct pcm_importer *p, const struct pcm_member *m, const char *name);
 const char *pcm_operation_default(const struct pcm_importer *p, const char *name);
-void pcm_read_unit_options(const struct pcm_importer *p, struct pcm_unit *u);
-void pcm_convert_unit_options(struct pcm_importer *p, struct pcm_unit *u);
-void pcm_report_options(struct pcm_importer *p);
+void pcm_read_resource_options(const struct pcm_importer *p, struct pcm_top_resource *u);
+void pcm_convert_resource_options(struct pcm_importer *p, struct pcm_top_resource *u);
+void pcm_report_unimported_options(struct pcm_importer *p);
 
 /* expand.c */
 /* expands id-ref references, resource templates and the meta attribute "container" */
 void pcm_expand_definitions(struct pcm_importer *p);
-/* splits location constraints with patterns or sets into one per resource; call after collect_units() */
+/* splits location constraints with patterns or sets into one per resource; call after collect_top_resources() */
 void pcm_expand_locations(struct pcm_importer *p);
 
 /* Defined in rule.c. The *_matches() functions return 1 for a match, 0 for no match, and -1 if the
@@ -250,10 +250,10 @@ void pcm_expand_locations(struct pcm_importer *p);
 int pcm_rule_matches(const struct pcm_importer *p, const struct directive *rule, int node, double *ret_score);
 bool pcm_rule_tests_sensor(const struct pcm_importer *p, struct directive *rule);
 int pcm_pattern_matches(const char *pattern, const char *text);
-int pcm_level_matches(const struct pcm_importer *p, const struct directive *level, int node);
+int pcm_fencing_level_matches(const struct pcm_importer *p, const struct directive *level, int node);
 /* Returns how specifically a fencing-level element selects its nodes: 3 by name, 2 by pattern, and 1 by
  * attribute. For each node, Pacemaker uses only the most specific elements that match. */
-int pcm_level_rank(const struct directive *level);
+int pcm_fencing_level_specificity(const struct directive *level);
 /* Converts a Pacemaker rule to a node attribute test for 'require' or 'prefer', such as "site=east". If
  * `negated` is set, converts the opposite of the rule. Returns NULL if haven cannot express the rule. */
 const char *pcm_rule_to_condition(const struct pcm_importer *p, const struct directive *rule, bool negated);
@@ -269,11 +269,11 @@ void pcm_collect_sensors(struct pcm_importer *p);
 void pcm_convert_sensor(struct pcm_importer *p, struct directive *e);
 
 /* initial_state.c */
-void pcm_read_states(struct pcm_importer *p);
+void pcm_read_initial_states(struct pcm_importer *p);
 /* marks resources that depend on a stopped one; call after pcm_compute_location_scores() */
-void pcm_block_dependents(struct pcm_importer *p);
+void pcm_mark_blocked_dependents(struct pcm_importer *p);
 /* Sets the group's 'initial-state'. Call after all groups have been generated. */
-void pcm_convert_initial_state(struct pcm_importer *p, const struct pcm_unit *u);
+void pcm_convert_initial_state(struct pcm_importer *p, const struct pcm_top_resource *u);
 
 /* Computes the ordered node list of each group by simulating Pacemaker's scheduler. Call after
  * pcm_compute_location_scores(). Defined in scheduler_simulation.c. */
@@ -281,10 +281,10 @@ void pcm_compute_node_lists(struct pcm_importer *p);
 
 /* utilization.c */
 void pcm_convert_capacities(struct pcm_importer *p); /* call before pcm_compute_location_scores() */
-void pcm_convert_load(struct pcm_importer *p, const struct pcm_unit *u);
+void pcm_convert_load(struct pcm_importer *p, const struct pcm_top_resource *u);
 /* sets each group's 'priority'; call after pcm_convert_constraints() */
 void pcm_convert_priorities(struct pcm_importer *p);
-void pcm_report_utilization(struct pcm_importer *p, const struct directive *pair, const char *id);
+void pcm_report_ignored_utilization(struct pcm_importer *p, const struct directive *pair, const char *id);
 
 /* operations.c */
 /* Returns the value of the option `name` in the Pacemaker operation `op`. Falls back to op_defaults, and then
@@ -293,8 +293,8 @@ const char *pcm_operation_option(const struct pcm_importer *p, struct directive 
 void pcm_convert_operations(struct pcm_importer *p, struct import_item *r, struct directive *e);
 /* Imports allow-migrate. Returns true if the resource will use live migration. The caller then treats the
  * group as having data that two nodes must never use at once. */
-bool pcm_convert_migration(struct pcm_importer *p, const struct pcm_unit *u);
-void pcm_convert_on_fail(struct pcm_importer *p, const struct pcm_unit *u);
+bool pcm_convert_migration(struct pcm_importer *p, const struct pcm_top_resource *u);
+void pcm_convert_on_fail(struct pcm_importer *p, const struct pcm_top_resource *u);
 
 /* sbd.c */
 void pcm_convert_watchdog(struct pcm_importer *p);
@@ -304,11 +304,11 @@ void pcm_convert_sbd_device(struct pcm_importer *p, struct import_item *fence, s
 /* Computes each resource's score on each node from the location constraints. Call after
  * pcm_build_constraint_graph(). */
 void pcm_compute_location_scores(struct pcm_importer *p);
-void pcm_add_group_nodes(struct pcm_importer *p, const struct pcm_unit *u);
+void pcm_add_group_nodes(struct pcm_importer *p, const struct pcm_top_resource *u);
 /* Returns whether `id` names a member of the Pacemaker resource group `u` other than the first. */
-bool pcm_is_non_first_member(const struct pcm_unit *u, const char *id);
+bool pcm_is_non_first_member(const struct pcm_top_resource *u, const char *id);
 void pcm_report_score_ties(struct pcm_importer *p);
-void pcm_convert_conditions(struct pcm_importer *p, const struct pcm_unit *u);
+void pcm_add_require_and_prefer(struct pcm_importer *p, const struct pcm_top_resource *u);
 
 /* constraints.c */
 /* records the order and colocation constraints; call before the groups are generated */
@@ -317,7 +317,7 @@ void pcm_build_constraint_graph(struct pcm_importer *p);
 void pcm_convert_constraints(struct pcm_importer *p);
 
 /* resource.c */
-void pcm_convert_resource(struct pcm_importer *p, const struct pcm_unit *u, struct directive *e,
+void pcm_convert_resource(struct pcm_importer *p, const struct pcm_top_resource *u, struct directive *e,
                           bool *ret_data);
 
 /* Generates all `fence` sections and the arbiter (quorum tiebreaker). Defined in fencing.c. */
@@ -326,8 +326,8 @@ void pcm_convert_fencing(struct pcm_importer *p);
 /* drbd.c */
 /* merges DRBD clones into the groups that use them; call after pcm_build_constraint_graph() */
 void pcm_assign_drbd_disks(struct pcm_importer *p);
-void pcm_convert_drbd_disk(struct pcm_importer *p, const struct pcm_unit *u);
+void pcm_convert_drbd_disk(struct pcm_importer *p, const struct pcm_top_resource *u);
 struct directive *pcm_disk_element(const struct pcm_disk *disk);
 /* If the path `device` refers to the DRBD device of `disk`, directly or through a udev link or alias, returns
  * the canonical path, such as /dev/drbd0. Otherwise returns NULL. */
-const char *pcm_disk_device(const struct pcm_disk *disk, const char *device);
+const char *pcm_canonical_drbd_device(const struct pcm_disk *disk, const char *device);

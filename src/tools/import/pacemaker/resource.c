@@ -20,7 +20,7 @@ static void report_unsupported_parameters(struct pcm_importer *p, const struct i
                         const char *name = element_attribute(pair, "name"), *const *k = known;
                         while (*k && strcmp(*k, name) != 0)
                                 k++;
-                        if (*name && !*k && !pcm_is_legacy_meta(name))
+                        if (*name && !*k && !pcm_is_legacy_meta_attribute(name))
                                 import_add_remark(
                                         p->im, REMARK_NOT_IMPORTED, pair->location, r,
                                         "parameter %.60s of resource %.100s: haven's '%s' resource has no "
@@ -88,7 +88,7 @@ static void convert_ocf_resource(struct pcm_importer *p, struct import_item *gro
              set = directive_lookup_next(set, "instance_attributes"))
                 for (struct directive *pair = set->first; pair; pair = pair->next) {
                         const char *name = element_attribute(pair, "name");
-                        if (!config_ocf_is_parameter_name(name) || pcm_is_legacy_meta(name) ||
+                        if (!config_ocf_is_parameter_name(name) || pcm_is_legacy_meta_attribute(name) ||
                             text_list_contains("promotable,warm", name) || import_find_item(r, name))
                                 continue;
                         import_set_value(p->im, r, arena_strndup(&p->im->arena, name, strlen(name)), "%s",
@@ -114,10 +114,11 @@ static void convert_ocf_resource(struct pcm_importer *p, struct import_item *gro
 
 /* Imports a Filesystem resource on the group's DRBD device as a `filesystem`, which haven mounts itself.
  * Returns false for any other resource. */
-static bool convert_drbd_filesystem(struct pcm_importer *p, const struct pcm_unit *u, struct directive *e)
+static bool convert_drbd_filesystem(struct pcm_importer *p, const struct pcm_top_resource *u,
+                                    struct directive *e)
 {
         static const char *const known[] = {"device", "directory", "fstype", "options", NULL};
-        const char *device = pcm_disk_device(u->disk, element_parameter(e, "device")),
+        const char *device = pcm_canonical_drbd_device(u->disk, element_parameter(e, "device")),
                    *directory = element_parameter(e, "directory"), *type = element_parameter(e, "fstype"),
                    *options = element_parameter(e, "options");
 
@@ -134,7 +135,7 @@ static bool convert_drbd_filesystem(struct pcm_importer *p, const struct pcm_uni
         return true;
 }
 
-static void convert_primitive(struct pcm_importer *p, const struct pcm_unit *u, struct directive *e,
+static void convert_primitive(struct pcm_importer *p, const struct pcm_top_resource *u, struct directive *e,
                               bool *ret_data)
 {
         struct import_item *group = u->item;
@@ -178,7 +179,7 @@ static void convert_primitive(struct pcm_importer *p, const struct pcm_unit *u, 
         }
 }
 
-void pcm_convert_resource(struct pcm_importer *p, const struct pcm_unit *u, struct directive *e,
+void pcm_convert_resource(struct pcm_importer *p, const struct pcm_top_resource *u, struct directive *e,
                           bool *ret_data)
 {
         struct import_item *group = u->item;

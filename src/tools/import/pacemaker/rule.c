@@ -145,7 +145,7 @@ int pcm_pattern_matches(const char *pattern, const char *text)
         return matches;
 }
 
-int pcm_level_matches(const struct pcm_importer *p, const struct directive *level, int node)
+int pcm_fencing_level_matches(const struct pcm_importer *p, const struct directive *level, int node)
 {
         const char *target = element_attribute(level, "target"),
                    *name = element_attribute(level, "target-attribute"), *value;
@@ -159,7 +159,7 @@ int pcm_level_matches(const struct pcm_importer *p, const struct directive *leve
         return value && attribute_equals(level, "target-value", value);
 }
 
-int pcm_level_rank(const struct directive *level)
+int pcm_fencing_level_specificity(const struct directive *level)
 {
         return *element_attribute(level, "target")             ? 3
                : *element_attribute(level, "target-attribute") ? 1

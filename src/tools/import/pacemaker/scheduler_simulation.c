@@ -13,12 +13,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define UNITS_MAX            (4 * GROUPS_MAX)
-#define PROMOTION_SCORE      100 /* promotion score that the agent is assumed to set on every node */
-#define SCORE_MINUS_INFINITY (-(double)PCM_INFINITY)
+#define SIMULATED_RESOURCES_MAX (4 * GROUPS_MAX)
+#define PROMOTION_SCORE         100 /* promotion score that the agent is assumed to set on every node */
+#define SCORE_MINUS_INFINITY    (-(double)PCM_INFINITY)
 
 /* Where one top-level Pacemaker resource runs in one run of the scheduler simulation. */
-struct unit_placement {
+struct resource_placement {
         unsigned running_on; /* bit N: the resource has an instance on node N */
         int active;          /* node of the only or the promoted instance; -1 if none */
         /* the index of the clone instance on each node; breaks ties when choosing the instance to promote */
@@ -35,8 +35,8 @@ struct scheduler_run {
         unsigned absent; /* bit N: node N is offline or in standby */
         /* where the resources ran before this simulation step, indexed by their `position`; NULL if nothing
          * runs yet */
-        const struct unit_placement *previous;
-        struct unit_placement *placement;
+        const struct resource_placement *previous;
+        struct resource_placement *placement;
         int count[NODES_MAX];
         long long free_capacity[NODES_MAX];
 };
@@ -49,12 +49,12 @@ static double add_scores(double a, double b)
                                                       : fmax(SCORE_MINUS_INFINITY, fmin(a + b, PCM_INFINITY));
 }
 
-static int current_node(const struct scheduler_run *r, const struct pcm_unit *u)
+static int current_node(const struct scheduler_run *r, const struct pcm_top_resource *u)
 {
         return r->previous ? r->previous[u->position].active : -1;
 }
 
-static double base_node_score(const struct scheduler_run *r, const struct pcm_unit *u, int node)
+static double base_node_score(const struct scheduler_run *r, const struct pcm_top_resource *u, int node)
 {
         return r->absent & 1U << node
                        ? SCORE_MINUS_INFINITY
@@ -72,8 +72,8 @@ static bool has_usable_node(const struct scheduler_run *r, const double *weight)
 /* Adds to each node's entry in `weight` the scores of the resources that are colocated with `u`, directly or
  * indirectly. `root` is the resource that is being placed. A colocated resource is ignored if its scores
  * would leave no usable node. */
-static void merge_dependent_scores(struct scheduler_run *r, struct pcm_unit *root, struct pcm_unit *u,
-                                   double sign, double *weight)
+static void merge_dependent_scores(struct scheduler_run *r, struct pcm_top_resource *root,
+                                   struct pcm_top_resource *u, double sign, double *weight)
 {
         u->visit_id = r->importer->visit_id;
         for (const struct pcm_colocation *c = u->dependents; c; c = c->next_dependent) {
@@ -100,7 +100,7 @@ static void merge_dependent_scores(struct scheduler_run *r, struct pcm_unit *roo
 
 static void apply_colocation(const struct scheduler_run *r, const struct pcm_colocation *c, double *weight)
 {
-        const struct unit_placement *other = &r->placement[c->primary->position];
+        const struct resource_placement *other = &r->placement[c->primary->position];
         unsigned active = other->active < 0 ? 0 : 1U << other->active;
         unsigned nodes = c->with_unpromoted ? other->running_on & ~active
                          : c->with_promoted ? active
@@ -131,9 +131,9 @@ static bool is_better_node(const struct scheduler_run *r, const double *weight, 
 
 /* Places one more instance of the resource `u` on the best node in the bit mask `among`. Returns that node,
  * or -1 if none is usable. */
-static int place_instance(struct scheduler_run *r, const struct pcm_unit *u, unsigned among)
+static int place_instance(struct scheduler_run *r, const struct pcm_top_resource *u, unsigned among)
 {
-        struct unit_placement *s = &r->placement[u->position];
+        struct resource_placement *s = &r->placement[u->position];
         int best = -1;
 
         for (int n = 0; n < r->importer->node_count; n++)
@@ -152,9 +152,9 @@ static int place_instance(struct scheduler_run *r, const struct pcm_unit *u, uns
         return best;
 }
 
-static void choose_promoted_node(struct scheduler_run *r, struct pcm_unit *u)
+static void choose_promoted_node(struct scheduler_run *r, struct pcm_top_resource *u)
 {
-        struct unit_placement *s = &r->placement[u->position];
+        struct resource_placement *s = &r->placement[u->position];
 
         for (const struct pcm_colocation *c = u->primaries; c; c = c->next_primary)
                 if (c->dependent_promoted)
@@ -170,19 +170,19 @@ static void choose_promoted_node(struct scheduler_run *r, struct pcm_unit *u)
         }
 }
 
-static void place_unit(struct scheduler_run *r, struct pcm_unit *u)
+static void place_resource(struct scheduler_run *r, struct pcm_top_resource *u)
 {
-        struct unit_placement *s = &r->placement[u->position];
+        struct resource_placement *s = &r->placement[u->position];
 
         if (s->visited)
                 return;
-        *s = (struct unit_placement){.visited = true, .active = -1, .idle = u->stopped || u->unmanaged};
+        *s = (struct resource_placement){.visited = true, .active = -1, .idle = u->stopped || u->unmanaged};
         for (int n = 0; n < r->importer->node_count; n++)
                 s->weight[n] = u->promotable && !(r->absent & 1U << n)
                                        ? add_scores(u->score[n], PROMOTION_SCORE)
                                        : base_node_score(r, u, n);
         for (const struct pcm_colocation *c = u->primaries; c; c = c->next_primary) {
-                place_unit(r, c->primary);
+                place_resource(r, c->primary);
                 s->idle |= c->score == INFINITY && r->placement[c->primary->position].idle;
                 if (!c->dependent_promoted &&
                     (c->score == INFINITY || !r->placement[c->primary->position].idle))
@@ -202,9 +202,10 @@ static void place_unit(struct scheduler_run *r, struct pcm_unit *u)
                 choose_promoted_node(r, u);
 }
 
-static const struct unit_placement *simulate_placement(struct pcm_importer *p, struct pcm_unit *const *unit,
-                                                       int count, const struct unit_placement *before,
-                                                       unsigned absent)
+static const struct resource_placement *simulate_placement(struct pcm_importer *p,
+                                                           struct pcm_top_resource *const *unit, int count,
+                                                           const struct resource_placement *before,
+                                                           unsigned absent)
 {
         struct scheduler_run r = {p,      absent,
                                   before, arena_alloc(&p->im->arena, (size_t)count * sizeof(*r.placement)),
@@ -216,15 +217,15 @@ static const struct unit_placement *simulate_placement(struct pcm_importer *p, s
         for (int i = 0; i < count && p->load_attribute; i++)
                 if (unit[i]->stickiness > 0 && current_node(&r, unit[i]) >= 0 &&
                     !(absent & 1U << current_node(&r, unit[i])))
-                        place_unit(&r, unit[i]);
+                        place_resource(&r, unit[i]);
         for (int i = 0; i < count; i++)
-                place_unit(&r, unit[i]);
+                place_resource(&r, unit[i]);
         return r.placement;
 }
 
 /* --- from the outcomes to a list of nodes --- */
 
-static void append_node(struct pcm_unit *u, int node)
+static void append_node(struct pcm_top_resource *u, int node)
 {
         for (int i = 0; i < u->node_count; i++)
                 if (u->node[i] == node)
@@ -235,8 +236,8 @@ static void append_node(struct pcm_unit *u, int node)
 
 /* Appends the nodes in the bit mask `among` to the node list of `u`, highest score (`weight`) first. Nodes
  * with equal weights stay in file order. */
-static void append_nodes_by_weight(const struct pcm_importer *p, struct pcm_unit *u, const double *weight,
-                                   unsigned among)
+static void append_nodes_by_weight(const struct pcm_importer *p, struct pcm_top_resource *u,
+                                   const double *weight, unsigned among)
 {
         for (among &= (1U << p->node_count) - 1; among;) {
                 int best = __builtin_ctz(among);
@@ -250,10 +251,11 @@ static void append_nodes_by_weight(const struct pcm_importer *p, struct pcm_unit
 /* Builds the ordered node list of `u`: first the node that Pacemaker would choose in a healthy cluster, then
  * the failover target, then the other usable nodes. Pacemaker does not use a node whose total score is
  * negative, even if that score is finite. */
-static void build_node_list(const struct pcm_importer *p, struct pcm_unit *u,
-                            const struct unit_placement *healthy, const struct unit_placement *const *without)
+static void build_node_list(const struct pcm_importer *p, struct pcm_top_resource *u,
+                            const struct resource_placement *healthy,
+                            const struct resource_placement *const *without)
 {
-        const struct unit_placement *s = &healthy[u->position];
+        const struct resource_placement *s = &healthy[u->position];
         unsigned usable = 0, spare = 0;
 
         for (int n = 0; n < p->node_count; n++) {
@@ -269,14 +271,14 @@ static void build_node_list(const struct pcm_importer *p, struct pcm_unit *u,
         append_nodes_by_weight(p, u, s->weight, usable | spare);
 }
 
-/* Sets `u->deviation` to describe the first predicted behavior of Pacemaker that an ordered list of nodes
+/* Sets `u->placement_warning` to describe the first predicted behavior of Pacemaker that an ordered list of nodes
  * cannot reproduce. `healthy` is the placement with all nodes online, and without[n] is the placement after
  * node n has failed. */
-static void find_placement_deviation(const struct pcm_importer *p, struct pcm_unit *u,
-                                     const struct unit_placement *healthy,
-                                     const struct unit_placement *const *without, unsigned standby)
+static void find_placement_deviation(const struct pcm_importer *p, struct pcm_top_resource *u,
+                                     const struct resource_placement *healthy,
+                                     const struct resource_placement *const *without, unsigned standby)
 {
-        const struct unit_placement *s = &healthy[u->position];
+        const struct resource_placement *s = &healthy[u->position];
         int usable = 0;
 
         for (int i = 0; i < u->node_count; i++)
@@ -284,10 +286,11 @@ static void find_placement_deviation(const struct pcm_importer *p, struct pcm_un
         if (!usable)
                 return;
         if (u->everywhere ? !s->running_on : s->active < 0) {
-                u->deviation = "Pacemaker would find no node for the resource even with all nodes online";
+                u->placement_warning =
+                        "Pacemaker would find no node for the resource even with all nodes online";
                 return;
         }
-        for (int n = 0; n < p->node_count && !u->deviation && !u->everywhere; n++) {
+        for (int n = 0; n < p->node_count && !u->placement_warning && !u->everywhere; n++) {
                 int to = without[n][u->position].active;
                 /* Set if a mandatory colocation or anti-colocation can explain why the resource moves or
                  * stops. haven's 'with' and 'apart' settings reproduce that, so no warning is needed. */
@@ -298,18 +301,18 @@ static void find_placement_deviation(const struct pcm_importer *p, struct pcm_un
                                                          without[n][c->primary->position].active == to &&
                                                          !c->primary->everywhere;
                 if (n != s->active && to >= 0 && to != s->active && !yields)
-                        u->deviation = arena_format(
+                        u->placement_warning = arena_format(
                                 &p->im->arena,
                                 "if node %s fails, Pacemaker would move the resource from %s to %s",
                                 p->node[n], p->node[s->active], p->node[to]);
                 else if (to < 0 && usable > 1 && !yields)
-                        u->deviation = arena_format(&p->im->arena,
-                                                    "if node %s fails, Pacemaker would stop the resource",
-                                                    p->node[n]);
+                        u->placement_warning = arena_format(
+                                &p->im->arena, "if node %s fails, Pacemaker would stop the resource",
+                                p->node[n]);
         }
 }
 
-static bool has_equal_weights(const struct pcm_unit *u, const struct unit_placement *s)
+static bool has_equal_weights(const struct pcm_top_resource *u, const struct resource_placement *s)
 {
         for (int i = 0; i < u->node_count && (!u->everywhere || u->clone_max < u->node_count); i++)
                 for (int k = 0; k < i; k++)
@@ -320,27 +323,28 @@ static bool has_equal_weights(const struct pcm_unit *u, const struct unit_placem
 
 static int compare_by_priority(const void *a, const void *b)
 {
-        const struct pcm_unit *x = *(struct pcm_unit *const *)a, *y = *(struct pcm_unit *const *)b;
+        const struct pcm_top_resource *x = *(struct pcm_top_resource *const *)a,
+                                      *y = *(struct pcm_top_resource *const *)b;
 
         return x->priority != y->priority ? (x->priority < y->priority ? 1 : -1) : x->position - y->position;
 }
 
 /* Computes the node lists of all top-level resources as if the nodes in `standby` could run nothing. */
-static void predict_node_lists(struct pcm_importer *p, struct pcm_unit *const *unit, int count,
+static void predict_node_lists(struct pcm_importer *p, struct pcm_top_resource *const *unit, int count,
                                unsigned standby)
 {
-        const struct unit_placement *cold = simulate_placement(p, unit, count, NULL, standby),
-                                    *healthy = simulate_placement(p, unit, count, cold, standby);
-        const struct unit_placement *without[NODES_MAX] = {0}, *back[NODES_MAX] = {0};
+        const struct resource_placement *cold = simulate_placement(p, unit, count, NULL, standby),
+                                        *healthy = simulate_placement(p, unit, count, cold, standby);
+        const struct resource_placement *without[NODES_MAX] = {0}, *back[NODES_MAX] = {0};
 
         for (int n = 0; n < p->node_count; n++) {
                 without[n] = simulate_placement(p, unit, count, healthy, standby | 1U << n);
                 back[n] = simulate_placement(p, unit, count, without[n], standby);
         }
-        for (struct pcm_unit *u = p->unit; u; u = u->next) {
+        for (struct pcm_top_resource *u = p->unit; u; u = u->next) {
                 int home = healthy[u->position].active;
                 build_node_list(p, u, healthy, without);
-                if (!u->deviation && !healthy[u->position].idle)
+                if (!u->placement_warning && !healthy[u->position].idle)
                         find_placement_deviation(p, u, healthy, without, standby);
                 u->has_score_tie |= has_equal_weights(u, &cold[u->position]) ||
                                     (home >= 0 && has_equal_weights(u, &without[home][u->position]));
@@ -352,10 +356,10 @@ static void predict_node_lists(struct pcm_importer *p, struct pcm_unit *const *u
 /* Adjusts the node lists for the nodes that are in standby. A node in standby keeps the position that it has
  * in the list computed with all nodes online. The remaining positions are filled with the other nodes, in the
  * order that results when the standby nodes are absent. */
-static void adjust_for_standby_nodes(struct pcm_importer *p, struct pcm_unit *const *unit, int count)
+static void adjust_for_standby_nodes(struct pcm_importer *p, struct pcm_top_resource *const *unit, int count)
 {
         int(*online)[NODES_MAX] = arena_alloc(&p->im->arena, (size_t)count * sizeof(*online)),
-        length[UNITS_MAX];
+        length[SIMULATED_RESOURCES_MAX];
 
         for (int i = 0; i < count; i++) {
                 memcpy(online[i], unit[i]->node, sizeof(online[i]));
@@ -364,7 +368,7 @@ static void adjust_for_standby_nodes(struct pcm_importer *p, struct pcm_unit *co
         }
         predict_node_lists(p, unit, count, p->standby);
         for (int i = 0; i < count; i++) {
-                struct pcm_unit *u = unit[i];
+                struct pcm_top_resource *u = unit[i];
                 int now[NODES_MAX], left = 0, used = 0;
                 for (int k = 0; k < u->node_count; k++)
                         if (!(p->standby & 1U << u->node[k]))
@@ -380,20 +384,20 @@ static void adjust_for_standby_nodes(struct pcm_importer *p, struct pcm_unit *co
 
 void pcm_compute_node_lists(struct pcm_importer *p)
 {
-        struct pcm_unit *unit[UNITS_MAX] = {0};
+        struct pcm_top_resource *unit[SIMULATED_RESOURCES_MAX] = {0};
         int count = 0;
 
-        for (struct pcm_unit *u = p->unit; u; u = u->next)
-                if (count++ < UNITS_MAX)
+        for (struct pcm_top_resource *u = p->unit; u; u = u->next)
+                if (count++ < SIMULATED_RESOURCES_MAX)
                         unit[count - 1] = u;
         /* There are far more resources than haven allows groups. Skip the simulation, and order the nodes by
          * location score alone. */
-        if (count > UNITS_MAX) {
-                for (struct pcm_unit *u = p->unit; u; u = u->next)
+        if (count > SIMULATED_RESOURCES_MAX) {
+                for (struct pcm_top_resource *u = p->unit; u; u = u->next)
                         append_nodes_by_weight(p, u, u->score, ~0U);
                 return;
         }
-        qsort(unit, (size_t)count, sizeof(struct pcm_unit *), compare_by_priority);
+        qsort(unit, (size_t)count, sizeof(struct pcm_top_resource *), compare_by_priority);
         predict_node_lists(p, unit, count, 0);
         if (p->standby)
                 adjust_for_standby_nodes(p, unit, count);

@@ -17,7 +17,7 @@ static long long get_utilization(struct directive *e, const char *name)
         return value && atoi(value) > 0 ? atoi(value) : 0;
 }
 
-static long long compute_unit_load(const struct pcm_unit *u, const char *name)
+static long long compute_resource_load(const struct pcm_top_resource *u, const char *name)
 {
         long long load = 0;
 
@@ -37,8 +37,8 @@ static double load_to_capacity_ratio(const struct pcm_importer *p, const char *n
 {
         double load = 0, least = INFINITY;
 
-        for (const struct pcm_unit *u = p->unit; u; u = u->next)
-                load += (double)compute_unit_load(u, name);
+        for (const struct pcm_top_resource *u = p->unit; u; u = u->next)
+                load += (double)compute_resource_load(u, name);
         for (int n = 0; n < p->node_count; n++)
                 least = fmin(least, (double)get_utilization(p->node_element[n], name));
         return load / fmax(least, 0.5);
@@ -46,8 +46,8 @@ static double load_to_capacity_ratio(const struct pcm_importer *p, const char *n
 
 static bool is_utilization_in_range(const struct pcm_importer *p, const char *name)
 {
-        for (const struct pcm_unit *u = p->unit; u; u = u->next)
-                if (compute_unit_load(u, name) > LOAD_MAX)
+        for (const struct pcm_top_resource *u = p->unit; u; u = u->next)
+                if (compute_resource_load(u, name) > LOAD_MAX)
                         return false;
         for (int n = 0; n < p->node_count; n++)
                 if (get_utilization(p->node_element[n], name) > CAPACITY_MAX)
@@ -91,8 +91,8 @@ void pcm_convert_capacities(struct pcm_importer *p)
                 if (p->capacity[n])
                         import_set_value(p->im, p->node_item[n], "capacity", "%lld", p->capacity[n]);
         }
-        for (struct pcm_unit *u = p->unit; u && p->load_attribute; u = u->next) {
-                u->load = compute_unit_load(u, p->load_attribute);
+        for (struct pcm_top_resource *u = p->unit; u && p->load_attribute; u = u->next) {
+                u->load = compute_resource_load(u, p->load_attribute);
                 for (int n = 0; n < p->node_count; n++)
                         if (u->load > p->capacity[n]) {
                                 u->score[n] = -INFINITY;
@@ -101,7 +101,7 @@ void pcm_convert_capacities(struct pcm_importer *p)
         }
 }
 
-static struct pcm_unit *containing_unit(struct pcm_unit *u)
+static struct pcm_top_resource *merge_target_or_self(struct pcm_top_resource *u)
 {
         return u->merged_into ? u->merged_into : u;
 }
@@ -113,14 +113,14 @@ void pcm_convert_priorities(struct pcm_importer *p)
 {
         bool raised = true;
 
-        for (struct pcm_unit *u = p->unit; u && p->load_attribute; u = u->next)
+        for (struct pcm_top_resource *u = p->unit; u && p->load_attribute; u = u->next)
                 u->haven_priority = (int)fmax(0, fmin(u->priority, PRIORITY_MAX));
         for (int depth = 0; raised && depth < GROUPS_MAX; depth++) {
                 raised = false;
-                for (struct pcm_unit *u = p->unit; u; u = u->next)
+                for (struct pcm_top_resource *u = p->unit; u; u = u->next)
                         for (const struct pcm_colocation *c = u->primaries; c; c = c->next_primary) {
-                                struct pcm_unit *own = containing_unit(u),
-                                                *other = containing_unit(c->primary);
+                                struct pcm_top_resource *own = merge_target_or_self(u),
+                                                        *other = merge_target_or_self(c->primary);
                                 if (c->score != -INFINITY || !own->item || !other->item ||
                                     !import_has_value(own->item, "apart", other->item->title) ||
                                     import_has_value(other->item, "apart", own->item->title) ||
@@ -131,20 +131,20 @@ void pcm_convert_priorities(struct pcm_importer *p)
                                 raised = true;
                         }
         }
-        for (const struct pcm_unit *u = p->unit; u; u = u->next)
+        for (const struct pcm_top_resource *u = p->unit; u; u = u->next)
                 if (u->item && !u->merged_into && !u->everywhere && u->haven_priority)
                         pcm_add_group_setting(p, u->item, "priority",
                                               arena_format(&p->im->arena, "%d", u->haven_priority), false);
 }
 
-void pcm_convert_load(struct pcm_importer *p, const struct pcm_unit *u)
+void pcm_convert_load(struct pcm_importer *p, const struct pcm_top_resource *u)
 {
         if (p->load_attribute)
                 import_set_value(p->im, u->item, "load", "%lld", u->load);
-        const struct pcm_unit *rival = p->unit;
-        while (rival && !(rival->load && rival->deviation))
+        const struct pcm_top_resource *rival = p->unit;
+        while (rival && !(rival->load && rival->placement_warning))
                 rival = rival->next;
-        if (u->load && rival && !u->deviation)
+        if (u->load && rival && !u->placement_warning)
                 import_add_remark(
                         p->im, REMARK_CHANGED, u->element->location, NULL,
                         "utilization of resource %.100s: the resource shares the capacity of the nodes with %.100s, which haven places "
@@ -158,10 +158,10 @@ void pcm_convert_load(struct pcm_importer *p, const struct pcm_unit *u)
                         u->id, u->promotable ? "only on the promoted node" : "on every node of the group");
 }
 
-void pcm_report_utilization(struct pcm_importer *p, const struct directive *pair, const char *id)
+void pcm_report_ignored_utilization(struct pcm_importer *p, const struct directive *pair, const char *id)
 {
         const char *name = element_attribute(pair, "name");
-        const struct pcm_unit *u = arena_map_get(&p->units, id);
+        const struct pcm_top_resource *u = arena_map_get(&p->top_resource_by_id, id);
 
         if (p->strategy == PCM_STRATEGY_DEFAULT)
                 import_add_remark(

@@ -24,7 +24,7 @@ static const char *get_api_token(struct MHD_Connection *c)
 
 /* Logs a rejected token, with a rate limit. Unlike a wrong password, a wrong token is rejected without any
  * delay, so a client could otherwise flood the log. */
-static void log_rejection(const struct web_client *client, const char *why)
+static void log_rejected_token(const struct web_client *client, const char *why)
 {
         static instant period_end;
         static int logged;
@@ -58,7 +58,7 @@ struct web_identity web_authenticate(struct MHD_Connection *c, const struct web_
                 text_copy(id.session, sizeof(id.session), s ? s->token : "");
         }
         if (id.error)
-                log_rejection(client, id.error);
+                log_rejected_token(client, id.error);
         id.fingerprint = web_account_fingerprint(id.name);
         return id;
 }

@@ -32,10 +32,10 @@ struct forwarding_headers {
         /* the last address in X-Forwarded-For that is not a configured proxy; its family is 0 if it is
          * unknown */
         struct ip client;
-        bool client_named;
+        bool has_forwarded_for;
 };
 
-static const char *last_element(const char *list)
+static const char *last_comma_list_element(const char *list)
 {
         const char *comma = strrchr(list, ',');
 
@@ -65,13 +65,14 @@ static void read_forwarded_for(struct forwarding_headers *h, const char *list)
 {
         for (size_t n; list += strspn(list, ", \t"), (n = strcspn(list, ", \t")) > 0; list += n) {
                 struct ip ip = parse_address(list, n);
-                if (!h->client_named || !network_list_contains(h->proxies, &ip))
+                if (!h->has_forwarded_for || !network_list_contains(h->proxies, &ip))
                         h->client = ip;
-                h->client_named = true;
+                h->has_forwarded_for = true;
         }
 }
 
-static enum MHD_Result read_header(void *user, enum MHD_ValueKind kind, const char *name, const char *value)
+static enum MHD_Result parse_forwarding_header(void *user, enum MHD_ValueKind kind, const char *name,
+                                               const char *value)
 {
         struct forwarding_headers *h = user;
 
@@ -83,9 +84,9 @@ static enum MHD_Result read_header(void *user, enum MHD_ValueKind kind, const ch
         if (strcasecmp(name, "X-Forwarded-For") == 0)
                 read_forwarded_for(h, value);
         else if (strcasecmp(name, "X-Forwarded-Host") == 0)
-                h->host = last_element(value);
+                h->host = last_comma_list_element(value);
         else if (strcasecmp(name, "X-Forwarded-Proto") == 0)
-                h->protocol = last_element(value);
+                h->protocol = last_comma_list_element(value);
         return MHD_YES;
 }
 
@@ -120,7 +121,7 @@ struct web_client web_identify_client(const struct web_trust_rules *rules, struc
 
         if (!read_socket_addresses(c, &own, &peer))
                 return client;
-        MHD_get_connection_values(c, MHD_HEADER_KIND, read_header, &h);
+        MHD_get_connection_values(c, MHD_HEADER_KIND, parse_forwarding_header, &h);
         if (!network_list_contains(&rules->proxies, &peer)) {
                 bool local = !h.any_forwarded && (ip_equal(&own, &peer) || ip_is_loopback(&peer));
                 ip_format(&peer, client.address);

@@ -40,7 +40,7 @@ static int session_file_fd = -1; /* -1 if sessions are not saved, and so end wit
 
 /* Stops saving login sessions after an I/O error, and empties the session file. An outdated file must not be
  * restored, because a user may have logged out in the meantime. */
-static void disable_persistence(int error)
+static void stop_saving_sessions(int error)
 {
         log_warning("web: cannot save sessions in %s: %s; users must log in again after haven-web "
                     "restarts",
@@ -52,13 +52,13 @@ static void disable_persistence(int error)
         session_file_fd = -1;
 }
 
-static void write_store_range(const void *part, size_t n)
+static void save_session_store_range(const void *part, size_t n)
 {
         off_t at = (const char *)part - (const char *)&store;
 
         errno = ENOSPC; /* A short write does not set errno, so preset it to report a full disk. */
         if (session_file_fd != -1 && pwrite(session_file_fd, part, n, at) != (ssize_t)n)
-                disable_persistence(errno);
+                stop_saving_sessions(errno);
 }
 
 void web_sessions_load(const char *run_dir)
@@ -71,7 +71,7 @@ void web_sessions_load(const char *run_dir)
         text_format(cookie_name, sizeof(cookie_name), COOKIE_BASE_NAME "-%08x",
                     text_hash(store.boot_id) ^ text_hash(run_dir));
         if (session_file_fd == -1) {
-                disable_persistence(errno);
+                stop_saving_sessions(errno);
                 return;
         }
         if (pread(session_file_fd, &before, sizeof(before), 0) == (ssize_t)sizeof(before) &&
@@ -82,7 +82,7 @@ void web_sessions_load(const char *run_dir)
                 sessions[i].token[sizeof(sessions[i].token) - 1] =
                         sessions[i].name[WEB_ACCOUNT_NAME_SIZE - 1] = '\0';
         /* Write the whole file now, so that later updates need no new disk space. */
-        write_store_range(&store, sizeof(store));
+        save_session_store_range(&store, sizeof(store));
 }
 
 static bool is_session_valid(const struct web_session *s, instant now)
@@ -106,7 +106,7 @@ struct web_session *web_session_create(const char *name)
         randombytes_buf(random, sizeof(random));
         sodium_bin2hex(s->token, sizeof(s->token), random, sizeof(random));
         text_copy(s->name, sizeof(s->name), name);
-        write_store_range(s, sizeof(*s));
+        save_session_store_range(s, sizeof(*s));
         return s;
 }
 
@@ -131,7 +131,7 @@ struct web_session *web_session_from_request(struct MHD_Connection *c)
                 s = web_session_find(MHD_lookup_connection_value(c, MHD_COOKIE_KIND, COOKIE_BASE_NAME));
         if (s) {
                 s->last_used_us = instant_now().us;
-                write_store_range(&s->last_used_us, sizeof(s->last_used_us));
+                save_session_store_range(&s->last_used_us, sizeof(s->last_used_us));
         }
         return s;
 }
@@ -139,7 +139,7 @@ struct web_session *web_session_from_request(struct MHD_Connection *c)
 void web_session_destroy(struct web_session *s)
 {
         sodium_memzero(s, sizeof(*s));
-        write_store_range(s, sizeof(*s));
+        save_session_store_range(s, sizeof(*s));
 }
 
 void web_session_format_cookie(const struct web_session *s, char *text, size_t size)

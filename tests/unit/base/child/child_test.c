@@ -78,7 +78,7 @@ static void it_has_what_it_was_given_and_no_more(void **state)
         end(&r);
         assert_int_equal(r.ends, 1);
         assert_int_equal(WEXITSTATUS(r.status), 3);
-        assert_int_equal(child_status_error(r.status), 0);
+        assert_int_equal(child_status_exec_errno(r.status), 0);
         assert_true(pread(output, said, sizeof(said) - 1, 0) > 0);
         assert_string_equal(said, "input extra given\n0123\n");
         close(output);
@@ -93,7 +93,7 @@ static void one_that_cannot_be_run_says_why(void **state)
         begin(&r, "/nonexistent", "", -1, 0, -1);
         end(&r);
         assert_int_equal(r.ends, 1);
-        assert_int_equal(child_status_error(r.status), ENOENT);
+        assert_int_equal(child_status_exec_errno(r.status), ENOENT);
         assert_true(WIFEXITED(r.status) && WEXITSTATUS(r.status) == 127);
         assert_string_equal(child_status_format(r.status, text), "cannot execute: No such file or directory");
 }

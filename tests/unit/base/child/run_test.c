@@ -116,7 +116,8 @@ static void test_connect_passes_descriptors(void **state)
 
         assert_int_equal(pipe(extra), 0);
         assert_int_equal(write(extra[1], "hi\n", 3), 3);
-        int fd = child_connect("/bin/sh", SHELL("read a <&4; echo $a >&3"), SOCK_STREAM, extra[0], &pid);
+        int fd = child_spawn_with_socket("/bin/sh", SHELL("read a <&4; echo $a >&3"), SOCK_STREAM, extra[0],
+                                         &pid);
         assert_int_equal(read(fd, text, sizeof(text) - 1), 3);
         assert_string_equal(text, "hi\n");
         assert_int_equal(waitpid(pid, NULL, 0), pid);

@@ -54,7 +54,7 @@ static void set_up(struct supervised_setup setup)
 
 static int tear_down(void **state)
 {
-        supervised_done(&f.helper);
+        supervised_destroy(&f.helper);
         uv_run(&f.loop, UV_RUN_DEFAULT);
         return uv_loop_close(&f.loop);
 }

@@ -138,7 +138,7 @@ static void test_reports_arrive_over_an_unreliable_network(void **state)
 
 static void test_the_largest_report_arrives_and_then_little_is_sent(void **state)
 {
-        fill(&own[0], PROBLEM_REPORT_MAX, 1);
+        fill(&own[0], PROBLEM_REPORT_ENTRIES_MAX, 1);
         run(10, PERFECT);
         assert_arrived(0);
         run(60, PERFECT);

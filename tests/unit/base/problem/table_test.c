@@ -82,9 +82,9 @@ static void test_a_full_table_keeps_the_most_severe_problems_and_counts_the_rest
                 }
                 problem_raise(&to, &broken, "cause");
                 finish(1);
-                assert_int_equal(report.count, PROBLEM_REPORT_MAX);
-                assert_string_equal(report.item[PROBLEM_REPORT_MAX - 1].code, "problems-omitted");
-                assert_non_null(strstr(report.item[PROBLEM_REPORT_MAX - 1].cause, "; 74 are"));
+                assert_int_equal(report.count, PROBLEM_REPORT_ENTRIES_MAX);
+                assert_string_equal(report.item[PROBLEM_REPORT_ENTRIES_MAX - 1].code, "problems-omitted");
+                assert_non_null(strstr(report.item[PROBLEM_REPORT_ENTRIES_MAX - 1].cause, "; 74 are"));
                 problem_list_sort_by_priority(&report);
                 assert_string_equal(report.item[0].code, "broken");
         }

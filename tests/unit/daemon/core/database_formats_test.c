@@ -82,11 +82,11 @@ void core_alert_state_read(void *user, int node, const uint8_t *bytes, size_t n)
 {
         fail();
 }
-bool core_problems_write(struct core *of, int node, struct writer *w)
+bool core_problems_write_report(struct core *of, int node, struct writer *w)
 {
         return false;
 }
-void core_problems_read(struct core *of, int node, struct reader *r)
+void core_problems_read_report(struct core *of, int node, struct reader *r)
 {
         fail();
 }
@@ -119,12 +119,12 @@ static void on_error(void *user, const char *file, int line, const char *text)
 static int start(void **state)
 {
         core.config = config_parse(configuration, "haven.conf", on_error, NULL);
-        return core.config == NULL || uv_loop_init(&loop) != 0 ? -1 : core_gather_open(&core);
+        return core.config == NULL || uv_loop_init(&loop) != 0 ? -1 : core_event_collector_open(&core);
 }
 
 static int stop(void **state)
 {
-        core_gather_close(&core);
+        core_event_collector_close(&core);
         uv_run(&loop, UV_RUN_DEFAULT);
         config_free(core.config);
         return uv_loop_close(&loop);
@@ -213,7 +213,7 @@ static void test_the_names_of_the_operations(void **state)
 {
         assert_int_equal(data_operation_from_name("status"), DATA_OP_STATUS);
         assert_int_equal(data_operation_from_name("resume"), DATA_OP_RESUME);
-        assert_int_equal(data_operation_from_name("check"), DATA_OP_CHECK);
+        assert_int_equal(data_operation_from_name("check"), DATA_OP_CHECK_RESTART);
         assert_int_equal(data_operation_from_name("restart"), DATA_OP_RESTART);
         assert_int_equal(data_operation_from_name("rebuild"), DATA_OP_REBUILD);
         assert_int_equal(data_operation_from_name("adopt"), DATA_OP_ADOPT);

@@ -45,7 +45,7 @@ void core_dispatch_event(struct core *c, const struct cluster_event *event)
                                                                 : NULL;
         uint8_t lock = 0;
 
-        brain.asked += event->type == CLUSTER_EV_LOCK;
+        brain.asked += event->type == CLUSTER_EV_LOCK_REQUEST;
         while (lock < LOCKS && event->lock != text_hash(names[lock]))
                 lock++;
         if (count)
@@ -76,7 +76,7 @@ bool cluster_is_lock_refused(const struct cluster *c, const char *name, char *te
         return false;
 }
 
-bool core_may_lock(const struct core *c, const struct peer_credentials *who)
+bool core_client_may_use_locks(const struct core *c, const struct peer_credentials *who)
 {
         return true;
 }

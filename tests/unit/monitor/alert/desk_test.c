@@ -201,14 +201,14 @@ static void what_cannot_be_told_is_kept_and_tried_again(void **state)
         until(3);
         alert_queue_get_status(desk, &v);
         assert_int_equal(v.waiting, 1);
-        assert_string_equal(v.trouble, "alert exec: exit status 1");
+        assert_string_equal(v.delivery_problem, "alert exec: exit status 1");
         assert_non_null(strstr(trouble, "exec: exit status 1; not delivered, retrying in 5 ms\n"));
         assert_null(strstr(strchr(trouble, '\n') + 1, "exit")); /* said once, not at each try */
         close(open("works", O_CREAT | O_WRONLY, 0600));
         until(0);
         assert_non_null(strstr(trouble, "exec: delivered after retrying\n"));
         alert_queue_get_status(desk, &v);
-        assert_string_equal(v.trouble, "");
+        assert_string_equal(v.delivery_problem, "");
         /* each try has told the same under the same name */
         char *first = strdup(told());
         size_t line = strcspn(first, "\n") + 1;
@@ -405,7 +405,7 @@ static void alone_a_node_tells_what_no_other_has(void **state)
         alert_queue_set_role(desk, ALERT_QUEUE_STANDBY);
         alert_queue_notify_subscribers(desk, ALERT_DOWN, "node-down", "shared", "", NULL);
         talk(other, board);
-        alert_queue_notify_subscribers(desk, ALERT_QUORUM, "quorum-lost", "mine", "", NULL);
+        alert_queue_notify_subscribers(desk, ALERT_QUORUM_LOST, "quorum-lost", "mine", "", NULL);
         alert_queue_set_role(desk, ALERT_QUEUE_LEADERLESS);
         until(1);
         for (int i = 0; i < 3; i++)
@@ -469,7 +469,7 @@ static void what_comes_together_is_one_message_and_stays_that_message(void **sta
         assert_string_equal(first, again);
         alert_queue_get_status(desk, &v);
         assert_int_equal(v.waiting, 4);
-        assert_string_equal(v.trouble, "alert mail: the server is down");
+        assert_string_equal(v.delivery_problem, "alert mail: the server is down");
         close(open("works", O_CREAT | O_WRONLY, 0600));
         until(0);
         size_t last = 0;
@@ -596,7 +596,7 @@ static void news_leave_room_for_failures(void **state)
         alert_queue_get_status(desk, &v);
         assert_int_equal(v.waiting, 11);
         assert_non_null(strstr(
-                v.trouble,
+                v.delivery_problem,
                 "alert exec: rate limit of 12 messages in 1 h reached for informational alerts; next delivery at "));
         alert_queue_notify_subscribers(desk, ALERT_DOWN, "node-down", "beta", "", NULL);
         until(10);

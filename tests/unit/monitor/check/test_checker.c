@@ -259,7 +259,7 @@ static void test_a_program_that_is_not_there_is_said(void **state)
         stage_close(&other);
 
         stage_open(&other, "/nonexistent/haven-checker");
-        supervised_set_delay(&other.checker->helper, span_s(10)); /* it was tried often */
+        supervised_set_restart_delay(&other.checker->helper, span_s(10)); /* it was tried often */
         assert_int_equal(checker_start_check(other.checker, 1, &c), 0);
         stage_until_reason(&other, 1, REASON_NO_CHECKER);
         assert_true(other.last[1].cannot_probe);

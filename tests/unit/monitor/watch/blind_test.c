@@ -51,7 +51,7 @@ static void it_is_silenced_acknowledged_and_delayed_as_a_failure_is(void **state
         expect(&s, "exec acknowledged " ONE "; ");
         wait_s(&s, 100);
         expect(&s, "");
-        assert_true(watches_suppression_has_failure(s.w, watches_get_suppression(s.w, 0)));
+        assert_true(watches_suppression_covers_failure(s.w, watches_get_suppression(s.w, 0)));
         is_up(&s, ONE);
         expect(&s, "exec up " ONE "; ");
         mark(&s, SUPPRESSION_SILENCED, TWO, 60);

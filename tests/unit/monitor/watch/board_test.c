@@ -23,8 +23,8 @@ static uint32_t dice(uint32_t sides)
 
 static void put(struct alert_state *b, const char *name, const char *value)
 {
-        int r = alert_state_put(b, alert_state_key(ALERT_RECORD_TARGET, name), ALERT_RECORD_TARGET, value,
-                                strlen(value), 1000);
+        int r = alert_state_put(b, alert_state_key(ALERT_RECORD_SERVICE_STATE, name),
+                                ALERT_RECORD_SERVICE_STATE, value, strlen(value), 1000);
 
         assert_true(r == 0 || r == -EALREADY);
 }
@@ -32,7 +32,7 @@ static void put(struct alert_state *b, const char *name, const char *value)
 static const char *get(const struct alert_state *b, const char *name,
                        char text[static ALERT_STATE_VALUE_MAX + 1])
 {
-        const struct alert_record *r = alert_state_get(b, alert_state_key(ALERT_RECORD_TARGET, name));
+        const struct alert_record *r = alert_state_get(b, alert_state_key(ALERT_RECORD_SERVICE_STATE, name));
 
         if (r == NULL)
                 return "";
@@ -98,10 +98,11 @@ static void what_one_writes_all_have_and_then_they_are_quiet(void **state)
         assert_string_equal(get(node[2], "web:http@a", text), "down");
         assert_true(quiet(node, NODES));
         assert_true(alert_state_is_peer_synced(node[0], 1));
-        alert_state_erase(node[2], alert_state_key(ALERT_RECORD_TARGET, "web:http@a"), 1001);
+        alert_state_erase(node[2], alert_state_key(ALERT_RECORD_SERVICE_STATE, "web:http@a"), 1001);
         talk_all(node, NODES, 0, 4);
-        assert_null(alert_state_get(node[0], alert_state_key(ALERT_RECORD_TARGET, "web:http@a")));
-        assert_true(alert_state_is_erased(node[1], alert_state_key(ALERT_RECORD_TARGET, "web:http@a")));
+        assert_null(alert_state_get(node[0], alert_state_key(ALERT_RECORD_SERVICE_STATE, "web:http@a")));
+        assert_true(
+                alert_state_is_erased(node[1], alert_state_key(ALERT_RECORD_SERVICE_STATE, "web:http@a")));
         assert_true(quiet(node, NODES));
         done(node, NODES);
 }
@@ -159,8 +160,8 @@ static void losses_and_a_thousand_records_end_in_the_same(void **state)
                 snprintf(name, sizeof(name), "t%u", dice(300));
                 snprintf(a, sizeof(a), "value %d", i);
                 if (dice(5) == 0)
-                        alert_state_erase(node[dice(NODES)], alert_state_key(ALERT_RECORD_TARGET, name),
-                                          1000);
+                        alert_state_erase(node[dice(NODES)],
+                                          alert_state_key(ALERT_RECORD_SERVICE_STATE, name), 1000);
                 else
                         put(node[dice(NODES)], name, a);
                 talk_all(node, NODES, 60, 1);
@@ -188,7 +189,7 @@ static void who_was_away_brings_nothing_erased_back(void **state)
         talk_all(node, 2, 0, 4);
         assert_int_equal(alert_state_encode(node[0], &saved, &n), 0);
         alert_state_free(node[0]); /* power cut */
-        alert_state_erase(node[1], alert_state_key(ALERT_RECORD_TARGET, "mail"),
+        alert_state_erase(node[1], alert_state_key(ALERT_RECORD_SERVICE_STATE, "mail"),
                           1010); /* delivered by the other */
         node[0] = alert_state_new(100, 7777);
         assert_int_equal(alert_state_decode(node[0], saved, n), 0);
@@ -209,18 +210,20 @@ static void who_was_away_brings_nothing_erased_back(void **state)
 static void a_mark_is_remembered_for_a_week_and_no_longer(void **state)
 {
         struct alert_state *b = alert_state_new(1, 1);
-        uint64_t key = alert_state_key(ALERT_RECORD_TARGET, "x");
+        uint64_t key = alert_state_key(ALERT_RECORD_SERVICE_STATE, "x");
 
         put(b, "x", "1");
         put(b, "y", "1");
         alert_state_erase(b, key, 1000);
         assert_true(alert_state_is_erased(b, key));
-        alert_state_erase(b, alert_state_key(ALERT_RECORD_TARGET, "y"), 1000 + ALERT_STATE_TOMBSTONE_TTL_S);
+        alert_state_erase(b, alert_state_key(ALERT_RECORD_SERVICE_STATE, "y"),
+                          1000 + ALERT_STATE_TOMBSTONE_TTL_S);
         assert_true(alert_state_is_erased(b, key));
         put(b, "z", "1");
-        alert_state_erase(b, alert_state_key(ALERT_RECORD_TARGET, "z"), 1001 + ALERT_STATE_TOMBSTONE_TTL_S);
+        alert_state_erase(b, alert_state_key(ALERT_RECORD_SERVICE_STATE, "z"),
+                          1001 + ALERT_STATE_TOMBSTONE_TTL_S);
         assert_false(alert_state_is_erased(b, key));
-        assert_true(alert_state_is_erased(b, alert_state_key(ALERT_RECORD_TARGET, "y")));
+        assert_true(alert_state_is_erased(b, alert_state_key(ALERT_RECORD_SERVICE_STATE, "y")));
         alert_state_free(b);
 }
 
@@ -232,10 +235,10 @@ static void there_are_no_more_marks_than_are_kept(void **state)
         for (uint32_t i = 0; i < ALERT_STATE_TOMBSTONES_MAX + 10; i++) {
                 snprintf(name, sizeof(name), "n%u", i);
                 put(b, name, "1");
-                alert_state_erase(b, alert_state_key(ALERT_RECORD_TARGET, name), 1000 + i);
+                alert_state_erase(b, alert_state_key(ALERT_RECORD_SERVICE_STATE, name), 1000 + i);
         }
-        assert_false(alert_state_is_erased(b, alert_state_key(ALERT_RECORD_TARGET, "n0")));
-        assert_true(alert_state_is_erased(b, alert_state_key(ALERT_RECORD_TARGET, name)));
+        assert_false(alert_state_is_erased(b, alert_state_key(ALERT_RECORD_SERVICE_STATE, "n0")));
+        assert_true(alert_state_is_erased(b, alert_state_key(ALERT_RECORD_SERVICE_STATE, name)));
         alert_state_free(b);
 }
 

@@ -23,7 +23,7 @@ static void what_is_behind_a_dead_router_is_told_to_nobody(void **state)
         expect(&s, "exec down routers:ping@10.0.0.254; ");
         wait_s(&s, 1000);
         expect(&s, "");
-        assert_true(watches_get_target(s.w, (size_t)watches_find_target(s.w, ONE))->blocked);
+        assert_true(watches_get_target(s.w, (size_t)watches_find_target(s.w, ONE))->dependency_failing);
         is_up(&s, "routers:ping@10.0.0.254");
         expect(&s, "exec up routers:ping@10.0.0.254; ");
         wait_s(&s, 2); /* they need a moment to be found well */

@@ -108,6 +108,6 @@ void copy_records(struct story *from, struct story *to)
                 if (n > 0)
                         assert_int_equal(watch_apply_target_record(to->w, bytes, n, &to->time), i);
                 else
-                        watch_reset_target(to->w, i, &to->time);
+                        watch_reset_target_to_up(to->w, i, &to->time);
         }
 }

@@ -72,7 +72,7 @@ static void after_so_many_failures_or_so_long(void **state)
 
         begin(&s, HEAD WEB("", "") "alert exec { name = five  command = /a  after = 5 }\n"
                                    "alert exec { name = long  command = /b  after = 60s }\n");
-        assert_int_equal(watches_max_alert_threshold(s.w, 0), 5);
+        assert_int_equal(watches_max_failures_before_alert(s.w, 0), 5);
         is_up(&s, ONE);
         is_down(&s, ONE); /* after three */
         wait_s(&s, 30);   /* the look under way hangs: however long it takes, it is one */
@@ -86,10 +86,10 @@ static void after_so_many_failures_or_so_long(void **state)
         is_down(&s, ONE);
         is_seen(&s, ONE, WATCH_TARGET_DOWN, 0); /* one that works, but not often enough to be up */
         is_seen(&s, ONE, WATCH_TARGET_DOWN, 4);
-        assert_false(watches_is_threshold_reached(s.w, 0));
+        assert_false(watches_has_enough_failures_to_alert(s.w, 0));
         expect(&s, "");
         is_seen(&s, ONE, WATCH_TARGET_DOWN, 5);
-        assert_true(watches_is_threshold_reached(s.w, 0));
+        assert_true(watches_has_enough_failures_to_alert(s.w, 0));
         expect(&s, "five down " ONE "; ");
         wait_s(&s, 59);
         expect(&s, "");
@@ -103,7 +103,7 @@ static void after_so_many_failures_within_a_time(void **state)
         struct story s;
 
         begin(&s, HEAD WEB("", "") "alert exec { command = /a  after = \"3 in 10m\" }\n");
-        assert_int_equal(watches_max_alert_threshold(s.w, 0), 3);
+        assert_int_equal(watches_max_failures_before_alert(s.w, 0), 3);
         is_seen(&s, ONE, WATCH_TARGET_DOWN, 1);
         is_up(&s, ONE);
         wait_s(&s, 500);
@@ -115,7 +115,7 @@ static void after_so_many_failures_within_a_time(void **state)
         expect(&s, "");
         is_up(&s, ONE);
         is_seen(&s, ONE, WATCH_TARGET_DOWN, 1);
-        assert_true(watches_is_threshold_reached(s.w, 0));
+        assert_true(watches_has_enough_failures_to_alert(s.w, 0));
         expect(&s, "exec down " ONE "; ");
         end(&s);
 }
@@ -330,7 +330,7 @@ static void failures_are_counted_on_where_a_watch_runs_next(void **state)
         is_seen(&b, ONE, WATCH_TARGET_DOWN, 3);
         assert_false(watches_test_and_clear_changed(b.w, 0)); /* nobody wants to know how many more */
         watches_set_run_locally(b.w, 0, false, &b.time);
-        watch_reset_target(b.w, 0, &b.time);
+        watch_reset_target_to_up(b.w, 0, &b.time);
         assert_int_equal(watch_target_failure_streak(watches_get_target(b.w, 0)), 0);
         end(&a);
         end(&b);

@@ -73,7 +73,7 @@ static bool is_first(enum gate_direction way)
         struct tcx_list list;
 
         assert_int_equal(tcx_list_programs(v0, way, &list), 0);
-        int gate = tcx_find_gate(&list, INSTANCE);
+        int gate = tcx_open_lease_filter(&list, INSTANCE);
         bool first = gate >= 0 && tcx_program_id(gate) == list.id[0];
         if (gate >= 0)
                 close(gate);

@@ -66,13 +66,13 @@ static void what_others_remove_is_restored_until_it_is_a_fight(void **state)
         want(lab, "10.9.0.111/24", "v0");
         address_acquire(lab->address, false, in_s(60));
         here("ip addr del 10.9.0.111/24 dev v0");
-        await(lab, ADDRESS_EV_REMOVED, 1);
+        await(lab, ADDRESS_EV_REMOVED_AND_RESTORED, 1);
         assert_true(here_is("ip addr show dev v0 | grep -q 10.9.0.111"));
         /* what follows at once is the same removal, and so for each of the next seconds */
         while (!awaited(lab, ADDRESS_EV_LOST, 1, 100))
                 here_is("ip addr del 10.9.0.111/24 dev v0 2>/dev/null");
-        assert_int_equal(lab->seen[ADDRESS_EV_REMOVED], 5);
-        assert_said(lab, ADDRESS_EV_REMOVED, "5 times");
+        assert_int_equal(lab->seen[ADDRESS_EV_REMOVED_AND_RESTORED], 5);
+        assert_said(lab, ADDRESS_EV_REMOVED_AND_RESTORED, "5 times");
         assert_int_equal(address_state(lab->address), ADDRESS_ABSENT);
 }
 
@@ -137,7 +137,7 @@ static void releasing_and_taking_again_is_no_removal(void **state)
         address_acquire(lab->address, false, in_s(60));
         await(lab, ADDRESS_EV_ACQUIRED, 21);
         here("ip link add name x0 type veth peer name x1 && ip link set x0 up && ip link del x0");
-        assert_false(awaited(lab, ADDRESS_EV_REMOVED, 1, 50));
+        assert_false(awaited(lab, ADDRESS_EV_REMOVED_AND_RESTORED, 1, 50));
         assert_int_equal(lab->seen[ADDRESS_EV_LOST], 0);
 }
 
@@ -277,7 +277,7 @@ static void the_kernel_removes_what_is_not_renewed(void **state)
         assert_false(here_is("ip -o addr show dev v0 | grep 10.9.0.111 | grep -qv 'valid_lft [012]sec'"));
         await(lab, ADDRESS_EV_RELEASED, 1); /* nobody renews, nobody releases: valid_lft */
         assert_true(span_between(start, instant_now()).us >= 900000);
-        assert_int_equal(lab->seen[ADDRESS_EV_REMOVED], 0);
+        assert_int_equal(lab->seen[ADDRESS_EV_REMOVED_AND_RESTORED], 0);
         assert_false(here_is("ip addr show dev v0 | grep -q 10.9.0.111"));
         assert_int_equal(address_state(lab->address), ADDRESS_ABSENT);
 }
@@ -294,7 +294,8 @@ static void renewed_stays(struct lab *lab, const char *text)
         want(lab, text, "v0");
         address_acquire(lab->address, false, instant_add(instant_now(), span_ms(1450)));
         uv_timer_start(&lab->renewal, on_renewal, 100, 100);
-        assert_false(awaited(lab, ADDRESS_EV_REMOVED, 1, 4500)); /* two lifetimes of the kernel */
+        assert_false(
+                awaited(lab, ADDRESS_EV_REMOVED_AND_RESTORED, 1, 4500)); /* two lifetimes of the kernel */
         assert_int_equal(lab->seen[ADDRESS_EV_RELEASED], 0);
         assert_int_equal(address_release(lab->address), 0);
         uv_timer_stop(&lab->renewal);
@@ -322,7 +323,7 @@ static void a_lease_longer_than_the_kernels_lifetime_is_kept(void **state)
         address_renew_lease(lab->address, instant_add(start, span_ms(1900)));
         await(lab, ADDRESS_EV_RELEASED, 1);
         assert_true(span_between(start, instant_now()).us >= 1900000);
-        assert_int_equal(lab->seen[ADDRESS_EV_REMOVED], 0);
+        assert_int_equal(lab->seen[ADDRESS_EV_REMOVED_AND_RESTORED], 0);
 }
 
 static void an_adopted_address_is_kept_and_proven(void **state)
@@ -384,7 +385,7 @@ static void what_was_lost_in_a_flood_is_read_and_what_follows_heard(void **state
              "lo\\n'; done |"
              " ip -batch -");
         here("ip addr del 10.9.0.111/24 dev v0");
-        await(lab, ADDRESS_EV_REMOVED, 1);
+        await(lab, ADDRESS_EV_REMOVED_AND_RESTORED, 1);
         peer("ip link set v1 down");
         await(lab, ADDRESS_EV_CARRIER_LOST, 1);
         peer("ip link set v1 up");
@@ -504,7 +505,7 @@ static void taking_while_being_told_is_no_removal(void **state)
         assert_int_equal(address_new(lab->takeover, &w, on_event_take, lab, &other), 0);
         here("ip link del x0");
         await(lab, ADDRESS_EV_ACQUIRED, 1);
-        assert_false(awaited(lab, ADDRESS_EV_REMOVED, 1, 50));
+        assert_false(awaited(lab, ADDRESS_EV_REMOVED_AND_RESTORED, 1, 50));
         address_free(other);
 }
 

@@ -16,8 +16,8 @@ static void the_largest_report_is_read_back_but_no_part_of_it(void **state)
 
         memset(report.cause, 'c', sizeof(report.cause) - 1);
         for (size_t i = 0; i < ARRAY_SIZE(report.sessions); i++) {
-                memset(report.sessions[i].up, 'u', BGP_NAMES_SIZE - 1);
-                memset(report.sessions[i].down, 'd', BGP_NAMES_SIZE - 1);
+                memset(report.sessions[i].up, 'u', BGP_SESSION_LIST_SIZE - 1);
+                memset(report.sessions[i].down, 'd', BGP_SESSION_LIST_SIZE - 1);
         }
         memset(report.routes, BGP_ROUTE_EXPORTED, BGP_ROUTES_MAX);
         assert_true(bgp_report_parse(bgp_report_format(&report, text), &read));

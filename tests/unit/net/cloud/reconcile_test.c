@@ -36,7 +36,7 @@ static int64_t answer(enum cloud_operation operation, enum cloud_result result, 
 
 static int64_t read_as(enum cloud_location place)
 {
-        return answer(CLOUD_READ, CLOUD_OK, place);
+        return answer(CLOUD_READ_ASSIGNMENT, CLOUD_OK, place);
 }
 
 static int64_t assign(enum cloud_result result)
@@ -49,7 +49,7 @@ static int64_t read_until_assign(enum cloud_location place)
 {
         int64_t waited = 0;
 
-        while (reconcile_next_step(&r).operation == CLOUD_READ && waited < 1000000)
+        while (reconcile_next_step(&r).operation == CLOUD_READ_ASSIGNMENT && waited < 1000000)
                 waited += read_as(place);
         return waited;
 }
@@ -75,7 +75,7 @@ static void only_a_read_confirms_and_reads_become_rarer(void **state)
 
 static void a_read_that_began_before_the_start_confirms_nothing(void **state)
 {
-        reconcile_handle_reply(&r, CLOUD_CHECK, instant_sub(now, span_ms(1)), now,
+        reconcile_handle_reply(&r, CLOUD_CHECK_ASSIGNABLE, instant_sub(now, span_ms(1)), now,
                                &(struct cloud_reply){.location = CLOUD_ASSIGNED_HERE});
         assert_false(r.confirmed);
         assert_int_equal(read_as(CLOUD_ASSIGNED_HERE), 0);
@@ -104,14 +104,14 @@ static void the_second_step_follows_the_first_at_once(void **state)
 static void only_repeated_refusals_are_final(void **state)
 {
         for (int i = 0; i < 100; i++)
-                assert_true(answer(CLOUD_READ, i % 2 ? CLOUD_FAILED : CLOUD_REFUSED,
+                assert_true(answer(CLOUD_READ_ASSIGNMENT, i % 2 ? CLOUD_FAILED : CLOUD_REFUSED,
                                    CLOUD_LOCATION_UNKNOWN) <= 8000);
         for (int i = 0; i < 4; i++) {
-                assert_false(reconcile_is_refused(&r));
+                assert_false(reconcile_has_too_many_refusals(&r));
                 read_until_assign(CLOUD_ASSIGNED_ELSEWHERE);
                 assign(CLOUD_REFUSED);
         }
-        assert_true(reconcile_is_refused(&r));
+        assert_true(reconcile_has_too_many_refusals(&r));
         assert_string_equal(reconcile_error(&r), "e");
 }
 
@@ -126,15 +126,15 @@ static void nothing_is_assigned_after_a_stop_or_in_maintenance(void **state)
         reconcile_release(&r);
         assert_true(reconcile_next_step(&r).due.us == INSTANT_NEVER.us);
         r.check_requested = true;
-        assert_int_equal(answer(CLOUD_CHECK, CLOUD_OK, CLOUD_UNASSIGNED), 0);
+        assert_int_equal(answer(CLOUD_CHECK_ASSIGNABLE, CLOUD_OK, CLOUD_UNASSIGNED), 0);
         assert_true(reconcile_next_step(&r).due.us == INSTANT_NEVER.us);
 }
 
 static void a_check_runs_although_the_reads_of_a_start_fail(void **state)
 {
         r.check_requested = true;
-        answer(CLOUD_READ, CLOUD_FAILED, CLOUD_LOCATION_UNKNOWN);
-        assert_int_equal(answer(CLOUD_CHECK, CLOUD_FAILED, CLOUD_LOCATION_UNKNOWN), 500);
+        answer(CLOUD_READ_ASSIGNMENT, CLOUD_FAILED, CLOUD_LOCATION_UNKNOWN);
+        assert_int_equal(answer(CLOUD_CHECK_ASSIGNABLE, CLOUD_FAILED, CLOUD_LOCATION_UNKNOWN), 500);
 }
 
 /* For a day, every node sends as many periodic calls as its budget allows, and one node sends urgent ones too. */
@@ -163,13 +163,13 @@ static void throttling_pauses_all_requests(void **state)
         struct cloud_budget b = {0};
 
         cloud_budget_set_limits(&b, PROVIDER_HETZNER_ALIAS, 2);
-        assert_int_equal(cloud_budget_min_interval(&b, 10).us, span_s(80).us);
-        cloud_budget_throttle(&b, now, span_s(7));
+        assert_int_equal(cloud_budget_min_poll_interval(&b, 10).us, span_s(80).us);
+        cloud_budget_pause_after_throttle(&b, now, span_s(7));
         assert_int_equal(span_between(now, cloud_budget_next_allowed(&b, true)).us, span_s(7).us);
         for (int i = 0; i < 100; i++)
-                cloud_budget_throttle(&b, now, SPAN_ZERO);
+                cloud_budget_pause_after_throttle(&b, now, SPAN_ZERO);
         assert_int_equal(span_between(now, cloud_budget_next_allowed(&b, false)).us, span_s(16).us);
-        cloud_budget_throttle(&b, now, span_s(86400));
+        cloud_budget_pause_after_throttle(&b, now, span_s(86400));
         assert_int_equal(span_between(now, cloud_budget_next_allowed(&b, true)).us, span_s(300).us);
 }
 

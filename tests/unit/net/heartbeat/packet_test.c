@@ -211,7 +211,7 @@ static void frozen_groups_are_sent_as_recorded(void **state)
 
         sample_message(&message);
         message.group[0].freeze = FREEZE_DONE;
-        message.group[1].freeze = FREEZE_YIELDED;
+        message.group[1].freeze = FREEZE_SUCCESSOR_YIELDED;
         assert_int_equal(packet_encode(&message, body, sizeof(body)), n);
         assert_memory_equal(body, golden, n);
         assert_refused(packet_decode(golden, n, &back), PACKET_ACCEPTED);

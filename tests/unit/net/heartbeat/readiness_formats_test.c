@@ -57,9 +57,9 @@ static void test_the_recorded_size_test_does_not_change_the_message(void **state
         assert_true(sample_messages_equal(&expected, &decoded));
         assert_int_equal(packet_decode(test_packet, test_packet_n, &decoded), PACKET_ACCEPTED);
         assert_true(sample_messages_equal(&expected, &decoded));
-        assert_false(size_test_is_padded(heartbeat, message_n));
-        assert_false(size_test_is_padded(heartbeat, heartbeat_n));
-        assert_true(size_test_is_padded(test_packet, test_packet_n));
+        assert_false(size_test_is_test_packet(heartbeat, message_n));
+        assert_false(size_test_is_test_packet(heartbeat, heartbeat_n));
+        assert_true(size_test_is_test_packet(test_packet, test_packet_n));
 }
 
 static void test_the_recorded_request_is_answered_and_the_announcement_counted(void **state)
@@ -68,13 +68,14 @@ static void test_the_recorded_request_is_answered_and_the_announcement_counted(v
         struct size_test_section answer;
 
         for (int i = 0; i < MISSES_BEFORE_FAULT; i++) {
-                assert_int_equal(size_test_dropped_size(&t, 1), 0);
+                assert_int_equal(size_test_dropped_packet_size(&t, 1), 0);
                 size_test_receive(&t, 1, peer, heartbeat, heartbeat_n);
         }
-        assert_int_equal(size_test_dropped_size(&t, 0), 0);
-        assert_int_equal(size_test_dropped_size(&t, 1), PACKET_HEADER_SIZE + test_packet_n + PACKET_TAG_SIZE);
+        assert_int_equal(size_test_dropped_packet_size(&t, 0), 0);
+        assert_int_equal(size_test_dropped_packet_size(&t, 1),
+                         PACKET_HEADER_SIZE + test_packet_n + PACKET_TAG_SIZE);
         size_test_record_success(&t, 1);
-        assert_int_equal(size_test_dropped_size(&t, 1), 0);
+        assert_int_equal(size_test_dropped_packet_size(&t, 1), 0);
         assert_true(size_test_next_section(&t, (instant){1}, 0, &answer));
         assert_int_equal(answer.request, 0);
         assert_int_equal(answer.announcement, 1200);
@@ -90,7 +91,7 @@ static void test_an_earlier_release_is_sent_no_test_packet(void **state)
                 if (size_test_next_section(&t, (instant){span_s(second).us}, 1200, &section))
                         assert_int_equal(section.announcement, 0);
         }
-        assert_int_equal(size_test_dropped_size(&t, 0), 0);
+        assert_int_equal(size_test_dropped_packet_size(&t, 0), 0);
 }
 
 /* Without its last field, the sample is what an earlier release writes. */

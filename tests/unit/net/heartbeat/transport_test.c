@@ -302,8 +302,8 @@ static void each_wrong_packet_is_refused_by_name(void **state)
                 {PACKET_UNKNOWN_ADDRESS, "127.64.0.9", 0, 1, 0x01020304, 11, 6},
                 {PACKET_UNKNOWN_ADDRESS, "127.65.0.1", 0, 1, 0x01020304, 11,
                  6}, /* node 0's, of another link */
-                {PACKET_OTHER_MEMBERSHIP, "127.64.0.1", 2, 1, 0x01020305, 11, 6},
-                {PACKET_OTHER_MEMBERSHIP, "127.64.0.1", 0, 2, 0x01020305, 11, 6},
+                {PACKET_NODE_LIST_MISMATCH, "127.64.0.1", 2, 1, 0x01020305, 11, 6},
+                {PACKET_NODE_LIST_MISMATCH, "127.64.0.1", 0, 2, 0x01020305, 11, 6},
                 {PACKET_FROM_SELF, "127.64.0.2", 1, 0, 0x01020304, 11, 6},
                 {PACKET_FROM_SELF, "127.64.0.1", 1, 0, 0x01020304, 11, 6},
                 {PACKET_UNKNOWN_SENDER, "127.64.0.1", NODES, 1, 0x01020304, 11, 6},

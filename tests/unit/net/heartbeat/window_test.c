@@ -34,7 +34,7 @@ static const struct {
           {1, 5, 1, 8, WINDOW_DUPLICATE}}},
         {"but not with what was kept for long",
          {{0, 5, 1, 7, WINDOW_NEW},
-          {0, 5, 1, 8 + WINDOW_LAG_MAX, WINDOW_NEW},
+          {0, 5, 1, 8 + WINDOW_LINK_LAG_MESSAGES_MAX, WINDOW_NEW},
           {1, 5, 1, 7, WINDOW_REPLAYED},
           {1, 5, 1, 8, WINDOW_DUPLICATE}}},
         {"the slower link may bring the next one first",

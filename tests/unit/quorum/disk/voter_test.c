@@ -141,7 +141,7 @@ static void a_vote_is_as_old_as_the_disk_was_seen_unchanged(void **state)
         ask(0, question(ARBITER_RENEW, 1)); /* lands after the last look of node 1 */
         now.us += 10;
         struct voter_operation op;
-        disk_voter_wake(&voters[1], now);
+        disk_voter_schedule_read_now(&voters[1], now);
         struct arbiter_request q = question(ARBITER_VOTE, 2);
         disk_voter_submit_request(&voters[1], &q);
         assert_true(disk_voter_begin_operation(&voters[1], now, &op));

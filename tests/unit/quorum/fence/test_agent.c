@@ -176,7 +176,7 @@ static void off_is_confirmed_by_a_query_and_then_it_is_switched_on(void **state)
         assert_true(b->off);
         assert_string_equal(b->text, "by fence device bmc, confirmed by a status query");
         assert_string_equal(read_text(b, "calls"), "one off 0\none status 0\none metadata 0\none on 0\n");
-        assert_string_equal(fencer_outcome(b->fencer, 1), "powered off and on again");
+        assert_string_equal(fencer_get_outcome_text(b->fencer, 1), "powered off and on again");
 }
 
 static void with_action_off_it_stays_off(void **state)
@@ -272,7 +272,7 @@ static void an_outlet_of_a_failed_level_is_switched_on_again(void **state)
         assert_true(strstr(calls, "one on") > confirmed);
         assert_true(strstr(calls, "three on") > confirmed);
         assert_null(strstr(calls, "two on"));
-        assert_string_equal(fencer_outcome(b->fencer, 1), "powered off and on again");
+        assert_string_equal(fencer_get_outcome_text(b->fencer, 1), "powered off and on again");
 }
 
 static void a_failed_level_does_not_boot_a_node_that_must_stay_off(void **state)
@@ -284,7 +284,7 @@ static void a_failed_level_does_not_boot_a_node_that_must_stay_off(void **state)
                       "fence b { agent = @/one  node = beta  option = \"fail=off\" }\n");
         assert_true(b->off);
         assert_null(strstr(read_text(b, "calls"), "one on"));
-        assert_string_equal(fencer_outcome(b->fencer, 1), "device left off");
+        assert_string_equal(fencer_get_outcome_text(b->fencer, 1), "device left off");
 }
 
 static void an_agent_that_does_not_answer_is_ended_and_has_failed(void **state)
@@ -396,7 +396,8 @@ static void storage_fencing_is_not_undone(void **state)
         fence_beta(b, "fence san { agent = @/one  node = beta }\n");
         assert_true(b->off);
         assert_string_equal(read_text(b, "calls"), "one off 0\none status 0\none metadata 0\n");
-        assert_string_equal(fencer_outcome(b->fencer, 1), "device left off; the node might still be running");
+        assert_string_equal(fencer_get_outcome_text(b->fencer, 1),
+                            "device left off; the node might still be running");
 }
 
 static void an_agent_without_metadata_is_not_switched_on(void **state)

@@ -334,7 +334,7 @@ static void end_job(const char *name, const char *said, struct data_persistent_s
         text_copy(d.settings.memory, sizeof(d.settings.memory), path);
         text_copy(d.job.output_tail, sizeof(d.job.output_tail), said);
         assert_false(drbd_snapshot_exists(&d.persistent));
-        drbd_snapshot_handle_result(&d, &k, 0);
+        drbd_snapshot_handle_job_result(&d, &k, 0);
         assert_int_equal(data_state_load(&d.settings, ret_memory), 0);
         drbd_snapshot_forget(&d);
         assert_string_equal(d.persistent.note, NUMBER);
@@ -367,7 +367,7 @@ static void test_a_snapshot_that_cannot_be_looked_for_is_not_given_up(void **sta
                 .ipc_fd = -1};
         struct drbd_snapshot k = {0};
 
-        drbd_snapshot_handle_result(&d, &k, 0);
+        drbd_snapshot_handle_job_result(&d, &k, 0);
         assert_string_equal(d.persistent.note, NUMBER "?" SNAPSHOT);
         assert_true(k.failure_logged);
         assert_true(k.retry_at > data_now_ms()); /* it is asked again, and not at once */

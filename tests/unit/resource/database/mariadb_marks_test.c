@@ -97,11 +97,11 @@ static void test_crash_markers(void **state)
         maria_record_clean_stop(&d);
         assert_true(is_empty_file(".haven/stopped"));
         maria_read_on_disk_state(&d);
-        assert_false(m.unclean || maria_has_crashed_tables(&d.settings));
+        assert_false(m.unclean_shutdown || maria_has_crashed_tables(&d.settings));
 
         assert_int_equal(file_replace(".haven/running-89ef4567", "", 0, 0600), 0);
         maria_read_on_disk_state(&d);
-        assert_true(m.unclean);
+        assert_true(m.unclean_shutdown);
         assert_int_equal(maria_record_server_start(&d), 0);
         assert_true(is_empty_file(".haven/crashed") && maria_has_crashed_tables(&d.settings));
 

@@ -189,14 +189,15 @@ static void test_tables(void **state)
         define_table("my@002dshop/orders.frm", INNODB, 0);
         define_table("my@002dshop/years.frm", PARTITIONED, INNODB);
         define_table("my@002dshop/months.frm", PARTITIONED, MYISAM);
-        assert_int_equal(maria_find_nontransactional(".", &tables, names, sizeof(names)), 0);
+        assert_int_equal(maria_find_nontransactional_tables(".", &tables, names, sizeof(names)), 0);
         assert_string_equal(names, "my-shop.months (MyISAM)");
         define_table("my@002dshop/shopping_cart.frm", MEMORY, 0);
         define_table("my@002dshop/sessions.frm", ARIA, 0);
-        assert_int_equal(maria_find_nontransactional(".", &tables, names, 64), 0);
+        assert_int_equal(maria_find_nontransactional_tables(".", &tables, names, 64), 0);
         assert_true(tables.on_disk == 2 && tables.in_memory == 1);
         assert_non_null(strstr(names, ") and 2 more"));
-        assert_int_equal(maria_find_nontransactional("missing", &tables, names, sizeof(names)), -ENOENT);
+        assert_int_equal(maria_find_nontransactional_tables("missing", &tables, names, sizeof(names)),
+                         -ENOENT);
 }
 
 int main(void)

@@ -47,7 +47,7 @@ static void test_life_of_a_copy(void **state)
         struct data_persistent_state m, older;
 
         assert_int_equal(data_state_load(&s, &m), 0);
-        assert_false(data_state_has_history(&m));
+        assert_false(data_state_node_ever_had_data(&m));
         assert_int_equal(data_marker_validate(&s, &m), DATA_REPLICA_UNVERIFIED);
 
         assert_int_equal(data_marker_write(&s, &m, &want), 0);
@@ -104,23 +104,23 @@ static void test_another_name(void **state)
         text_format(called.memory, sizeof(called.memory), "%s/memory", directory);
         assert_int_equal(data_state_save(&called, &m), 0);
 
-        data_state_find_resource(&s, place, name);
+        data_state_find_resource_name(&s, place, name);
         assert_string_equal(name, "main");
         text_copy(other.data, sizeof(other.data), "/srv/another");
-        data_state_find_resource(&other, place, name);
+        data_state_find_resource_name(&other, place, name);
         assert_string_equal(name, "");
         other = s;
         text_copy(other.group, sizeof(other.group), "another");
-        data_state_find_resource(&other, place, name);
+        data_state_find_resource_name(&other, place, name);
         assert_string_equal(name, "");
 
         unlink(called.memory);
         assert_int_equal(mkfifo(called.memory, 0600), 0);
-        data_state_find_resource(&s, place, name);
+        data_state_find_resource_name(&s, place, name);
         assert_string_equal(name, "");
         unlink(called.memory);
         rmdir(directory);
-        data_state_find_resource(&s, "/nonexistent", name);
+        data_state_find_resource_name(&s, "/nonexistent", name);
         assert_string_equal(name, "");
 }
 

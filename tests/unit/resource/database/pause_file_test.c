@@ -67,7 +67,7 @@ static void test_a_recorded_pause_continues_until_the_primary_changes(void **sta
         assert_int_equal(data_epoch_parse("3.7", &d.desired.epoch), 0);
         data_pause_update(&d, DATA_REPLAY_PAUSED);
         data_pause_after_step(&d, DATA_STEP_DONE);
-        assert_true(data_pause_is_in_effect());
+        assert_true(data_pause_blocks_replication());
         assert_non_null(strstr(d.observed.text,
                                sizeof(time_t) > 4 ? "until 2100-01-01 00:00:00 UTC" : "replay is paused;"));
 

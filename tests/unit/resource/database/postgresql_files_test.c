@@ -276,7 +276,7 @@ static void test_an_interrupted_move_of_the_wal_is_completed(void **state)
         assert_true(pg_layout_move_aside(&d, true));
         assert_contains("wal.haven-old/00000002.history", "history");
         assert_int_equal(unlink("data/pg_wal"), 0);
-        assert_int_equal(pg_layout_find_home_dir(&d, "pg_wal", NULL, home), 0);
+        assert_int_equal(pg_layout_find_regular_location(&d, "pg_wal", NULL, home), 0);
         assert_string_equal(home, path);
 }
 
@@ -287,7 +287,7 @@ static void test_temporary_directories(void **state)
         make_directory("space");
         make_directory("space/contents.haven-discarded.17");
         put("temporary-discarded.16384", "@/space/contents.haven-discarded.17");
-        assert_int_equal(pg_layout_find_leftovers(&d, found, ARRAY_SIZE(found)), 1);
+        assert_int_equal(pg_layout_find_leftover_dirs(&d, found, ARRAY_SIZE(found)), 1);
         assert_string_equal(found[0], expand("@/space/contents.haven-discarded.17", path));
 
         assert_int_equal(pg_layout_choose_staging_dir(&d, "16384", expand("@/space", path), found[0]), 0);

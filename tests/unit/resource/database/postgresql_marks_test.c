@@ -16,7 +16,7 @@
 #include <cmocka.h>
 
 static const char *const names[] = {[PG_MARKER_RAN_UNMANAGED] = "haven.foreign",
-                                    [PG_MARKER_UNIQUE_DATA] = "haven.unique",
+                                    [PG_MARKER_UNREPLICATED_DATA] = "haven.unique",
                                     [PG_MARKER_PROMOTED] = "haven.promoted",
                                     [PG_MARKER_PROMOTING] = "haven.promoting"};
 static struct pg_engine pg;
@@ -78,7 +78,7 @@ static void test_directory_of_an_earlier_release(void **state)
 {
         assert_true(pg_has_run_unmanaged(&d));
         put("standby.signal", "");
-        assert_false(pg_may_have_unique_data(&d));
+        assert_false(pg_may_have_unreplicated_data(&d));
         assert_int_equal(unlink("standby.signal"), 0);
 }
 

@@ -101,7 +101,7 @@ static void test_is(void **state)
                 .waits = 1,
                 .complete = 1,
                 .answers = 1,
-                .warning[DATA_WARN_ARCHIVE] = "archiving fails",
+                .warning[DATA_WARN_LOG_NOT_ARCHIVED] = "archiving fails",
                 .reported_replicas = 1,
                 .replica[0] = {.stream = DATA_STREAM_STREAMING, .behind_bytes = 5, .behind_seconds = 6}};
         struct data_decoded_message read;

@@ -115,7 +115,7 @@ static void test_who_is_down_goes_and_comes_back(void **state)
 
 static void test_quiescent_servers_stay_with_no_weight(void **state)
 {
-        service.failed = ON_FAILURE_QUIESCE;
+        service.on_server_failure = ON_FAILURE_QUIESCE;
         farm = farm_new(&plan);
         farm_record_check_result(farm, 1, CHECK_STATE_DOWN, at(1));
         assert_table(at(2), "1:4 2:0 3:4");
@@ -125,7 +125,7 @@ static void test_by_udp_a_dead_server_never_stays_but_where_nobody_is_remembered
 {
         const struct virtual_service before = service.service;
 
-        service.failed = ON_FAILURE_QUIESCE;
+        service.on_server_failure = ON_FAILURE_QUIESCE;
         service.service.key.protocol = IPPROTO_UDP;
         farm = farm_new(&plan);
         farm_record_check_result(farm, 1, CHECK_STATE_DOWN, at(1));
@@ -189,14 +189,14 @@ static void test_a_server_that_comes_back_starts_slowly(void **state)
         farm_record_check_result(farm, 0, CHECK_STATE_UP, at(100));
         assert_int_equal(farm_server_state(farm, 0, 0), SERVER_SLOW_START);
         assert_table(at(100), "1:1 2:4 3:4");
-        assert_int_equal(farm_next_deadline(farm, at(100)).us, at(110).us);
+        assert_int_equal(farm_next_slow_start_deadline(farm, at(100)).us, at(110).us);
         assert_table(at(120), "1:2 2:4 3:4");
         farm_advance_slow_start(farm, at(130));
         assert_table(at(130), "1:3 2:4 3:4");
         farm_advance_slow_start(farm, at(140));
         assert_int_equal(farm_server_state(farm, 0, 0), SERVER_UP);
         assert_table(at(140), "1:4 2:4 3:4");
-        assert_int_equal(farm_next_deadline(farm, at(140)).us, INSTANT_NEVER.us);
+        assert_int_equal(farm_next_slow_start_deadline(farm, at(140)).us, INSTANT_NEVER.us);
 }
 
 static void test_a_drained_server_gets_nothing_new_until_it_is_undrained(void **state)

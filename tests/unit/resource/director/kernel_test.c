@@ -237,23 +237,23 @@ static void test_the_sync_daemons(void **state)
         struct sync_daemon d[2], master = {.interface = "lo", .id = 7}, backup = {.interface = "lo", .id = 9};
         struct sync_daemon nowhere = {.interface = "nowhere", .id = 1};
 
-        assert_int_equal(ipvs_sync_read(&kernel, d), 0);
+        assert_int_equal(ipvs_read_sync_daemons(&kernel, d), 0);
         assert_false(d[SYNC_MASTER].running || d[SYNC_BACKUP].running);
-        assert_int_equal(ipvs_sync_start(&kernel, SYNC_MASTER, &nowhere), -ENODEV);
-        assert_int_equal(ipvs_sync_start(&kernel, SYNC_MASTER, &master), 0);
-        assert_int_equal(ipvs_sync_start(&kernel, SYNC_MASTER, &master), -EEXIST);
-        assert_int_equal(ipvs_sync_read(&kernel, d), 0);
+        assert_int_equal(ipvs_start_sync_daemon(&kernel, SYNC_MASTER, &nowhere), -ENODEV);
+        assert_int_equal(ipvs_start_sync_daemon(&kernel, SYNC_MASTER, &master), 0);
+        assert_int_equal(ipvs_start_sync_daemon(&kernel, SYNC_MASTER, &master), -EEXIST);
+        assert_int_equal(ipvs_read_sync_daemons(&kernel, d), 0);
         assert_true(d[SYNC_MASTER].running);
         assert_false(d[SYNC_BACKUP].running);
         assert_int_equal(d[SYNC_MASTER].id, 7);
         assert_string_equal(d[SYNC_MASTER].interface, "lo");
-        assert_int_equal(ipvs_sync_start(&kernel, SYNC_BACKUP, &backup), 0);
-        assert_int_equal(ipvs_sync_read(&kernel, d), 0);
+        assert_int_equal(ipvs_start_sync_daemon(&kernel, SYNC_BACKUP, &backup), 0);
+        assert_int_equal(ipvs_read_sync_daemons(&kernel, d), 0);
         assert_true(d[SYNC_MASTER].running && d[SYNC_BACKUP].running);
         assert_int_equal(d[SYNC_BACKUP].id, 9);
-        assert_int_equal(ipvs_sync_stop(&kernel, SYNC_MASTER), 0);
-        assert_int_equal(ipvs_sync_stop(&kernel, SYNC_BACKUP), 0);
-        assert_int_equal(ipvs_sync_stop(&kernel, SYNC_BACKUP), -ESRCH);
+        assert_int_equal(ipvs_stop_sync_daemon(&kernel, SYNC_MASTER), 0);
+        assert_int_equal(ipvs_stop_sync_daemon(&kernel, SYNC_BACKUP), 0);
+        assert_int_equal(ipvs_stop_sync_daemon(&kernel, SYNC_BACKUP), -ESRCH);
 }
 
 static void test_timeouts_and_what_the_kernel_is(void **state)

@@ -65,10 +65,10 @@ static void print_service(const struct ldirectord_service *s)
                                             [LD_CHECK_ON] = "on",
                                             [LD_CHECK_EXTERNAL_PERL] = "external-perl",
                                             [LD_CHECK_OFF] = "off",
-                                            [LD_CHECK_COMBINED] = "combined"};
+                                            [LD_CHECK_CONNECT_AND_NEGOTIATE] = "combined"};
         static const char *const forwards[] = {
                 [FORWARD_MASQ] = "masq", [FORWARD_DIRECT] = "gate", [FORWARD_TUNNEL] = "ipip"};
-        const struct ldirectord_common *c = &s->common;
+        const struct ldirectord_common_settings *c = &s->common;
 
         print_flags(s);
         printf(" check=%s/%u service=%s method=%s host=%s timeouts=%u/%u fails=%u quiescent=%s clean=%s "

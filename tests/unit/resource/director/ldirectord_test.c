@@ -150,7 +150,7 @@ static void test_what_the_file_says_is_for_all_services(void **state)
         assert_true(s->common.has_fallback);
         assert_int_equal(s->common.fallback.forward, FORWARD_DIRECT);
         assert_int_equal(s->common.failurecount, 2);
-        assert_int_equal(s->checktype, LD_CHECK_COMBINED);
+        assert_int_equal(s->checktype, LD_CHECK_CONNECT_AND_NEGOTIATE);
         assert_int_equal(s->connects, 5);
         assert_string_equal(s->scheduler, "foo");
         assert_int_equal(s->persistent, 600);

@@ -224,7 +224,7 @@ static void expect_refused(const char *file, const char *said)
 
 static void test_what_is_no_file_of_text_is_refused_at_once(void **state)
 {
-        static char large[PLAN_FILE_MAX + 1];
+        static char large[PLAN_FILE_SIZE_MAX + 1];
 
         expect_refused("/dev/zero", "not a regular file");
         expect_refused("/tmp", "not a regular file");

@@ -109,8 +109,8 @@ static void test_a_table_is_whole_but_for_what_this_node_serves_itself(void **st
                 {FORWARD_DIRECT, 5, " 10.0.0.111 ", STANDBY_ALL_SERVERS, "1:0 2:0 3:0"},
                 /* what is rewritten is addressed to the server, and to no service */
                 {FORWARD_MASQ, 0, " 10.0.0.1 ", STANDBY_ALL_SERVERS, "1:0 2:0 3:0"},
-                {FORWARD_MASQ, 0, " 10.0.0.1 10.0.0.111 ", STANDBY_OMITTED, "-"},
-                {FORWARD_DIRECT, 0, " 10.0.0.111 ", STANDBY_OMITTED, "-"},
+                {FORWARD_MASQ, 0, " 10.0.0.1 10.0.0.111 ", STANDBY_SERVICE_OMITTED, "-"},
+                {FORWARD_DIRECT, 0, " 10.0.0.111 ", STANDBY_SERVICE_OMITTED, "-"},
         };
 
         for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)

@@ -125,9 +125,9 @@ void address_set_skip_probe(struct address *a, bool skip)
 {
 }
 
-void address_get_findings(const struct address *a, struct address_findings *ret_findings)
+void address_get_problems(const struct address *a, struct address_problems *ret_findings)
 {
-        *ret_findings = (struct address_findings){0};
+        *ret_findings = (struct address_problems){0};
 }
 
 void address_clear_routes(struct address *a)

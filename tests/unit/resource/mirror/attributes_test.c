@@ -35,7 +35,7 @@ static void security_attributes_are_reported_or_replicated(void **state)
         assert_true(attributes_has_unreplicated());
         assert_false(is_labeled(1, "a/x"));
 
-        attributes_set_mode(MIRROR_SECURITY_REPLICATE);
+        attributes_set_security_mode(MIRROR_SECURITY_REPLICATE);
         p.same = true;
         play_lead(&p, 0);
         play_level(&p);
@@ -44,7 +44,7 @@ static void security_attributes_are_reported_or_replicated(void **state)
         play_level(&p);
         assert_false(is_labeled(1, "b"));
         assert_false(is_aside(1, "one"));
-        attributes_set_mode(MIRROR_SECURITY_REPORT);
+        attributes_set_security_mode(MIRROR_SECURITY_REPORT);
 }
 
 static void an_earlier_release_gets_no_security_attributes(void **state)

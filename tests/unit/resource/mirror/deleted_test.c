@@ -55,9 +55,9 @@ static void generations_keep_their_names(void **state)
 
         trash_format_generation(1700000000, 3, name);
         assert_string_equal(name, "2023-11-14_22.13.3");
-        assert_int_equal(trash_generation_start("2023-11-14_22.13.3"), 1699999980);
-        assert_int_equal(trash_generation_start("2023-11-14_22.13."), -1);
-        assert_int_equal(trash_generation_start("notes"), -1);
+        assert_int_equal(trash_parse_generation_time("2023-11-14_22.13.3"), 1699999980);
+        assert_int_equal(trash_parse_generation_time("2023-11-14_22.13."), -1);
+        assert_int_equal(trash_parse_generation_time("notes"), -1);
 }
 
 static void names_that_are_not_text_keep_their_bytes(void **state)

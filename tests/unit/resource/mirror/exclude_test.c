@@ -116,11 +116,11 @@ static void patterns_match_as_in_git(void **state)
 
 static void only_added_exclusions_cover_the_former_list(void **state)
 {
-        assert_true(pattern_covers("x\na\n!b\ny\n", "a\n!b\n"));
-        assert_false(pattern_covers("a\n", "a\nb\n"));
-        assert_false(pattern_covers("a\n!b\n", "a\n"));
-        assert_false(pattern_covers("a\n!b\nc\n", "a\nc\n"));
-        assert_false(pattern_covers("!b\na\n", "a\n!b\n"));
+        assert_true(pattern_excludes_superset("x\na\n!b\ny\n", "a\n!b\n"));
+        assert_false(pattern_excludes_superset("a\n", "a\nb\n"));
+        assert_false(pattern_excludes_superset("a\n!b\n", "a\n"));
+        assert_false(pattern_excludes_superset("a\n!b\nc\n", "a\nc\n"));
+        assert_false(pattern_excludes_superset("!b\na\n", "a\n!b\n"));
 }
 
 /* As a reload does it: the process starts again with the new patterns. */

@@ -14,12 +14,12 @@ static void a_replaced_file_is_kept_unless_the_owner_had_it(void **state)
 {
         static const struct {
                 struct replaced_file r;
-                enum disposal fate;
+                enum old_file_disposal fate;
         } rows[] = {
                 {{.matches_manifest = true, .has_content = true, .stamp = {30, 99}},
-                 DISPOSAL_HOLD}, /* of the timeline that is followed */
+                 DISPOSAL_KEEP_TEMPORARILY}, /* of the timeline that is followed */
                 {{.matches_manifest = true, .has_content = true, .stamp = {10, 7}},
-                 DISPOSAL_HOLD}, /* which contains this one */
+                 DISPOSAL_KEEP_TEMPORARILY}, /* which contains this one */
                 {{.matches_manifest = true, .has_content = true, .stamp = {10, 8}},
                  DISPOSAL_QUARANTINE}, /* M13: a former owner's surplus */
                 {{.matches_manifest = true, .has_content = true, .stamp = {15, 1}},
@@ -40,7 +40,7 @@ static void a_replaced_file_is_kept_unless_the_owner_had_it(void **state)
         };
 
         for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
-                if (apply_choose_disposal(&past, 30, &rows[i].r) != rows[i].fate)
+                if (apply_choose_old_file_disposal(&past, 30, &rows[i].r) != rows[i].fate)
                         fail_msg("row %zu", i);
 }
 
@@ -49,12 +49,12 @@ static void a_copy_claims_nothing_that_it_lacks(void **state)
         struct timelines mine = {.count = 1, .entries = {{20, 3}}};
         struct batch_position r = apply_position_init(50);
 
-        apply_position_limit_unapplied(&r, 30, (struct version_stamp){30, 44}, 12);
+        apply_cap_position_for_unapplied(&r, 30, (struct version_stamp){30, 44}, 12);
         assert_int_equal(r.applied_version, 44);
-        apply_position_limit_unapplied(&r, 30, (struct version_stamp){20, 2},
-                                       41); /* what is there is older than the timeline */
+        apply_cap_position_for_unapplied(&r, 30, (struct version_stamp){20, 2},
+                                         41); /* what is there is older than the timeline */
         assert_int_equal(r.applied_version, 40);
-        apply_position_limit_vanished(&r, 31);
+        apply_cap_position_for_vanished(&r, 31);
         assert_int_equal(r.applied_version, 30);
         assert_false(apply_position_commit(&r, &past, 30, 35, &mine)); /* M8 */
         assert_int_equal(timelines_newest(&mine).timeline, 20);
@@ -85,7 +85,7 @@ static void timelines_are_numbered_upwards(void **state)
         for (unsigned i = 0; i < 2 * TIMELINES_MAX; i++) {
                 uint64_t line = timelines_next_id(&l, 0, (uint16_t)(i * 7919));
                 assert_true(line > before);
-                timelines_set(&l, (struct version_stamp){line, i});
+                timelines_set_version(&l, (struct version_stamp){line, i});
                 before = line;
         }
         assert_int_equal(l.count, TIMELINES_MAX);

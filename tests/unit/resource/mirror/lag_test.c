@@ -28,7 +28,7 @@ static void without_events_a_replica_is_as_old_as_the_last_scan(void **state)
         assert_false(is_level_since(1, moment));
         usleep(1000);
         play_look(&p);
-        assert_true(primary_unpublished_since(&p.node[0].lead) >= moment);
+        assert_true(primary_oldest_unpublished_time(&p.node[0].lead) >= moment);
 }
 
 static void a_busy_file_is_unpublished_until_it_is_read(void **state)
@@ -45,7 +45,7 @@ static void a_busy_file_is_unpublished_until_it_is_read(void **state)
         assert_string_equal(pending_oldest(&l->scan.pending)->path, "a/x");
         busy_files_end_cooldowns(l->mirror->busy_files);
         play_look(&p);
-        assert_true(primary_unpublished_since(l) >= moment);
+        assert_true(primary_oldest_unpublished_time(l) >= moment);
 }
 
 static void a_busy_file_that_is_removed_is_no_lag(void **state)
@@ -165,13 +165,13 @@ static struct mirror_reboot_check reboot_after(const char *damage)
 {
         struct node *n = &p.node[0];
 
-        primary_sync_tree(&n->lead);
+        primary_flush_tree_to_disk(&n->lead);
         sh(0, "echo upload >a/new");
         play_level(&p);
         play_follow(&p, 1);
         n->lead.synced_ms = mirror_now_ms() + 3600000; /* no sync comes first, however slow this machine is */
         n->lead.next_sync_ms = INT64_MAX;
-        primary_sync_when_due(&n->lead);
+        primary_flush_to_disk_if_due(&n->lead);
         play_power_cut(&p, 0);
         sh(0, damage);
         return history_verify_after_reboot(&n->m);

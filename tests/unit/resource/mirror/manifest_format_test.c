@@ -127,7 +127,7 @@ static void the_state_after_a_reboot_is_read_and_written(void **state)
 static void the_patterns_are_read_and_written(void **state)
 {
         open_manifest();
-        assert_true(history_is_rebuilt(&m));
+        assert_true(history_is_manifest_rebuilt(&m));
         assert_int_equal(exclude_apply_patterns(&m.exclude, m.manifest, "*.o\n", NULL), 0);
         assert_string_equal(m.exclude.primary, "/tmp/\n");
 

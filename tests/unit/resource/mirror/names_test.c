@@ -101,7 +101,7 @@ static void an_inode_that_is_used_again(void **state)
                                      &(struct content_record){.hash = {i}, .version = i, .origin = 7});
                 f.new_path_hash[0] = i;
                 f.stamp.version = i + 1;
-                manifest_resolve_renames(m, &f, 7);
+                manifest_record_renames_of_inode(m, &f, 7);
         }
         manifest_for_each_rename(m, (struct version_stamp){.timeline = 1}, count, &told);
         assert_int_equal(manifest_commit(m), 0);

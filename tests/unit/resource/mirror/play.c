@@ -177,7 +177,7 @@ void play_lead(struct play *p, int i)
                 n->m.file_events = file_events_new(&n->m.tree);
                 if (!n->m.file_events)
                         fail("fanotify", errno);
-                file_events_include_self(n->m.file_events);
+                file_events_include_own_changes(n->m.file_events);
         }
         p->epoch += !p->same;
         p->same = false;

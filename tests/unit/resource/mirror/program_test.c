@@ -125,7 +125,7 @@ static void another_directory_is_not_told(void **state)
         text_format(away, sizeof(away), "%s.away", self.tree);
         assert_int_equal(rename(self.tree, away), 0);
         assert_int_equal(mkdir(self.tree, 0755), 0);
-        wait_for(MIRROR_ROLE_FAILED, MIRROR_TREE_LOST);
+        wait_for(MIRROR_ROLE_FAILED, MIRROR_TREE_DIRECTORY_REPLACED);
         assert_int_equal(rmdir(self.tree), 0);
         assert_int_equal(rename(away, self.tree), 0);
         wait_for(MIRROR_ROLE_PRIMARY, MIRROR_TREE_REPLICATED);

@@ -38,7 +38,7 @@ static void rebuild(int node)
         assert_int_equal(history_rebuild_manifest(m), 0);
         manifest_check_integrity(m->manifest);
         assert_false(manifest_is_damaged());
-        assert_true(history_is_rebuilt(m));
+        assert_true(history_is_manifest_rebuilt(m));
 }
 
 static void a_replica_keeps_its_position_and_fetches_what_it_has_lost(void **state)
@@ -51,7 +51,7 @@ static void a_replica_keeps_its_position_and_fetches_what_it_has_lost(void **sta
         sh(1, "rm -r a b");
         play_level(&p);
         assert_true(has(1, "one", true));
-        assert_false(history_is_rebuilt(&p.node[1].m));
+        assert_false(history_is_manifest_rebuilt(&p.node[1].m));
 }
 
 static void a_rebuilt_primary_destroys_no_file_of_a_replica(void **state)
@@ -72,7 +72,7 @@ static void a_rebuilt_primary_destroys_no_file_of_a_replica(void **state)
 
 static void unsynced_changes_do_not_count_after_a_reboot(void **state)
 {
-        primary_sync_tree(&p.node[0].lead);
+        primary_flush_tree_to_disk(&p.node[0].lead);
         uint64_t synced = p.node[0].lead.synced_version;
 
         sh(0, "echo three >z");

@@ -153,7 +153,7 @@ static void the_stored_damage_is_read_and_written(void **state)
         json_decref(json);
         assert_true(damage_get(UINT64_MAX - 1, &d));
         assert_string_equal(d.path, "a/caf\xe9");
-        assert_int_equal(d.kind, DAMAGE_UNRECORDED);
+        assert_int_equal(d.kind, DAMAGE_MANIFEST_WRONG);
         assert_dumps_as(damage_to_json(), sample);
         damage_remove(d.inode);
 }

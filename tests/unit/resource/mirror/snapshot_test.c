@@ -362,10 +362,10 @@ static void sidecar_files_are_listed_and_a_cleared_journal_is_never_removed(void
         app_start(0);
         app_run("PRAGMA journal_mode = WAL\n" FILL);
         publish();
-        assert_int_equal(backlog_count(BACKLOG_SIDECARS, BACKLOG_SKIPPED), 2);
+        assert_int_equal(backlog_count(BACKLOG_SQLITE_SIDECARS, BACKLOG_SKIPPED), 2);
         app_run("PRAGMA journal_mode = PERSIST\nUPDATE t SET n = 2\n");
         publish();
-        assert_int_equal(backlog_count(BACKLOG_SIDECARS, BACKLOG_SKIPPED), 1);
+        assert_int_equal(backlog_count(BACKLOG_SQLITE_SIDECARS, BACKLOG_SKIPPED), 1);
         app_kill();
         replicate();
         assert_int_equal(sum_on(1), 600);
@@ -427,7 +427,7 @@ static void a_file_that_is_rewritten_in_place_arrives(void **state)
                 "dd if=/dev/urandom of=a/busy bs=4k count=1 seek=7 conv=notrunc status=none"));
         publish();
         snapshots_find(primary()->snapshots, "a/busy")->used_ms = 0;
-        snapshot_sweep(primary());
+        snapshot_free_unneeded(primary());
         assert_null(snapshots_find(primary()->snapshots, "a/busy"));
         replicate();
         sh(1, "cmp a/busy ../../0/tree/a/busy");

@@ -55,8 +55,8 @@ static void send_ordinary(void)
 
 static void send_large(size_t n)
 {
-        memcpy(channel_large_buffer(sender), content, n);
-        (void)channel_send_large(sender, LARGE_TAG, n);
+        memcpy(channel_get_large_message_buffer(sender), content, n);
+        (void)channel_send_large_message(sender, LARGE_TAG, n);
 }
 
 static void expect(uint8_t tag, size_t n)

@@ -40,14 +40,14 @@ static void test_the_recorded_version_is_read(void **state)
 {
         assert_true(version_is_valid(sample));
         assert_int_equal(version_get_state(sample), VERSION_APPLIED);
-        struct config *c = snapshot_parse_config(version_target_snapshot(sample));
+        struct config *c = snapshot_parse_config(version_snapshot_to_install(sample));
         assert_non_null(c);
         assert_int_equal(c->start_wait.us, 11000000);
-        assert_true(snapshot_matches_config(version_target_snapshot(sample), c));
+        assert_true(snapshot_matches_config(version_snapshot_to_install(sample), c));
         config_free(c);
 
         version_set_state(sample, VERSION_REVERTED);
-        c = snapshot_parse_config(version_target_snapshot(sample));
+        c = snapshot_parse_config(version_snapshot_to_install(sample));
         assert_int_equal(c->start_wait.us, 10000000);
         config_free(c);
 

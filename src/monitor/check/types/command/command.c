@@ -21,7 +21,7 @@
 #include <unistd.h>
 
 /* Bytes that are kept of a command's standard output, and of its standard error. */
-#define OUTPUT_MAX ((size_t)64 * 1024)
+#define CAPTURED_OUTPUT_SIZE_MAX ((size_t)64 * 1024)
 /* A check command that prints this many bytes is assumed to be printing endlessly, and the probe fails. */
 #define RUNAWAY_OUTPUT_SIZE ((size_t)16 * 1024 * 1024)
 #define READS_PER_ITERATION 16
@@ -30,7 +30,7 @@
 struct output_stream {
         uv_poll_t poll;
         int fd;     /* -1 if the stream is not used. */
-        char *text; /* The first OUTPUT_MAX bytes, or NULL if nothing has arrived. */
+        char *text; /* The first CAPTURED_OUTPUT_SIZE_MAX bytes, or NULL if nothing has arrived. */
         size_t length, capacity;
 };
 
@@ -206,7 +206,7 @@ static void evaluate_exit_status(struct probe *p, int status, struct probe_resul
 
 static bool append_output(struct output_stream *s, const char *bytes, size_t n)
 {
-        size_t take = n < OUTPUT_MAX - s->length ? n : OUTPUT_MAX - s->length;
+        size_t take = n < CAPTURED_OUTPUT_SIZE_MAX - s->length ? n : CAPTURED_OUTPUT_SIZE_MAX - s->length;
 
         if (s->length + take + 1 > s->capacity) {
                 size_t capacity = s->length + take + 1 < 512 ? 512 : 2 * (s->length + take) + 1;
@@ -251,7 +251,7 @@ static void drain_stream(struct probe *p, struct output_stream *s)
  * ignored, because the helper then fails and its exit status reports that. */
 static void send_sql_settings(struct probe *p)
 {
-        static struct command_buffer r; /* Too large for the stack. */
+        static struct command_request_buffer r; /* Too large for the stack. */
 
         command_build_sql_settings(p->check, &r);
         if (r.used <= sizeof(r.bytes))
@@ -353,7 +353,8 @@ static void abort_probe(struct probe *p, struct probe_result *ret_result)
 
 /* --- Starting a probe --- */
 
-static int send_request(int to, const struct command_buffer *r, const int fd[static COMMAND_FD_COUNT])
+static int send_request_to_command_host(int to, const struct command_request_buffer *r,
+                                        const int fd[static COMMAND_FD_COUNT])
 {
         union {
                 char space[CMSG_SPACE(COMMAND_FD_COUNT * sizeof(int))];
@@ -423,13 +424,13 @@ static void close_command_fds(const int fd[static COMMAND_FD_COUNT])
 /* Asks haven-commands to start the command, and stores the local ends of its descriptors in the probe. */
 static int spawn_command(struct probe *p, const struct probe_context *context)
 {
-        static struct command_buffer r; /* Too large for the stack. */
+        static struct command_request_buffer r; /* Too large for the stack. */
         int theirs[COMMAND_FD_COUNT], ours[COMMAND_FD_COUNT];
         int e = open_command_fds(p, theirs, ours);
 
         command_build_request(p->check, p->history, context->directory, &r);
         if (e == 0)
-                e = send_request(context->command_host_fd, &r, theirs);
+                e = send_request_to_command_host(context->command_host_fd, &r, theirs);
         close_command_fds(theirs);
         if (e != 0) {
                 close_command_fds(ours);

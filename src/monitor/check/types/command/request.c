@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-static void append_string(struct command_buffer *r, uint16_t *count, const char *text)
+static void append_string(struct command_request_buffer *r, uint16_t *count, const char *text)
 {
         size_t n = strlen(text) + 1;
 
@@ -27,7 +27,7 @@ static const char *get_basename(const char *path)
 
 /* Adds the environment variables that the monitoring daemon `mon` passes to its monitor scripts. The check's
  * own environment settings override them. */
-static void append_mon_environment(struct command_buffer *r, const struct config_check *c,
+static void append_mon_environment(struct command_request_buffer *r, const struct config_check *c,
                                    const struct command_history *history)
 {
         const struct check_command *k = &c->command;
@@ -60,7 +60,8 @@ static bool is_variable_configured(const struct check_command *k, const char *se
 /* Removes a default environment variable from the request if the check's configuration sets the same
  * variable. The defaults begin at offset `from`. Duplicates must be avoided, because programs differ in which
  * value they use. */
-static void drop_overridden_variables(struct command_buffer *r, const struct check_command *k, size_t from)
+static void drop_overridden_variables(struct command_request_buffer *r, const struct check_command *k,
+                                      size_t from)
 {
         size_t to = from;
 
@@ -77,7 +78,7 @@ static void drop_overridden_variables(struct command_buffer *r, const struct che
         r->used = to;
 }
 
-static void append_user_command(struct command_buffer *r, const struct config_check *c,
+static void append_user_command(struct command_request_buffer *r, const struct config_check *c,
                                 const struct command_history *history)
 {
         const struct check_command *k = &c->command;
@@ -101,8 +102,8 @@ static void append_user_command(struct command_buffer *r, const struct config_ch
                 append_string(r, &r->header.env_count, *e);
 }
 
-static void append_local_helper_command(struct command_buffer *r, const char *directory,
-                                        const struct config_check *c)
+static void append_local_check_command(struct command_request_buffer *r, const char *directory,
+                                       const struct config_check *c)
 {
         char program[560], number[24];
         long long numbers[3] = {0};
@@ -148,7 +149,7 @@ static void append_local_helper_command(struct command_buffer *r, const char *di
         append_string(r, &r->header.env_count, "LANG=C");
 }
 
-static void append_name_value(struct command_buffer *r, const char *name, const char *value)
+static void append_name_value(struct command_request_buffer *r, const char *name, const char *value)
 {
         char text[640]; /* Large enough for the SQL query, which has at most 511 characters. */
 
@@ -161,7 +162,7 @@ static void append_name_value(struct command_buffer *r, const char *name, const 
 /* Adds the command line of a database helper to the request. The connection settings include the password, so
  * they are not put into the environment, which other processes of the same user can read. They are sent over
  * a socket later (command_build_sql_settings()). */
-static void append_sql_helper_command(struct command_buffer *r, const char *directory,
+static void append_sql_helper_command(struct command_request_buffer *r, const char *directory,
                                       const struct config_check *c)
 {
         char program[560];
@@ -171,7 +172,7 @@ static void append_sql_helper_command(struct command_buffer *r, const char *dire
         append_string(r, &r->header.env_count, "LANG=C");
 }
 
-void command_build_sql_settings(const struct config_check *c, struct command_buffer *r)
+void command_build_sql_settings(const struct config_check *c, struct command_request_buffer *r)
 {
         char address[IP_TEXT_SIZE], port[8];
 
@@ -196,7 +197,7 @@ void command_build_sql_settings(const struct config_check *c, struct command_buf
 }
 
 void command_build_request(const struct config_check *check, const struct command_history *history,
-                           const char *directory, struct command_buffer *ret_words)
+                           const char *directory, struct command_request_buffer *ret_words)
 {
         ret_words->header = (struct command_request){.key = (uintptr_t)check};
         ret_words->used = 0;
@@ -204,11 +205,11 @@ void command_build_request(const struct config_check *check, const struct comman
         case CHECK_COMMAND: append_user_command(ret_words, check, history); break;
         case CHECK_POSTGRESQL:
         case CHECK_MYSQL: append_sql_helper_command(ret_words, directory, check); break;
-        default: append_local_helper_command(ret_words, directory, check); break;
+        default: append_local_check_command(ret_words, directory, check); break;
         }
 }
 
-size_t command_request_size(const struct command_buffer *w)
+size_t command_request_size(const struct command_request_buffer *w)
 {
         return sizeof(w->header) + w->used;
 }

@@ -127,7 +127,7 @@ static int on_curl_socket(CURL *easy, curl_socket_t fd, int what, void *user, vo
                 if (s == NULL)
                         return 0;
                 uv_poll_stop(&s->poll);
-                uv_close((uv_handle_t *)&s->poll, loop_free_data);
+                uv_close((uv_handle_t *)&s->poll, loop_free_handle_data);
                 curl_multi_assign(c->multi, fd, NULL);
                 return 0;
         }
@@ -181,7 +181,7 @@ static void free_curl_loop(struct probe_curl_loop *c)
         while (c->idle_count > 0)
                 curl_easy_cleanup(c->idle_handle[--c->idle_count]);
         curl_multi_cleanup(c->multi);
-        uv_close((uv_handle_t *)&c->timer, loop_free_data);
+        uv_close((uv_handle_t *)&c->timer, loop_free_handle_data);
 }
 
 int probe_curl_open(const struct probe_context *context, void **ret_shared)

@@ -16,7 +16,7 @@ static void probe_free(struct probe *p)
         uv_poll_stop(&p->poll);
         SSL_free(p->ssl); /* This does not close a descriptor that was set with SSL_set_fd(). */
         close(p->fd);
-        uv_close((uv_handle_t *)&p->poll, loop_free_data);
+        uv_close((uv_handle_t *)&p->poll, loop_free_handle_data);
 }
 
 bool tls_session_is_connecting(const struct probe *p)
@@ -50,8 +50,8 @@ static void format_expiry_date(const ASN1_TIME *end, int days, char *text, size_
         snprintf(text, size, "in %d day%s (%s)", days, days == 1 ? "" : "s", date);
 }
 
-static void evaluate_certificate(const struct probe *p, X509 *certificate, int least, bool verify,
-                                 struct probe_result *e)
+static void check_certificate_validity(const struct probe *p, X509 *certificate, int least, bool verify,
+                                       struct probe_result *e)
 {
         long verified = SSL_get_verify_result(p->ssl);
         int days = 0, seconds = 0;
@@ -95,7 +95,7 @@ void tls_session_check_certificate(const struct probe *p, int days, bool verify,
         if (certificate == NULL)
                 probe_set_message(e, "the server sent no certificate");
         else
-                evaluate_certificate(p, certificate, days, verify, e);
+                check_certificate_validity(p, certificate, days, verify, e);
         X509_free(certificate);
 }
 
@@ -115,7 +115,7 @@ void tls_session_fail(struct probe *p, int error)
         tls_session_finish(p, &e);
 }
 
-static void on_ready(uv_poll_t *poll, int status, int events)
+static void on_handshake_socket_ready(uv_poll_t *poll, int status, int events)
 {
         struct probe *p = poll->data;
         int error, r;
@@ -140,8 +140,8 @@ static void on_ready(uv_poll_t *poll, int status, int events)
                 return;
         }
         switch (SSL_get_error(p->ssl, r)) {
-        case SSL_ERROR_WANT_READ: uv_poll_start(poll, UV_READABLE, on_ready); break;
-        case SSL_ERROR_WANT_WRITE: uv_poll_start(poll, UV_WRITABLE, on_ready); break;
+        case SSL_ERROR_WANT_READ: uv_poll_start(poll, UV_READABLE, on_handshake_socket_ready); break;
+        case SSL_ERROR_WANT_WRITE: uv_poll_start(poll, UV_WRITABLE, on_handshake_socket_ready); break;
         case SSL_ERROR_SYSCALL: tls_session_fail(p, SSL_ERROR_SYSCALL); break;
         default: tls_session_fail(p, SSL_ERROR_SSL); break;
         }
@@ -228,7 +228,7 @@ int tls_session_start(SSL_CTX *context, const struct probe_context *house, const
                 return r;
         }
         p->poll.data = p;
-        uv_poll_start(&p->poll, UV_WRITABLE, on_ready);
+        uv_poll_start(&p->poll, UV_WRITABLE, on_handshake_socket_ready);
         *ret_probe = p;
         return 0;
 }

@@ -16,7 +16,7 @@
 struct udp_request {
         uv_poll_t poll;
         uv_timer_t timer;
-        int handles; /* The number of libuv handles not yet closed. The request is freed at 0. */
+        int open_handle_count; /* The number of libuv handles not yet closed. The request is freed at 0. */
         int fd;
         uint64_t retransmit_ms;
         struct udp_request_setup setup;
@@ -28,7 +28,7 @@ static void on_closed(uv_handle_t *handle)
 {
         struct udp_request *q = handle->data;
 
-        if (--q->handles == 0)
+        if (--q->open_handle_count == 0)
                 free(q);
 }
 
@@ -141,7 +141,7 @@ int udp_request_new(uv_loop_t *loop, const struct udp_request_setup *setup, stru
                 return r;
         }
         uv_timer_init(loop, &q->timer);
-        q->handles = 2;
+        q->open_handle_count = 2;
         q->poll.data = q->timer.data = q;
         *ret_question = q;
         return 0;

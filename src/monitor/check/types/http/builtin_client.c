@@ -20,11 +20,11 @@
 #include <sys/socket.h>
 
 /* Buffer size for the request. It holds a URL, a host name and 16 headers of 512 bytes. */
-#define REQUEST_MAX         ((size_t)12 * 1024)
-#define READ_SIZE           ((size_t)16 * 1024)
-#define READS_PER_ITERATION 8
+#define REQUEST_BUFFER_BYTES ((size_t)12 * 1024)
+#define READ_SIZE            ((size_t)16 * 1024)
+#define READS_PER_ITERATION  8
 /* The most bytes of headers and chunk framing that a response may contain. */
-#define OVERHEAD_MAX ((size_t)256 * 1024)
+#define HEADER_AND_FRAMING_BYTES_MAX ((size_t)256 * 1024)
 
 struct probe {
         struct tcp_request connection;
@@ -62,30 +62,30 @@ static bool is_header_configured(const struct check_http *check, const char *nam
 }
 
 /* Writes the request and returns its length, or 0 if it does not fit. */
-static size_t write_request(const struct check_http *check, const struct http_url *url,
-                            char request[static REQUEST_MAX])
+static size_t format_http_request(const struct check_http *check, const struct http_url *url,
+                                  char request[static REQUEST_BUFFER_BYTES])
 {
         static const char *const methods[] = {"GET", "HEAD", "OPTIONS"};
         size_t n;
 
-        n = (size_t)snprintf(request, REQUEST_MAX, "%s %s%.*s HTTP/1.1\r\n", methods[check->method],
+        n = (size_t)snprintf(request, REQUEST_BUFFER_BYTES, "%s %s%.*s HTTP/1.1\r\n", methods[check->method],
                              *url->target == '/' ? "" : "/", url->target_size, url->target);
         if (check->host != NULL)
-                n += (size_t)snprintf(request + n, REQUEST_MAX - n, "Host: %s\r\n", check->host);
+                n += (size_t)snprintf(request + n, REQUEST_BUFFER_BYTES - n, "Host: %s\r\n", check->host);
         else if (!is_header_configured(check, "Host"))
-                n += (size_t)snprintf(request + n, REQUEST_MAX - n, "Host: %.*s\r\n", url->authority_size,
-                                      url->authority);
+                n += (size_t)snprintf(request + n, REQUEST_BUFFER_BYTES - n, "Host: %.*s\r\n",
+                                      url->authority_size, url->authority);
         if (!is_header_configured(check, "User-Agent"))
-                n += (size_t)snprintf(request + n, REQUEST_MAX - n, "User-Agent: haven-checker\r\n");
+                n += (size_t)snprintf(request + n, REQUEST_BUFFER_BYTES - n, "User-Agent: haven-checker\r\n");
         if (!is_header_configured(check, "Accept"))
-                n += (size_t)snprintf(request + n, REQUEST_MAX - n, "Accept: */*\r\n");
+                n += (size_t)snprintf(request + n, REQUEST_BUFFER_BYTES - n, "Accept: */*\r\n");
         if (!is_header_configured(check, "Connection"))
-                n += (size_t)snprintf(request + n, REQUEST_MAX - n, "Connection: close\r\n");
-        for (char **h = check->header; h != NULL && *h != NULL && n < REQUEST_MAX; h++)
-                n += (size_t)snprintf(request + n, REQUEST_MAX - n, "%s\r\n", *h);
-        if (n < REQUEST_MAX)
-                n += (size_t)snprintf(request + n, REQUEST_MAX - n, "\r\n");
-        return n < REQUEST_MAX ? n : 0;
+                n += (size_t)snprintf(request + n, REQUEST_BUFFER_BYTES - n, "Connection: close\r\n");
+        for (char **h = check->header; h != NULL && *h != NULL && n < REQUEST_BUFFER_BYTES; h++)
+                n += (size_t)snprintf(request + n, REQUEST_BUFFER_BYTES - n, "%s\r\n", *h);
+        if (n < REQUEST_BUFFER_BYTES)
+                n += (size_t)snprintf(request + n, REQUEST_BUFFER_BYTES - n, "\r\n");
+        return n < REQUEST_BUFFER_BYTES ? n : 0;
 }
 
 /* --- The response --- */
@@ -129,7 +129,7 @@ static bool append_body(struct probe *p, struct http_bytes part)
  * HTTP_NEED_MORE, HTTP_MALFORMED, or one of the following. HTTP_COMPLETE means that the response has ended,
  * or that the rest of its body is not needed. HTTP_AMBIGUOUS means that libcurl must repeat the request,
  * because the response is ambiguous or is a redirect that must be followed. */
-static enum http_event parse_input(struct probe *p, struct http_bytes input)
+static enum http_event parse_response_bytes(struct probe *p, struct http_bytes input)
 {
         if (input.size == 0)
                 return http_response_complete_at_eof(&p->response) ? HTTP_COMPLETE : HTTP_NEED_MORE;
@@ -160,7 +160,7 @@ static void finish_probe(struct probe *p, const struct probe_result *e)
 static bool handle_received_data(struct probe *p, const char *bytes, size_t n)
 {
         struct probe_result e = {.reason = REASON_BAD_RESPONSE};
-        enum http_event event = parse_input(p, (struct http_bytes){bytes, n});
+        enum http_event event = parse_response_bytes(p, (struct http_bytes){bytes, n});
 
         p->bytes += n;
         if (event == HTTP_AMBIGUOUS) {
@@ -174,11 +174,12 @@ static bool handle_received_data(struct probe *p, const char *bytes, size_t n)
                 e.reason = REASON_CLOSED;
         } else if (event == HTTP_MALFORMED) {
                 probe_set_message(&e, "%s", p->response.error);
-        } else if (p->bytes - p->body_bytes > (p->body_bytes == 0 ? HTTP_HEADERS_MAX : OVERHEAD_MAX)) {
+        } else if (p->bytes - p->body_bytes >
+                   (p->body_bytes == 0 ? HTTP_HEADERS_MAX : HEADER_AND_FRAMING_BYTES_MAX)) {
                 probe_set_message(
                         &e,
                         "more than %zu KiB of headers and framing (chunk sizes and trailers) in the HTTP response",
-                        (p->body_bytes == 0 ? HTTP_HEADERS_MAX : OVERHEAD_MAX) / 1024);
+                        (p->body_bytes == 0 ? HTTP_HEADERS_MAX : HEADER_AND_FRAMING_BYTES_MAX) / 1024);
         } else {
                 return true;
         }
@@ -213,8 +214,8 @@ static void read_response(struct probe *p, uint32_t events)
  * then ended. */
 static bool send_request(struct probe *p)
 {
-        char request[REQUEST_MAX];
-        size_t n = write_request(p->check, &p->url, request);
+        char request[REQUEST_BUFFER_BYTES];
+        size_t n = format_http_request(p->check, &p->url, request);
 
         if (n > 0)
                 return tcp_request_send(&p->connection, request, n);

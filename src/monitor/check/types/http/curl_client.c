@@ -46,7 +46,7 @@ static void probe_free(struct probe *p)
         free(p);
 }
 
-static void evaluate_response(struct probe *p, struct probe_result *e)
+static void check_response_against_settings(struct probe *p, struct probe_result *e)
 {
         long status = 0, version = 0;
 
@@ -62,7 +62,7 @@ static void evaluate_response(struct probe *p, struct probe_result *e)
 }
 
 /* Returns true if libcurl aborted the transfer because on_body() had received enough of the body. */
-static bool was_aborted_deliberately(const struct probe *p, CURLcode code)
+static bool was_aborted_with_enough_body(const struct probe *p, CURLcode code)
 {
         return code == CURLE_WRITE_ERROR && p->has_enough_body;
 }
@@ -74,8 +74,8 @@ static void on_transfer_done(void *user, CURL *easy, CURLcode code)
         void *look = p->user;
         struct probe_result result = {0};
 
-        if (code == CURLE_OK || p->protocol_switched || was_aborted_deliberately(p, code)) {
-                evaluate_response(p, &result);
+        if (code == CURLE_OK || p->protocol_switched || was_aborted_with_enough_body(p, code)) {
+                check_response_against_settings(p, &result);
         } else if (code == CURLE_WRITE_ERROR && p->header_bytes > HTTP_HEADERS_MAX) {
                 result.reason = REASON_BAD_RESPONSE;
                 probe_set_message(&result, "the HTTP response has more than 64 KiB of headers");
@@ -158,7 +158,7 @@ static long choose_http_version(const struct check_http *check)
                                                      : CURL_HTTP_VERSION_2_PRIOR_KNOWLEDGE;
 }
 
-static void set_options(struct probe *p)
+static void set_curl_options(struct probe *p)
 {
         static const char *const methods[] = {"GET", "HEAD", "OPTIONS"};
         CURL *e = p->easy;
@@ -207,7 +207,7 @@ static int start_probe(void *shared, const struct probe_context *context, const 
         p->user = user;
         p->easy = probe_curl_acquire_handle(p->loop);
         if (p->easy != NULL && set_headers(p)) {
-                set_options(p);
+                set_curl_options(p);
                 p->connect_to = probe_curl_set_addresses(p->easy, &check->source, &check->ip);
                 r = p->check->digest != NULL ? http_digest_begin(p->check->digest, &p->digest) : 0;
         }

@@ -10,8 +10,8 @@ enum parser_state {
         STATE_START,
         STATE_VERSION,
         STATE_STATUS,
-        STATE_REASON,
-        STATE_LF,
+        STATE_REASON_PHRASE,
+        STATE_EXPECT_LF,
         STATE_LINE_START,
         STATE_HEADER_NAME,
         STATE_HEADER_VALUE,
@@ -126,22 +126,22 @@ static const char *consume_line_end(struct http_response *r, enum parser_state n
                 return enter_state(r, next, p + 1);
         if (end - p > 1 && p[1] == '\n')
                 return enter_state(r, next, p + 2);
-        r->after_lf = next;
-        return enter_state(r, STATE_LF, p + 1);
+        r->state_after_lf = next;
+        return enter_state(r, STATE_EXPECT_LF, p + 1);
 }
 
 static const char *parse_lf(struct http_response *r, const char *p, const char *end)
 {
         if (*p == '\n')
-                return enter_state(r, r->after_lf, p + 1);
-        if (r->after_lf == STATE_LINE_START && r->field != FIELD_NONE)
+                return enter_state(r, r->state_after_lf, p + 1);
+        if (r->state_after_lf == STATE_LINE_START && r->field != FIELD_NONE)
                 return reject_as_malformed(r, "CR without LF in an HTTP header", p);
         return enter_state(r, STATE_AMBIGUOUS, p);
 }
 
 /* --- Status line --- */
 
-static const char *parse_start(struct http_response *r, const char *p, const char *end)
+static const char *skip_leading_newlines(struct http_response *r, const char *p, const char *end)
 {
         return is_line_end(*p) ? p + 1 : enter_state(r, STATE_VERSION, p);
 }
@@ -169,7 +169,7 @@ static const char *parse_status(struct http_response *r, const char *p, const ch
         if (p == end)
                 return p;
         if (r->has_digit && (*p == ' ' || is_line_end(*p)))
-                return enter_state(r, STATE_REASON, p);
+                return enter_state(r, STATE_REASON_PHRASE, p);
         return *p == ' ' ? p + 1 : reject_as_malformed(r, "invalid HTTP status code", p);
 }
 
@@ -228,7 +228,7 @@ static enum parser_state begin_header_value(struct http_response *r)
         if (word_equals(r, "transfer-encoding")) {
                 word_reset(r);
                 r->field = FIELD_TRANSFER_ENCODING;
-                r->has_coding = true;
+                r->has_transfer_encoding = true;
                 return STATE_TRANSFER_ENCODING;
         }
         return STATE_HEADER_VALUE;
@@ -342,12 +342,12 @@ static const char *parse_chunk_end(struct http_response *r, const char *p, const
 
 /* Determines from the headers how the end of the body is marked (RFC 9112 6.3), and returns the next parser
  * state. Returns STATE_START after an interim (1xx) response. */
-static enum parser_state select_framing(struct http_response *r)
+static enum parser_state select_body_framing(struct http_response *r)
 {
-        if (r->has_coding && r->has_length && !r->chunked)
+        if (r->has_transfer_encoding && r->has_length && !r->chunked)
                 return STATE_AMBIGUOUS;
         if (r->status / 100 == 1 && r->status != 101)
-                return r->has_coding || r->length > 0 ? STATE_AMBIGUOUS : STATE_START;
+                return r->has_transfer_encoding || r->length > 0 ? STATE_AMBIGUOUS : STATE_START;
         if (r->head_request || r->status == 101 || r->status == 204 || r->status == 304)
                 return STATE_COMPLETE;
         if (r->chunked)
@@ -381,14 +381,14 @@ static enum http_event consume_body(struct http_response *r, struct http_bytes *
 
 /* Consumes everything except body data. Stops at the end of the input, or in a state that has no parse_*()
  * function. */
-static void parse_lines(struct http_response *r, struct http_bytes *input)
+static void parse_until_body_data(struct http_response *r, struct http_bytes *input)
 {
         static parse_fn *const parsers[STATE_HEADERS_END] = {
-                [STATE_START] = parse_start,
+                [STATE_START] = skip_leading_newlines,
                 [STATE_VERSION] = parse_version,
                 [STATE_STATUS] = parse_status,
-                [STATE_REASON] = parse_reason_phrase,
-                [STATE_LF] = parse_lf,
+                [STATE_REASON_PHRASE] = parse_reason_phrase,
+                [STATE_EXPECT_LF] = parse_lf,
                 [STATE_LINE_START] = parse_line_start,
                 [STATE_HEADER_NAME] = parse_header_name,
                 [STATE_HEADER_VALUE] = parse_header_value,
@@ -414,7 +414,7 @@ enum http_event http_response_parse(struct http_response *r, struct http_bytes *
                                     struct http_bytes *ret_body)
 {
         for (;;) {
-                parse_lines(r, input);
+                parse_until_body_data(r, input);
                 switch (r->state) {
                 case STATE_HEADERS_END: break;
                 case STATE_BODY:
@@ -424,7 +424,7 @@ enum http_event http_response_parse(struct http_response *r, struct http_bytes *
                 case STATE_MALFORMED: return HTTP_MALFORMED;
                 default: return HTTP_NEED_MORE;
                 }
-                r->state = select_framing(r);
+                r->state = select_body_framing(r);
                 if (r->state != STATE_START)
                         return r->state == STATE_AMBIGUOUS ? HTTP_AMBIGUOUS : HTTP_HEADERS_DONE;
                 http_response_init(r, r->head_request);

@@ -38,11 +38,11 @@ struct http_response {
          * or chunk. */
         uint64_t length;
         uint8_t state;
-        uint8_t after_lf; /* After a CR, the parser state to enter once the LF has been read. */
-        uint8_t field;    /* The header field being parsed. */
+        uint8_t state_after_lf; /* After a CR, the parser state to enter once the LF has been read. */
+        uint8_t field;          /* The header field being parsed. */
         uint8_t word_size;
         char word[18]; /* The start of a field name or transfer coding, in lower case. */
-        bool head_request, has_length, has_coding, chunked, in_trailers;
+        bool head_request, has_length, has_transfer_encoding, chunked, in_trailers;
         /* Whether a digit or a space has occurred in the number or token being parsed. */
         bool has_digit, has_space;
 };

@@ -29,11 +29,11 @@
 #include <time.h>
 #include <unistd.h>
 
-#define POSITION_FILE "xtrabackup_binlog_info"
+#define BINLOG_POSITION_FILE "xtrabackup_binlog_info"
 /* Name of mariabackup's binary log position file in MariaDB 11.1 and later. */
-#define POSITION_FILE_V11       "mariadb_backup_binlog_info"
-#define RECENT_CLONES_MAX       3
-#define RECENT_CLONES_WINDOW_MS (30 * 60 * 1000)
+#define BINLOG_POSITION_FILE_V11 "mariadb_backup_binlog_info"
+#define RECENT_CLONES_MAX        3
+#define RECENT_CLONES_WINDOW_MS  (30 * 60 * 1000)
 
 /* Moves all entries of `from` to `to`, except haven's own directory and lost+found. */
 static int move_directory_entries(const char *from, const char *to)
@@ -62,7 +62,7 @@ static int move_directory_entries(const char *from, const char *to)
 /* Replaces the data with the received copy, starting at the stage that the file DATA/.haven/replace records.
  * "out NAME" means that the previous data is being moved to DATA/.haven/NAME. "in" means that the copy is
  * being moved into DATA. */
-static int replace_data(struct data_context *d)
+static int continue_data_replacement(struct data_context *d)
 {
         const struct data_settings *s = &d->settings;
         char state[MARIA_PATH_SIZE], before[MARIA_PATH_SIZE], new[MARIA_PATH_SIZE], word[64] = "";
@@ -95,9 +95,9 @@ static int replace_data(struct data_context *d)
         return maria_dir_sync(maria_private_path(s, "", state));
 }
 
-int maria_clone_resume(struct data_context *d)
+int maria_clone_resume_install(struct data_context *d)
 {
-        int r = replace_data(d);
+        int r = continue_data_replacement(d);
 
         if (r != 0)
                 data_set_status(d, "cannot replace the contents of %s with the new data: %s",
@@ -113,14 +113,14 @@ int maria_install_new_data(struct data_context *d, const char *name)
         int r = file_replace(maria_private_path(&d->settings, "replace", state), word, strlen(word), 0600);
         if (r != 0)
                 data_set_status(d, "cannot write %s: %s", state, data_error_text(-r));
-        return r != 0 ? r : maria_clone_resume(d);
+        return r != 0 ? r : maria_clone_resume_install(d);
 }
 
 bool maria_clone_needs_position(const struct data_settings *s)
 {
         char path[MARIA_PATH_SIZE];
 
-        text_format(path, sizeof(path), "%s/" POSITION_FILE, s->data);
+        text_format(path, sizeof(path), "%s/" BINLOG_POSITION_FILE, s->data);
         return access(path, F_OK) == 0;
 }
 
@@ -129,7 +129,7 @@ bool maria_clone_read_position(const struct data_settings *s, struct gtid_set *r
         char path[MARIA_PATH_SIZE], text[GTID_TEXT_SIZE * 2] = "";
 
         *ret_position = (struct gtid_set){0};
-        text_format(path, sizeof(path), "%s/" POSITION_FILE, s->data);
+        text_format(path, sizeof(path), "%s/" BINLOG_POSITION_FILE, s->data);
         if (file_read(path, text, sizeof(text) - 1) <= 0)
                 return false;
         text[strcspn(text, "\r\n")] = '\0';
@@ -141,16 +141,16 @@ bool maria_clone_may_have_duplicates(const struct data_settings *s)
 {
         char path[MARIA_PATH_SIZE];
 
-        text_format(path, sizeof(path), "%s/" POSITION_FILE_V11, s->data);
+        text_format(path, sizeof(path), "%s/" BINLOG_POSITION_FILE_V11, s->data);
         return access(path, F_OK) == 0;
 }
 
 void maria_clone_remove_metadata(const struct data_settings *s)
 {
         static const char *const files[] = {
-                POSITION_FILE,     "xtrabackup_checkpoints",       "xtrabackup_info",
-                POSITION_FILE_V11, "mariadb_backup_checkpoints",   "mariadb_backup_info",
-                "backup-my.cnf",   "xtrabackup_binlog_pos_innodb", "xtrabackup_slave_info"};
+                BINLOG_POSITION_FILE,     "xtrabackup_checkpoints",       "xtrabackup_info",
+                BINLOG_POSITION_FILE_V11, "mariadb_backup_checkpoints",   "mariadb_backup_info",
+                "backup-my.cnf",          "xtrabackup_binlog_pos_innodb", "xtrabackup_slave_info"};
         char path[MARIA_PATH_SIZE];
 
         for (size_t i = 0; i < ARRAY_SIZE(files); i++) {
@@ -187,12 +187,12 @@ static bool find_transfer_tools(struct data_context *d, struct transfer_tools *h
         return false;
 }
 
-static int start_receiving(struct data_context *d)
+static int start_clone_receiver(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
         char port[16];
         struct transfer_tools h;
-        const char *room = m->redundant || m->may_discard ? "may-remove" : "keep";
+        const char *room = m->old_data_redundant || m->may_discard_old_data ? "may-remove" : "keep";
         char *argv[] = {
                 h.program,  (char *)"receive", (char *)data_node_address(&d->settings.node[d->settings.self]),
                 port,       d->settings.data,  (char *)room,
@@ -241,15 +241,15 @@ static const char *describe_job_failure(const char *message, char line[static DA
 
 /* Returns true if the received copy has the file in which mariabackup records the binary log position.
  * Without that position, the replica would apply all of the primary's transactions again. If the file has its
- * newer name, POSITION_FILE_V11, it is renamed to POSITION_FILE. This is done only in the new copy, because
+ * newer name, BINLOG_POSITION_FILE_V11, it is renamed to BINLOG_POSITION_FILE. This is done only in the new copy, because
  * such a file in the existing data may hold a position from long ago. */
 static bool ensure_position_file(const struct data_settings *s)
 {
         char new[MARIA_PATH_SIZE], name[MARIA_PATH_SIZE], name_11[MARIA_PATH_SIZE];
 
         maria_private_path(s, "new", new);
-        maria_private_path(s, "new/" POSITION_FILE, name);
-        if (rename(maria_private_path(s, "new/" POSITION_FILE_V11, name_11), name) == 0)
+        maria_private_path(s, "new/" BINLOG_POSITION_FILE, name);
+        if (rename(maria_private_path(s, "new/" BINLOG_POSITION_FILE_V11, name_11), name) == 0)
                 (void)maria_dir_sync(new);
         return access(name, F_OK) == 0;
 }
@@ -260,8 +260,8 @@ static bool read_clone_position(struct data_context *d)
         struct maria_engine *m = maria_get_engine(d);
         char path[MARIA_PATH_SIZE], text[GTID_TEXT_SIZE * 2] = "";
 
-        if (file_read(maria_private_path(&d->settings, "new/" POSITION_FILE, path), text, sizeof(text) - 1) <=
-            0)
+        if (file_read(maria_private_path(&d->settings, "new/" BINLOG_POSITION_FILE, path), text,
+                      sizeof(text) - 1) <= 0)
                 return false;
         text[strcspn(text, "\r\n")] = '\0';
         char *at = strchr(text, '\t'), *gtids = strrchr(text, '\t');
@@ -311,8 +311,8 @@ static enum data_step_result resolve_clone_position(struct data_context *d)
         text_format(text, sizeof(text), "%s\t%llu\t%s\n", m->clone_end.file,
                     (unsigned long long)m->clone_end.at,
                     gtid_set_format(&m->clone_end.position, position, sizeof(position)));
-        int r = file_replace(maria_private_path(&d->settings, "new/" POSITION_FILE, path), text, strlen(text),
-                             0600);
+        int r = file_replace(maria_private_path(&d->settings, "new/" BINLOG_POSITION_FILE, path), text,
+                             strlen(text), 0600);
         if (r != 0)
                 data_set_status(d, "cannot write %s: %s", path, data_error_text(-r));
         return r == 0 ? DATA_STEP_DONE : DATA_STEP_FAILED;
@@ -392,11 +392,11 @@ static enum data_step_result finish_clone(struct data_context *d)
                 text_format(name, sizeof(name), "found-%llu", (unsigned long long)time(NULL));
         if (maria_install_new_data(d, name) != 0)
                 return DATA_STEP_FAILED;
-        if (m->redundant && !empty)
+        if (m->old_data_redundant && !empty)
                 maria_mark_old_data_redundant(&d->settings);
-        m->needs_clone = m->damaged = m->keep_unacked = m->divergence_saved = m->primary_recovered =
+        m->needs_clone = m->damaged = m->keep_unacked = m->divergence_saved = m->recovery_id_differs =
                 m->tables_differ = false;
-        m->may_discard = false;
+        m->may_discard_old_data = false;
         m->clone_reason[0] = '\0';
         m->failed_starts = 0;
         m->on_disk_read = false;
@@ -410,8 +410,8 @@ static enum data_step_result finish_clone(struct data_context *d)
                         "finished copying the data from the primary; the previous data is in %s/" MARIA_PRIVATE_DIR
                         "/%s%s",
                         d->settings.data, name,
-                        m->redundant ? " until the next full copy"
-                                     : " and might contain changes that no other node has");
+                        m->old_data_redundant ? " until the next full copy"
+                                              : " and might contain changes that no other node has");
         return DATA_STEP_PENDING;
 }
 
@@ -490,8 +490,8 @@ enum data_step_result maria_clone_from_primary(struct data_context *d, const cha
                 return DATA_STEP_FAILED;
         if (!m->peer[d->desired.owner].is_primary)
                 return maria_wait_for_promotion(d);
-        m->redundant = maria_data_is_redundant(d);
-        return start_receiving(d) == 0 ? DATA_STEP_PENDING : DATA_STEP_FAILED;
+        m->old_data_redundant = maria_data_is_redundant(d);
+        return start_clone_receiver(d) == 0 ? DATA_STEP_PENDING : DATA_STEP_FAILED;
 }
 
 /* The primary's side. */
@@ -499,7 +499,7 @@ enum data_step_result maria_clone_from_primary(struct data_context *d, const cha
 /* Writes an option file for mariabackup that contains only the server's options. The groups [client] and
  * [mariabackup] are meant for the administrator's own programs. Their options could direct mariabackup to
  * another server, compress the copy or omit databases from it. */
-static bool choose_backup_options(struct data_context *d, char option[static MARIA_PATH_SIZE])
+static bool write_backup_option_file(struct data_context *d, char option[static MARIA_PATH_SIZE])
 {
         struct maria_engine *m = maria_get_engine(d);
         char path[DATA_PATH_SIZE + 16], why[DATA_TEXT_SIZE];
@@ -540,7 +540,7 @@ void maria_serve_clone_requests(struct data_context *d)
                 data_job_clear(d);
         }
         if (m->state.clone_requests == 0 || data_now_ms() < m->next_clone_send ||
-            !find_transfer_tools(d, &h) || !choose_backup_options(d, file))
+            !find_transfer_tools(d, &h) || !write_backup_option_file(d, file))
                 return;
         uint8_t node = (uint8_t)__builtin_ctzll(m->state.clone_requests);
         const struct data_node *to = &d->settings.node[node];

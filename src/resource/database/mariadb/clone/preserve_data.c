@@ -21,7 +21,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#define REDUNDANT_MARKER "before/haven.redundant"
+#define OLD_DATA_REDUNDANT_FILE "before/haven.redundant"
 /* Name of the symbolic link in a preserved data directory that points to its binary logs, if those were
  * stored outside the data directory. */
 #define BINLOG_LINK_NAME "haven.binlog"
@@ -96,7 +96,7 @@ bool maria_data_is_redundant(struct data_context *d)
 
         /* If the primary has recovered from a crash, its tables may be damaged while those on this node are
          * intact. The data is then not redundant. */
-        if (!maria_data_belongs_to_group(&d->settings) || m->primary_recovered || m->tables_differ ||
+        if (!maria_data_belongs_to_group(&d->settings) || m->recovery_id_differs || m->tables_differ ||
             find_divergence(d, log, &surplus) != 0 || surplus.in_earlier_files)
                 return false;
         return !surplus.changes_data || (m->divergence_saved && maria_has_crashed_tables(&d->settings));
@@ -109,10 +109,11 @@ void maria_mark_old_data_redundant(const struct data_settings *s)
         char path[MARIA_PATH_SIZE];
 
         /* Ignore errors: without the marker file, the old data is kept instead of deleted. */
-        (void)file_replace(maria_private_path(s, REDUNDANT_MARKER, path), text, sizeof(text) - 1, 0600);
+        (void)file_replace(maria_private_path(s, OLD_DATA_REDUNDANT_FILE, path), text, sizeof(text) - 1,
+                           0600);
 }
 
-static void remove_linked_logs(const struct data_settings *s)
+static void remove_old_external_binlogs(const struct data_settings *s)
 {
         char link[MARIA_PATH_SIZE], target[MARIA_PATH_SIZE] = "";
 
@@ -126,8 +127,8 @@ bool maria_preserve_old_data(struct data_context *d)
 {
         char before[MARIA_PATH_SIZE], prefix[MARIA_PATH_SIZE], path[MARIA_PATH_SIZE];
 
-        if (access(maria_private_path(&d->settings, REDUNDANT_MARKER, path), F_OK) == 0) {
-                remove_linked_logs(&d->settings);
+        if (access(maria_private_path(&d->settings, OLD_DATA_REDUNDANT_FILE, path), F_OK) == 0) {
+                remove_old_external_binlogs(&d->settings);
                 return true;
         }
         if (rmdir(maria_private_path(&d->settings, "before", before)) == 0 || errno == ENOENT)
@@ -145,7 +146,7 @@ bool maria_preserve_old_data(struct data_context *d)
 }
 
 /* Returns true for "NAME.000001", with any further extension, and for "NAME.state". */
-static bool belongs_to_log(const char *file, const char *name)
+static bool is_file_of_log(const char *file, const char *name)
 {
         size_t n = strlen(name);
 
@@ -155,12 +156,13 @@ static bool belongs_to_log(const char *file, const char *name)
 
 bool maria_is_relay_file(const char *file)
 {
-        return belongs_to_log(file, MARIA_RELAY_LOG_NAME);
+        return is_file_of_log(file, MARIA_RELAY_LOG_NAME);
 }
 
 /* Creates the directory for the preserved binary logs, and a symbolic link to it in `kept`. The link is
  * created first, so that a retry after an interruption finds and uses the same directory. */
-static int make_log_directory(const char *base, const char *kept, char target[static MARIA_PATH_SIZE])
+static int make_preserved_binlog_directory(const char *base, const char *kept,
+                                           char target[static MARIA_PATH_SIZE])
 {
         char link[MARIA_PATH_SIZE], prefix[MARIA_PATH_SIZE];
 
@@ -186,10 +188,10 @@ int maria_preserve_external_logs(const struct maria_config *c, const char *kept)
         if (dir == NULL && errno != ENOENT)
                 return -errno;
         for (const struct dirent *e; dir != NULL && r == 0 && (e = readdir(dir)) != NULL;) {
-                if (!belongs_to_log(e->d_name, name))
+                if (!is_file_of_log(e->d_name, name))
                         continue;
                 if (target[0] == '\0')
-                        r = make_log_directory(c->log_bin, kept, target);
+                        r = make_preserved_binlog_directory(c->log_bin, kept, target);
                 text_format(path, sizeof(path), "%s/%s", target, e->d_name);
                 if (r == 0 && renameat(dirfd(dir), e->d_name, AT_FDCWD, path) == -1)
                         r = -errno;

@@ -110,7 +110,7 @@ static int wait_for_child(pid_t pid)
         return status;
 }
 
-static void expect_success(const char *program, int status)
+static void exit_if_program_failed(const char *program, int status)
 {
         if (WIFSIGNALED(status))
                 exit_with_error("%s was terminated by signal %d", program, WTERMSIG(status));
@@ -209,7 +209,7 @@ static void send_copy(char **argument)
                         argument[0]);
         int from = spawn_with_pipe(program, STDOUT_FILENO, &pid);
         send_backup_stream(&s, from);
-        expect_success(program[0], wait_for_child(pid));
+        exit_if_program_failed(program[0], wait_for_child(pid));
         if (!maria_stream_send(&s, "", 0, true))
                 exit_with_error("lost the connection to the replica: %s", strerror(errno));
 }
@@ -262,7 +262,8 @@ static void accept_and_send_hello(int listening, struct pending_connection *c)
 
 /* Waits for the primary to connect and authenticate. Untrusted clients may connect too, because this is the
  * database port. They are disconnected, and a client that sends nothing does not delay the others. */
-static void accept_primary(int listening, const char *secret, struct maria_stream *s, uint64_t *ret_size)
+static void accept_primary_connection(int listening, const char *secret, struct maria_stream *s,
+                                      uint64_t *ret_size)
 {
         static struct pending_connection callers[PENDING_CONNECTIONS_MAX];
         struct pollfd fds[PENDING_CONNECTIONS_MAX + 1] = {{.fd = listening, .events = POLLIN}};
@@ -447,7 +448,7 @@ static void prepare_backup(const char *directory, char *program)
                         exit(TRANSFER_EXIT_VERSION_TOO_NEW);
                 }
         }
-        expect_success(program, status);
+        exit_if_program_failed(program, status);
 }
 
 static void receive_copy(char **argument)
@@ -467,13 +468,13 @@ static void receive_copy(char **argument)
         make_directory(p.new_dir);
         int listening = open_listener(argument[0], argument[1]);
         print_status("the transfer begins as soon as the primary connects to this replica");
-        accept_primary(listening, secret, &s, &size);
+        accept_primary_connection(listening, secret, &s, &size);
         close(listening);
         ensure_free_space(&p, size, strcmp(argument[3], "may-remove") == 0);
         int to = spawn_with_pipe(unpack, STDIN_FILENO, &pid);
         receive_backup_stream(&s, to);
         close(to);
-        expect_success(unpack[0], wait_for_child(pid));
+        exit_if_program_failed(unpack[0], wait_for_child(pid));
         print_status("running mariabackup --prepare");
         prepare_backup(p.new_dir, argument[5]);
         int fd = open(p.new_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);

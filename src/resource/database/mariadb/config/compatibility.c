@@ -149,7 +149,7 @@ static bool is_same_value(const char *a, const char *b)
 /* Returns the value that `haven check` shows as haven's override of the option `name`. `value` is from
  * haven's command line, and `configured` is from the option files or NULL. Returns NULL if the configured
  * value stays in effect. */
-static const char *effective_value(const char *name, const char *value, const char *configured)
+static const char *describe_option_override(const char *name, const char *value, const char *configured)
 {
         static const char *const kept[] = {"defaults-file", "no-defaults", "ignore-db-dirs",
                                            "slave-parallel-threads"};
@@ -184,7 +184,7 @@ static void print_overrides(struct data_context *d, const struct maria_file_opti
         for (size_t i = 1; i < o.argc; i++) {
                 char *value = o.argv[i] + strlen(strncmp(o.argv[i], "--loose-", 8) == 0 ? "--loose-" : "--");
                 const char *name = strsep(&value, "="), *configured = maria_option_value(file, name);
-                const char *ours = effective_value(name, value == NULL ? "ON" : value, configured);
+                const char *ours = describe_option_override(name, value == NULL ? "ON" : value, configured);
 
                 if (ours != NULL && configured == NULL)
                         n += text_format(others + n, sizeof(others) - n, "%s%s = %s", n > 0 ? "; " : "", name,
@@ -206,7 +206,7 @@ static bool has_binary_log(const struct maria_file_options *file)
         return value != NULL && !is_same_value(value, "OFF");
 }
 
-static void print_other_changes(struct data_context *d, const struct maria_file_options *file)
+static void print_changes_besides_options(struct data_context *d, const struct maria_file_options *file)
 {
         const struct data_settings *s = &d->settings;
         const char *address = maria_find_address_needing_dns(s, &maria_get_engine(d)->config);
@@ -245,7 +245,7 @@ void maria_print_compatibility(struct data_context *d)
                 printf("incompatible: %s\n", text_sanitize(o.text[i]));
         if (!maria_data_belongs_to_group(&d->settings)) {
                 print_overrides(d, &file);
-                print_other_changes(d, &file);
+                print_changes_besides_options(d, &file);
         }
         maria_options_free(&file);
 }

@@ -15,7 +15,7 @@
 
 /* Returns true if an entry of bind_address includes `ip`. Names are resolved as the server resolves them,
  * because binding to an address twice would keep the server from starting. */
-static bool entry_covers_address(const char *entry, const struct ip *ip)
+static bool bind_entry_covers_address(const char *entry, const struct ip *ip)
 {
         const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
         const struct ip any = {.family = ip->family};
@@ -35,7 +35,7 @@ static bool entry_covers_address(const char *entry, const struct ip *ip)
         return covers;
 }
 
-static bool list_covers_address(const char *list, const struct ip *ip)
+static bool bind_list_covers_address(const char *list, const struct ip *ip)
 {
         char entry[256];
 
@@ -43,7 +43,7 @@ static bool list_covers_address(const char *list, const struct ip *ip)
                 size_t n = strcspn(list, ", ");
 
                 text_format(entry, sizeof(entry), "%.*s", (int)n, list);
-                if (entry_covers_address(entry, ip))
+                if (bind_entry_covers_address(entry, ip))
                         return true;
                 list += n;
         }
@@ -73,7 +73,7 @@ static void add_address_if_missing(const char *list, uint16_t port, const struct
         char text[IP_TEXT_SIZE];
         size_t n = strlen(lacking);
 
-        if ((list == NULL ? is_address_unbound(ip, port) : !list_covers_address(list, ip)) &&
+        if ((list == NULL ? is_address_unbound(ip, port) : !bind_list_covers_address(list, ip)) &&
             !text_list_contains(lacking, ip_format(ip, text)))
                 text_format(lacking + n, MARIA_BIND_ADDRESS_SIZE - n, "%s%s", n > 0 ? "," : "", text);
 }

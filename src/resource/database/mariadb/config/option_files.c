@@ -14,7 +14,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#define PROGRAM_LIMIT   span_s(30)
+#define PROGRAM_TIMEOUT span_s(30)
 #define OPTION_SIZE_MAX 8192 /* Twice the longest line of an option file. */
 
 static const char *const print_defaults_names[] = {"my_print_defaults", NULL};
@@ -169,7 +169,7 @@ static char *find_extension(char *path)
 
 /* Derives the names of the binary log and its index in the same way as the server. haven passes both names on
  * the server's command line, so the server is certain to use them. */
-static void complete_log_names(struct maria_config *c)
+static void derive_binlog_paths(struct maria_config *c)
 {
         *find_extension(c->log_bin) = '\0';
         if (c->log_index[0] == '\0')
@@ -258,7 +258,7 @@ static void parse_option_line(struct option_parser *r, char *line)
 /* Chooses the path of the server's Unix socket. If the option files describe this data directory, the socket
  * goes where local clients expect it. Otherwise this is a second server on the machine, and the socket goes
  * into its data directory. */
-static int choose_socket(struct option_parser *r, char why[static DATA_TEXT_SIZE])
+static int choose_socket_path(struct option_parser *r, char why[static DATA_TEXT_SIZE])
 {
         static const char usual[] = "/run/mysqld/mysqld.sock";
         const char *known = r->socket[0] != '\0' ? r->socket : usual;
@@ -324,7 +324,7 @@ static int read_options(struct option_parser *r, const char *program, char why[s
         FILE *output = open_memstream(&text, &size);
         struct child_run run = {.argv = (char *[]){(char *)program, option, "--mariadbd", NULL},
                                 .env = environ,
-                                .limit = PROGRAM_LIMIT,
+                                .limit = PROGRAM_TIMEOUT,
                                 .foreground = true,
                                 .errors = r->filtered == NULL,
                                 .on_output = append_output,
@@ -385,10 +385,10 @@ int maria_config_read(const struct data_settings *s, struct maria_config *ret_co
         }
         if (e != 0)
                 return e;
-        complete_log_names(ret_config);
+        derive_binlog_paths(ret_config);
         if (s->port != 0)
                 ret_config->port = s->port;
-        return choose_socket(&r, why);
+        return choose_socket_path(&r, why);
 }
 
 bool maria_config_is_supported(const struct maria_config *c, char why[static DATA_TEXT_SIZE])
@@ -529,7 +529,7 @@ int maria_detect_version(const struct data_settings *s, const char *server, unsi
         char output[1024], path[DATA_PATH_SIZE + 16];
         unsigned major, minor, patch;
         struct child_run run = {.argv = (char *[]){(char *)server, "--no-defaults", "--version", NULL},
-                                .limit = PROGRAM_LIMIT,
+                                .limit = PROGRAM_TIMEOUT,
                                 .errors = true,
                                 .output = output,
                                 .size = sizeof(output)};

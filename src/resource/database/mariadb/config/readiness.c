@@ -15,7 +15,7 @@
 #define CHECK_INTERVAL_MS 10000
 /* A warning that the settings differ from the primary's is dropped if they have not been compared again
  * within this time. */
-#define COMPARISON_EXPIRY_MS 35000
+#define MISMATCH_WARNING_EXPIRY_MS 35000
 /* Waiting commits do not count as stuck if the replica has acknowledged any commit within this time. */
 #define RECENT_ACK_MS  100
 #define CHECKSUM_JOB   "options-checksum"
@@ -30,13 +30,13 @@ static void handle_job_result(struct data_context *d)
 
         r->job_pid = 0;
         if (d->side_job.name != NULL && strcmp(d->side_job.name, VALIDATION_JOB) == 0) {
-                if (maria_validate_result(d, r->config_warning))
+                if (maria_option_validation_passed(d, r->config_warning))
                         r->config_warning[0] = '\0';
         } else if (d->side_job.name != NULL && strcmp(d->side_job.name, CHECKSUM_JOB) == 0 &&
                    (r->config_warning[0] != '\0' ||
                     strncmp(d->side_job.output_tail, r->checksum, sizeof(r->checksum) - 1) != 0)) {
                 text_copy(r->checksum, sizeof(r->checksum), d->side_job.output_tail);
-                if (maria_validate_start(d, VALIDATION_JOB) == 0)
+                if (maria_start_option_validation(d, VALIDATION_JOB) == 0)
                         r->job_pid = d->side_job.pid;
                 else
                         r->checksum[0] = '\0';
@@ -53,7 +53,7 @@ static void check_option_files(struct data_context *d)
         if (m->config.file[0] == '\0' || d->side_job.pid != 0 || data_now_ms() < r->files_next)
                 return;
         r->files_next = data_now_ms() + CHECK_INTERVAL_MS;
-        int error = maria_checksum_start(d, CHECKSUM_JOB);
+        int error = maria_start_option_checksum(d, CHECKSUM_JOB);
         if (error == 0)
                 r->job_pid = d->side_job.pid;
         else
@@ -118,7 +118,7 @@ static void query_binlog_filter(struct maria_engine *m)
         mysql_free_result(result);
 }
 
-static void check_server(struct data_context *d)
+static void check_server_settings(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
         struct maria_readiness *r = &m->readiness;
@@ -162,14 +162,14 @@ void maria_readiness_check(struct data_context *d)
             (d->desired.goal == DATA_GOAL_PRIMARY) == m->state.is_primary) {
                 check_option_files(d);
                 if (now >= r->next_check)
-                        check_server(d);
+                        check_server_settings(d);
         }
         data_set_warning(d, DATA_WARN_CONFIG, r->config_warning);
         if (r->server_pid == m->state.pid) {
-                data_set_warning(d, DATA_WARN_PROMOTION, r->promotion_warning);
-                data_set_warning(d, DATA_WARN_RESTART, r->restart_warning);
+                data_set_warning(d, DATA_WARN_CANNOT_BE_PRIMARY, r->promotion_warning);
+                data_set_warning(d, DATA_WARN_RESTART_NEEDED, r->restart_warning);
         }
-        if (d->observed.role == DATA_ROLE_PRIMARY || now > r->compared_at + COMPARISON_EXPIRY_MS)
+        if (d->observed.role == DATA_ROLE_PRIMARY || now > r->compared_at + MISMATCH_WARNING_EXPIRY_MS)
                 r->mismatch_warning[0] = '\0';
         data_set_warning(d, DATA_WARN_CONFIG_MISMATCH, r->mismatch_warning);
 }

@@ -89,8 +89,8 @@ static char *const *build_validation_command(const struct data_context *d)
  * status and the output are needed. The output alone is not enough, because the server also logs errors that
  * do not keep it from starting. The status alone is not enough, because it is 0 even if an option of a
  * storage engine has an invalid value. */
-static bool evaluate_validation_output(const struct data_context *d, int status, const char *output,
-                                       char why[static DATA_TEXT_SIZE])
+static bool has_validation_passed(const struct data_context *d, int status, const char *output,
+                                  char why[static DATA_TEXT_SIZE])
 {
         static const char *const signs[] = {"Error while setting value", "unknown variable", "unknown option",
                                             "[ERROR] "};
@@ -122,23 +122,23 @@ bool maria_validate_options(const struct data_context *d, char why[static DATA_T
                                 .size = sizeof(output)};
         int r = child_run(&run);
         if (r == 0 && run.status != -1)
-                return evaluate_validation_output(d, run.status, output, why);
+                return has_validation_passed(d, run.status, output, why);
         text_format(why, DATA_TEXT_SIZE, "cannot check the options in %s: %s", m->config.file,
                     data_error_text(r != 0 ? -r : ETIMEDOUT));
         return false;
 }
 
-int maria_validate_start(struct data_context *d, const char *job)
+int maria_start_option_validation(struct data_context *d, const char *job)
 {
         return data_side_job_start(d, job, build_validation_command(d));
 }
 
-bool maria_validate_result(const struct data_context *d, char why[static DATA_TEXT_SIZE])
+bool maria_option_validation_passed(const struct data_context *d, char why[static DATA_TEXT_SIZE])
 {
-        return evaluate_validation_output(d, d->side_job.status, d->side_job.output_tail, why);
+        return has_validation_passed(d, d->side_job.status, d->side_job.output_tail, why);
 }
 
-int maria_checksum_start(struct data_context *d, const char *job)
+int maria_start_option_checksum(struct data_context *d, const char *job)
 {
         static const char *const names[] = {"my_print_defaults", NULL};
         char program[DATA_PATH_SIZE], why[DATA_TEXT_SIZE];

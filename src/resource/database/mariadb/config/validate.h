@@ -9,9 +9,9 @@ bool maria_validate_options(const struct data_context *d, char why[static DATA_T
 
 /* Starts the validation of the option files in the background, as d->side_job. Returns 0 or a negative
  * errno. */
-int maria_validate_start(struct data_context *d, const char *job);
+int maria_start_option_validation(struct data_context *d, const char *job);
 /* Returns the result of the background validation, in the same way as maria_validate_options(). */
-bool maria_validate_result(const struct data_context *d, char why[static DATA_TEXT_SIZE]);
+bool maria_option_validation_passed(const struct data_context *d, char why[static DATA_TEXT_SIZE]);
 /* Starts a job in d->side_job that prints a checksum of all options, including those in included files.
  * Returns 0 or a negative errno. */
-int maria_checksum_start(struct data_context *d, const char *job);
+int maria_start_option_checksum(struct data_context *d, const char *job);

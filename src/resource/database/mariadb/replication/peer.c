@@ -23,7 +23,7 @@
 /* Timeout for the server's greeting. It is longer than QUERY_TIMEOUT_MS because the server first looks up the
  * client's address in DNS (config/network.h). */
 #define GREETING_TIMEOUT_MS        5000
-#define EVENTS_QUERY_INTERVAL_MS   5000
+#define SCHEDULED_EVENTS_POLL_MS   5000
 #define SETTINGS_QUERY_INTERVAL_MS 10000
 /* A server that refuses this node's connections is reported only after this time. Harmless refusals, during a
  * server start or a key rotation, end sooner. */
@@ -165,8 +165,8 @@ static void send_peer_query(struct data_context *d, struct maria_peer *p, bool o
                         " is_used_lock('" MARIA_RESTRICT_HOSTS_LOCK "') is not null as narrow,"
                         " if(is_used_lock('" MARIA_RESTRICT_HOSTS_LOCK
                         "%s') is null, get_lock('" MARIA_RESTRICT_HOSTS_LOCK "%s', 0), 1),"
-                        " if(%d = (is_used_lock('" MARIA_CLONE_LOCK_PREFIX
-                        "%s') <=> connection_id()), 1, %s_lock('" MARIA_CLONE_LOCK_PREFIX "%s'%s))",
+                        " if(%d = (is_used_lock('" MARIA_CLONE_REQUEST_LOCK_PREFIX
+                        "%s') <=> connection_id()), 1, %s_lock('" MARIA_CLONE_REQUEST_LOCK_PREFIX "%s'%s))",
                         self, self, self, listens, self, listens ? "get" : "release", self,
                         listens ? ", 0" : "");
         else
@@ -214,7 +214,7 @@ static void handle_query_result(struct data_context *d, struct maria_peer *p, MY
                 p->settings_next = data_now_ms() + SETTINGS_QUERY_INTERVAL_MS;
         } else if (p->querying_events) {
                 maria_events_copy_status(d, result);
-                p->events_next = data_now_ms() + EVENTS_QUERY_INTERVAL_MS;
+                p->events_next = data_now_ms() + SCHEDULED_EVENTS_POLL_MS;
         } else if (p->querying_clone_end && m->clone_end.file[0] == '\0') {
                 /* Ignore the response: it gives the end position of a full copy that has since been replaced
                  * by another. */
@@ -256,7 +256,7 @@ bool maria_peer_needs_fast_poll(const struct data_context *d, uint8_t node)
 
         if (d->observed.role != DATA_ROLE_PRIMARY)
                 return node == d->desired.owner &&
-                       ((!m->use_semisync && !data_is_asynchronous(d)) || !m->peer[node].is_primary);
+                       ((!m->use_semisync && !data_is_asynchronous_replica(d)) || !m->peer[node].is_primary);
         return (d->desired.wait & ~d->observed.complete & (m->state.semisync_nodes | m->state.async_nodes) &
                 bit) != 0;
 }

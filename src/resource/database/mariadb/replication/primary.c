@@ -29,7 +29,7 @@ static uint8_t choose_sync_replica(const struct data_context *d)
 
 /* Takes the user lock that invites `node` to acknowledge commits, unless this session already holds it. User
  * locks are recursive, and are lost when the connection closes. */
-static bool acquire_invitation_lock(struct maria_engine *m, const char *node)
+static bool invite_replica_to_acknowledge(struct maria_engine *m, const char *node)
 {
         return maria_execute(m,
                              "select if(is_used_lock('" MARIA_SYNC_USER_PREFIX "%s') <=> connection_id(), 1,"
@@ -46,7 +46,7 @@ static bool allow_acks_only_from(struct data_context *d, uint8_t node)
         struct maria_engine *m = maria_get_engine(d);
         const char *name = node == DATA_NO_NODE ? "" : d->settings.node[node].name;
 
-        if (!maria_accounts_unlock_only(d, node))
+        if (!maria_accounts_allow_acks_only_from(d, node))
                 return false;
         for (uint8_t i = 0; i < DATA_NODES_MAX; i++) {
                 const char *each = d->settings.node[i].name;
@@ -63,7 +63,7 @@ static bool allow_acks_only_from(struct data_context *d, uint8_t node)
         for (MYSQL_ROW row; result != NULL && (row = mysql_fetch_row(result)) != NULL;)
                 maria_execute(m, "kill connection %s", row[0]);
         mysql_free_result(result);
-        return node == DATA_NO_NODE || acquire_invitation_lock(m, name);
+        return node == DATA_NO_NODE || invite_replica_to_acknowledge(m, name);
 }
 
 /* Enables semi-synchronous replication without a timeout. From then on, no commit completes without an
@@ -139,7 +139,7 @@ static enum data_step_result update_sync_replica(struct data_context *d)
                 if (m->state.unlocked_nodes != bit || (m->state.semisync_nodes & ~bit) != 0)
                         good = good && allow_acks_only_from(d, node);
                 else if ((m->state.semisync_nodes & bit) == 0)
-                        good = acquire_invitation_lock(m, d->settings.node[node].name);
+                        good = invite_replica_to_acknowledge(m, d->settings.node[node].name);
                 if (good && !m->state.semisync_enforced && (!joins || near || d->desired.strict))
                         good = enable_semisync(m);
         }
@@ -154,7 +154,7 @@ static enum data_step_result update_sync_replica(struct data_context *d)
  * could miss an acknowledged commit. Writes resume once the cluster has recorded that the group's replica is
  * not synchronous. With the setting synchronous-strict, they resume only when the external replica is
  * gone. */
-static bool pause_for_external_replica(struct data_context *d)
+static bool pause_writes_for_external_replica(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
 
@@ -175,7 +175,7 @@ static void set_primary_status(struct data_context *d)
         char filter[DATA_TEXT_SIZE] = "", tables[DATA_TEXT_SIZE] = "";
         bool is_filtered = m->readiness.filter_pid == m->state.pid && m->readiness.filter[0] != '\0';
 
-        maria_scan_tables(d, false);
+        maria_scan_nontransactional_tables(d, false);
         if (is_filtered)
                 text_format(filter, sizeof(filter),
                             "; the server was started with %s, which excludes changes from replication",
@@ -189,7 +189,7 @@ static void set_primary_status(struct data_context *d)
                             "; non-transactional tables can lose rows in a crash or failover: %s",
                             m->table_names);
         if (is_filtered)
-                data_set_warning(d, DATA_WARN_FILTER, filter + strlen("; "));
+                data_set_warning(d, DATA_WARN_REPLICATION_FILTER, filter + strlen("; "));
         if (tables[0] != '\0')
                 data_set_warning(d, DATA_WARN_UNSAFE_TABLES, tables + strlen("; "));
         if (m->state.has_external_semisync)
@@ -217,9 +217,9 @@ static enum data_step_result maintain_primary(struct data_context *d)
 {
         /* Skip update_sync_replica() while writers are locked out, because the global read lock would block
          * its account changes. */
-        enum data_step_result step = pause_for_external_replica(d)    ? DATA_STEP_DONE
-                                     : maria_strict_break_deadlock(d) ? DATA_STEP_PENDING
-                                                                      : update_sync_replica(d);
+        enum data_step_result step = pause_writes_for_external_replica(d) ? DATA_STEP_DONE
+                                     : maria_strict_break_deadlock(d)     ? DATA_STEP_PENDING
+                                                                          : update_sync_replica(d);
 
         if (step != DATA_STEP_DONE)
                 return step;
@@ -239,7 +239,7 @@ static enum data_step_result maintain_primary(struct data_context *d)
 
 /* Ends replication before a promotion. The whole relay log must be applied first, because it holds commits
  * that have been acknowledged. */
-static enum data_step_result finish_replication(struct data_context *d)
+static enum data_step_result end_replication_for_promotion(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
         const struct maria_slave_status *s = &m->state.slave;
@@ -275,7 +275,7 @@ static enum data_step_result finish_replication(struct data_context *d)
 static enum data_step_result promote_server(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
-        enum data_step_result step = finish_replication(d);
+        enum data_step_result step = end_replication_for_promotion(d);
 
         if (step != DATA_STEP_DONE)
                 return step;
@@ -303,7 +303,7 @@ static enum data_step_result promote_server(struct data_context *d)
         }
         maria_events_enable(d);
         m->clone_reason[0] = '\0';
-        m->primary_recovered = m->divergence_saved = false;
+        m->recovery_id_differs = m->divergence_saved = false;
         set_primary_status(d);
         return DATA_STEP_PENDING;
 }

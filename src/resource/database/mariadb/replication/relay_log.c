@@ -135,7 +135,7 @@ static FILE *open_relay_index(struct data_context *d, char path[static BINLOG_PA
 }
 
 /* Searches the files in the relay log index, from the position at which the server stopped applying. */
-static void search_indexed_files(struct data_context *d, struct relay_search *s)
+static void search_indexed_relay_files(struct data_context *d, struct relay_search *s)
 {
         const struct maria_slave_status *slave = &maria_get_engine(d)->state.slave;
         char path[BINLOG_PATH_SIZE], line[DATA_PATH_SIZE - 2];
@@ -167,7 +167,7 @@ static void search_indexed_files(struct data_context *d, struct relay_search *s)
 
 /* Checks for unapplied relay log files on a server without a replication source. A server that has lost its
  * master.info file ignores its relay log. */
-static void search_orphaned_files(struct data_context *d, struct relay_search *s)
+static void search_orphaned_relay_files(struct data_context *d, struct relay_search *s)
 {
         char path[BINLOG_PATH_SIZE];
         struct binlog_end_state end;
@@ -206,9 +206,9 @@ static struct relay_search find_unapplied_transaction(struct data_context *d)
                 return (struct relay_search){.interrupted = true};
         gtid_set_parse(applied, &m->state.slave_pos);
         if (m->state.slave.configured)
-                search_indexed_files(d, &s);
+                search_indexed_relay_files(d, &s);
         else
-                search_orphaned_files(d, &s);
+                search_orphaned_relay_files(d, &s);
         if (!s.found && !s.interrupted && s.read_error[0] == '\0' && !maria_relay_is_applied(m))
                 text_copy(s.read_error, sizeof(s.read_error),
                           "the relay log ends before the last transaction that was received");
@@ -286,7 +286,7 @@ static enum data_step_result abandon_relay_log(struct data_context *d, const cha
                                 ? "haven continues, because an operator has accepted the loss"
                                 : "haven will fetch the transactions from a primary again. Until then, promoting this replica requires --accept-loss");
         m->relay_lost = true;
-        if (is_data_loss_accepted(d) || !data_state_has_history(&d->persistent))
+        if (is_data_loss_accepted(d) || !data_state_node_ever_had_data(&d->persistent))
                 return DATA_STEP_DONE;
         if (!maria_invalidate_data(d))
                 return DATA_STEP_FAILED;

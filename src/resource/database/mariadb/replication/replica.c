@@ -12,14 +12,14 @@
 #define ERROR_ACCESS_DENIED  1045 /* The primary rejects the account or password. */
 #define ERROR_TLS_CONNECTION 2026 /* The primary has no certificate, or an untrusted one. */
 /* The primary has locked the account with which this node acknowledges commits. */
-#define ERROR_ACCOUNT_LOCKED       4151
-#define ERROR_GTID_NOT_IN_BINLOG   1236 /* The primary never had the requested GTID, or has purged it. */
-#define ERROR_SAME_SERVER_ID       1593
-#define ERROR_GTID_OUT_OF_ORDER    1950 /* A different local transaction has the same sequence number. */
-#define ATTEMPTS_MAX               3
-#define FAILED_STARTS_BEFORE_CLONE 2 /* Failed starts after which corrupt data is replaced. */
-#define RETRY_DELAY_MS             2000
-#define ATTEMPT_WINDOW_MS          (10 * 60 * 1000)
+#define ERROR_ACCOUNT_LOCKED         4151
+#define ERROR_GTID_NOT_IN_BINLOG     1236 /* The primary never had the requested GTID, or has purged it. */
+#define ERROR_SAME_SERVER_ID         1593
+#define ERROR_GTID_OUT_OF_ORDER      1950 /* A different local transaction has the same sequence number. */
+#define SQL_THREAD_RESTARTS_MAX      3
+#define FAILED_STARTS_BEFORE_CLONE   2 /* Failed starts after which corrupt data is replaced. */
+#define RETRY_DELAY_MS               2000
+#define SQL_THREAD_RESTART_WINDOW_MS (10 * 60 * 1000)
 
 static uint16_t get_node_port(const struct data_context *d, uint8_t node)
 {
@@ -88,7 +88,8 @@ static enum data_step_result start_replication(struct data_context *d, const cha
         maria_quote(trusted_ca(d), '\'', ca, sizeof(ca));
         /* Reconfiguring replication deletes the relay log. If that log may have unapplied transactions, wait
          * until the new primary has been promoted, because until then the log may be their only copy. */
-        if ((m->relay_lost || m->relay_pending || data_is_asynchronous(d) || maria_is_delayed_replica(d)) &&
+        if ((m->relay_lost || m->relay_pending || data_is_asynchronous_replica(d) ||
+             maria_is_delayed_replica(d)) &&
             !m->peer[d->desired.owner].is_primary)
                 return maria_wait_for_promotion(d);
         if (!maria_relay_prepare_discard(d))
@@ -160,9 +161,9 @@ static enum data_step_result restart_sql_thread(struct data_context *d)
                 data_set_status(d, "cannot start the replication SQL thread: %s", m->sql_error);
                 return DATA_STEP_FAILED;
         }
-        if (data_now_ms() > m->sql_restarted_at + ATTEMPT_WINDOW_MS)
+        if (data_now_ms() > m->sql_restarted_at + SQL_THREAD_RESTART_WINDOW_MS)
                 m->sql_restarts = 0;
-        if (m->sql_restarts >= (s->sql_error == ERROR_GTID_OUT_OF_ORDER ? 1 : ATTEMPTS_MAX) &&
+        if (m->sql_restarts >= (s->sql_error == ERROR_GTID_OUT_OF_ORDER ? 1 : SQL_THREAD_RESTARTS_MAX) &&
             s->sql_error != 1021 && s->sql_error != 1114) {
                 text_format(
                         why, sizeof(why),
@@ -273,20 +274,20 @@ static void detect_table_differences(struct data_context *d)
         struct maria_engine *m = maria_get_engine(d);
         const struct maria_slave_status *s = &m->state.slave;
 
-        m->primary_recovered =
+        m->recovery_id_differs =
                 m->peer[d->desired.owner].is_primary && strcmp(m->primary.recovery_id, m->recovery_id) != 0;
-        if (m->primary_recovered && strcmp(m->primary.recovery_id, m->cloned_recovery_id) != 0) {
+        if (m->recovery_id_differs && strcmp(m->primary.recovery_id, m->cloned_recovery_id) != 0) {
                 text_copy(m->cloned_recovery_id, sizeof(m->cloned_recovery_id), m->primary.recovery_id);
                 /* Reset the count that limits repeated full copies. The next copy is needed because the
                  * primary has crashed or was restored, not because the earlier copies were faulty. */
                 m->recent_clones = 0;
         }
-        if (m->primary_recovered &&
+        if (m->recovery_id_differs &&
             strncmp(m->primary.recovery_id, MARIA_RESTORED_ID_PREFIX, strlen(MARIA_RESTORED_ID_PREFIX)) == 0)
                 text_format(m->clone_reason, sizeof(m->clone_reason),
                             "the data on %s was restored from a backup",
                             d->settings.node[d->desired.owner].name);
-        else if (m->primary_recovered)
+        else if (m->recovery_id_differs)
                 text_format(
                         m->clone_reason, sizeof(m->clone_reason),
                         "non-transactional tables might differ from those on %s after a crash of the primary",
@@ -317,7 +318,7 @@ static enum data_step_result replicate_from_primary(struct data_context *d)
          * handle_io_thread_state() falls back to the asynchronous account (haven:follow:NODE). */
         if (m->owner != d->desired.owner || m->peer[d->desired.owner].accepts_acks)
                 m->use_semisync = true;
-        if (data_is_asynchronous(d))
+        if (data_is_asynchronous_replica(d))
                 m->use_semisync = false;
         m->owner = d->desired.owner;
         detect_table_differences(d);
@@ -389,7 +390,7 @@ static enum data_step_result start_as_replica(struct data_context *d, bool someb
                 text_copy(why, sizeof(why), d->observed.text);
                 return maria_clone_from_primary(d, why);
         }
-        if (!m->unclean)
+        if (!m->unclean_shutdown)
                 return maria_start_server(d, !somebody);
         if (!somebody) {
                 data_set_status(
@@ -470,7 +471,7 @@ enum data_step_result maria_step_as_replica(struct data_context *d)
         }
         if (!maria_unlock_writes(d))
                 return DATA_STEP_PENDING;
-        if (data_pause_is_in_effect())
+        if (data_pause_blocks_replication())
                 return DATA_STEP_DONE;
         step = maria_prepare_server(d);
         if (step != DATA_STEP_DONE)

@@ -21,7 +21,7 @@
 
 #define STUCK_COMMIT_THRESHOLD_MS 1500
 #define LOCK_QUEUE_TIMEOUT_MS     300
-#define LOCKOUT_MAX_MS            30000
+#define WRITER_LOCKOUT_MAX_MS     30000
 #define ERROR_NO_SUCH_THREAD      1094
 #define AWAITING_ACK_SQL          "ifnull(state, '') like 'Waiting for semi-sync ACK%%'"
 
@@ -56,7 +56,7 @@ static bool is_clone_blocked(struct data_context *d)
                query_returns_row(maria_get_engine(d), question);
 }
 
-static bool is_ack_missed(const struct maria_engine *m)
+static bool replica_received_all_without_ack(const struct maria_engine *m)
 {
         if (!can_replica_acknowledge(m))
                 return false;
@@ -64,7 +64,7 @@ static bool is_ack_missed(const struct maria_engine *m)
         return p->started_at >= p->connected_at && gtid_set_includes(&p->received, &m->state.binlog_pos);
 }
 
-static void end_lockout(struct maria_engine *m)
+static void end_writer_lockout(struct maria_engine *m)
 {
         /* Kill the session explicitly, because a session that waits for a lock does not notice that its
          * socket is closed. */
@@ -74,7 +74,7 @@ static void end_lockout(struct maria_engine *m)
         lockout_connection = NULL;
 }
 
-static bool begin_lockout(struct data_context *d)
+static bool begin_writer_lockout(struct data_context *d)
 {
         static const char lock[] = "set statement lock_wait_timeout = 60 for flush tables with read lock";
         struct maria_engine *m = maria_get_engine(d);
@@ -84,7 +84,7 @@ static bool begin_lockout(struct data_context *d)
         lockout_connection = maria_open_connection(d);
         if (lockout_connection == NULL)
                 return false;
-        lockout_deadline = data_now_ms() + LOCKOUT_MAX_MS;
+        lockout_deadline = data_now_ms() + WRITER_LOCKOUT_MAX_MS;
         text_format(
                 question, sizeof(question),
                 "select 1 from information_schema.processlist where id = %lu and state = 'Waiting for backup lock'",
@@ -93,7 +93,7 @@ static bool begin_lockout(struct data_context *d)
              sent && data_now_ms() < until; usleep(2000))
                 if (query_returns_row(m, question))
                         return true;
-        end_lockout(m);
+        end_writer_lockout(m);
         return false;
 }
 
@@ -123,7 +123,7 @@ bool maria_strict_break_deadlock(struct data_context *d)
             m->state.waiting_commits == 0 || data_now_ms() < m->last_ack_at + STUCK_COMMIT_THRESHOLD_MS)
                 return false;
         bool copy = is_clone_blocked(d);
-        if ((!copy && !is_ack_missed(m)) || !begin_lockout(d))
+        if ((!copy && !replica_received_all_without_ack(m)) || !begin_writer_lockout(d))
                 return false;
         data_log_event(
                 d,
@@ -135,7 +135,7 @@ bool maria_strict_break_deadlock(struct data_context *d)
         return true;
 }
 
-void maria_strict_update_lockout(struct data_context *d)
+void maria_strict_unlock_writes_if_done(struct data_context *d)
 {
         static const char question[] =
                 "select count(*) from information_schema.processlist where command = 'Killed'";
@@ -149,5 +149,5 @@ void maria_strict_update_lockout(struct data_context *d)
         if (m->state.pid <= 0 || data_now_ms() > lockout_deadline ||
             (m->state.responsive && maria_query_string(m, question, killed, sizeof(killed)) &&
              strcmp(killed, "0") == 0))
-                end_lockout(m);
+                end_writer_lockout(m);
 }

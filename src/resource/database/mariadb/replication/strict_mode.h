@@ -10,4 +10,4 @@
 bool maria_strict_break_deadlock(struct data_context *d);
 /* Lets clients write again once the sessions that maria_strict_break_deadlock() has killed are gone, or after
  * a timeout. Call this after each inspection of the server, in any role. */
-void maria_strict_update_lockout(struct data_context *d);
+void maria_strict_unlock_writes_if_done(struct data_context *d);

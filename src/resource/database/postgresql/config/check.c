@@ -25,7 +25,7 @@ static void print_override(const char *name, const char *was, const struct pg_co
         puts(text_sanitize(line));
 }
 
-static void check_overrides(const struct data_context *d)
+static void print_overridden_settings(const struct data_context *d)
 {
         static const char durable[] = "a failover must not lose acknowledged commits";
         const struct pg_conf *conf = &pg_get_engine(d)->files.conf;
@@ -97,7 +97,7 @@ static void check_port(const struct data_context *d)
 /* Reports an option of the server's command line, given as NAME=VALUE, that would be lost when haven starts
  * the server. The options with which Debian's pg_ctlcluster passes the usual file locations are not
  * reported. */
-static void check_option(const struct data_context *d, char *option)
+static void check_command_line_option(const struct data_context *d, char *option)
 {
         const struct pg_engine *pg = pg_get_engine(d);
         char *value = text_sanitize(option);
@@ -149,7 +149,7 @@ static void check_command_line(const struct data_context *d)
                                 value = strsep(&at, "\"");
                         text_format(option, sizeof(option), "%s%s", options[i].prefix,
                                     value == NULL ? "" : value);
-                        check_option(d, option);
+                        check_command_line_option(d, option);
                 }
         free(text);
 }
@@ -254,7 +254,7 @@ void pg_check_config(struct data_context *d)
         check_port(d);
         check_command_line(d);
         check_apply_delay(d);
-        check_overrides(d);
+        print_overridden_settings(d);
         check_hba_rules(d);
         check_running_server(d);
 }

@@ -58,7 +58,7 @@ static void override_unsafe_settings(struct data_context *d)
 /* Sets synchronous_commit = on for subscriptions. With `off`, the apply worker confirms changes to the
  * publisher that the replica does not have yet, and the publisher never sends them again. ALTER SUBSCRIPTION
  * works only in the subscription's own database. */
-static void fix_subscriptions(struct data_context *d)
+static void make_subscriptions_synchronous(struct data_context *d)
 {
         static const char sql[] =
                 "select datname, subname, format('alter subscription %I set (synchronous_commit = on)', subname) "
@@ -101,11 +101,11 @@ static void warn_about_unsafe_settings(struct data_context *d)
         for (int i = 0; i < PQntuples(r); i++)
                 pg_name_list_add(&names, pg_get_string(r, i, 0));
         if (names.text[0] != '\0')
-                pg_set_warning(d, PG_WARN_COMMIT,
+                pg_set_warning(d, PG_WARN_UNSAFE_COMMITS,
                                "a failover can lose acknowledged commits, because synchronous_commit is %s",
                                pg_name_list_format(&names, text));
         else if (r != NULL)
-                pg_clear_warning(d, PG_WARN_COMMIT);
+                pg_clear_warning(d, PG_WARN_UNSAFE_COMMITS);
         PQclear(r);
 }
 
@@ -116,9 +116,9 @@ void pg_check_durability(struct data_context *d, bool thorough)
         if (thorough || !pg_get_engine(d)->durability_checked)
                 override_unsafe_settings(d);
         if (primary)
-                fix_subscriptions(d);
+                make_subscriptions_synchronous(d);
         if (primary && thorough)
                 warn_about_unsafe_settings(d);
         if (!primary)
-                pg_clear_warning(d, PG_WARN_COMMIT);
+                pg_clear_warning(d, PG_WARN_UNSAFE_COMMITS);
 }

@@ -19,14 +19,14 @@
 /* Bytes of WAL to examine; more than a checkpoint record and a page header. */
 #define WAL_TAIL_BYTES 512
 
-unsigned int pg_limits_raised_mask(const struct data_context *d)
+unsigned int pg_limits_above_configured_mask(const struct data_context *d)
 {
         unsigned int raised = 0;
         char text[16];
 
         for (int i = 0; i < PG_LIMIT_COUNT; i++)
                 if (pg_read_cmdline_option(d, pg_limit_name(i), text, sizeof(text)) &&
-                    strtoul(text, NULL, 10) > pg_limit_configured(d, i))
+                    strtoul(text, NULL, 10) > pg_limit_configured_value(d, i))
                         raised |= 1U << i;
         return raised;
 }
@@ -50,7 +50,8 @@ static bool has_limit_below_primary(struct data_context *d)
 bool pg_limits_need_restart(struct data_context *d, bool paused)
 {
         struct pg_engine *pg = pg_get_engine(d);
-        unsigned int raised = data_now_ms() >= pg->limits.restart_not_before ? pg_limits_raised_mask(d) : 0;
+        unsigned int raised =
+                data_now_ms() >= pg->limits.restart_not_before ? pg_limits_above_configured_mask(d) : 0;
 
         if (raised == 0 && !paused)
                 return false;
@@ -61,7 +62,7 @@ bool pg_limits_need_restart(struct data_context *d, bool paused)
                 return has_limit_below_primary(d);
         for (int i = 0; i < PG_LIMIT_COUNT; i++)
                 if (raised >> i & 1 &&
-                    pg_limit_in_control_file(&pg->control, i) <= pg_limit_configured(d, i)) {
+                    pg_limit_in_control_file(&pg->control, i) <= pg_limit_configured_value(d, i)) {
                         pg->limits.restart_not_before = data_now_ms() + RESTART_INTERVAL_MS;
                         return true;
                 }
@@ -102,8 +103,9 @@ static bool primary_was_shut_down(struct data_context *d)
 void pg_limits_plan_restart(struct data_context *d)
 {
         struct pg_engine *pg = pg_get_engine(d);
-        bool lowers = pg->warning[PG_WARN_CONFIG][0] == '\0' && pg_limits_raised_mask(d) != 0 &&
-                      pg_settings_read(d) && pg_limits_raised_mask(d) != 0 &&
+        bool lowers = pg->warning[PG_WARN_CONFIG_INVALID][0] == '\0' &&
+                      pg_limits_above_configured_mask(d) != 0 && pg_settings_read(d) &&
+                      pg_limits_above_configured_mask(d) != 0 &&
                       pg->limits.attempted_digest != pg->files.conf.digest && primary_was_shut_down(d);
 
         pg->limits.phase = lowers ? PG_LIMITS_PROMOTING : PG_LIMITS_IDLE;
@@ -154,7 +156,7 @@ void pg_limits_after_inspect(struct data_context *d)
         d->observed.waits = d->observed.complete = d->observed.answers = d->observed.reported_replicas = 0;
 }
 
-enum data_step_result pg_limits_restart(struct data_context *d)
+enum data_step_result pg_limits_continue_restart(struct data_context *d)
 {
         struct pg_engine *pg = pg_get_engine(d);
 

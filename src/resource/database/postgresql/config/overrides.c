@@ -101,7 +101,7 @@ static void add_address_if_missing(char *list, size_t size, const struct ip *ip)
                 text_format(list + n, size - n, "%s%s", n == 0 ? "" : ", ", ip_format(ip, text));
 }
 
-static void override_addresses(const struct data_context *d)
+static void override_connection_settings(const struct data_context *d)
 {
         const struct data_settings *s = &d->settings;
         char list[sizeof(overrides.item[0].value)], path[PG_PATH_SIZE], item[PG_PATH_SIZE];
@@ -140,7 +140,7 @@ const char *pg_limit_name(int limit)
 
 /* haven raises max_wal_senders to at least the number of nodes plus 2. Besides the replicas' own WAL senders,
  * pg_basebackup needs two and haven's queries need one. */
-uint32_t pg_limit_configured(const struct data_context *d, int limit)
+uint32_t pg_limit_configured_value(const struct data_context *d, int limit)
 {
         uint32_t value = pg_conf_number(get_user_conf(d), limit_parameters[limit].name,
                                         limit_parameters[limit].fallback);
@@ -159,10 +159,10 @@ uint32_t pg_limit_in_control_file(const struct pg_control_data *control, int lim
         return values[limit];
 }
 
-static void override_limits(const struct data_context *d, const struct pg_control_data *control)
+static void override_max_settings(const struct data_context *d, const struct pg_control_data *control)
 {
         for (int i = 0; i < PG_LIMIT_COUNT; i++) {
-                uint32_t wanted = pg_limit_configured(d, i);
+                uint32_t wanted = pg_limit_configured_value(d, i);
 
                 add_numeric_override(d, limit_parameters[i].name, limit_parameters[i].fallback, wanted,
                                      OVERRIDE_IF_DIFFERENT, "the replicas need WAL senders");
@@ -204,7 +204,7 @@ static void override_wal_retention(const struct data_context *d)
                         "WAL kept for a failed node must not fill the disk. The limit also applies to your own replication slots; to change it, set the parameter in postgresql.conf");
 }
 
-static void override_recovery(const struct data_context *d)
+static void override_recovery_settings(const struct data_context *d)
 {
         static const char timing[] =
                 "a replica must report its position every second, and reconnect quickly after a failover";
@@ -239,10 +239,10 @@ const struct pg_overrides *pg_overrides_compute(const struct data_context *d,
                                                 const struct pg_control_data *control)
 {
         overrides.count = 0;
-        override_addresses(d);
-        override_recovery(d);
+        override_connection_settings(d);
+        override_recovery_settings(d);
         override_wal_retention(d);
-        override_limits(d, control);
+        override_max_settings(d, control);
         return &overrides;
 }
 

@@ -219,7 +219,7 @@ bool pg_conf_is_role_parameter(const char *name)
                strcmp(name, "primary_slot_name") == 0;
 }
 
-static bool is_legacy_name(const char *name)
+static bool is_legacy_haven_parameter(const char *name)
 {
         for (size_t i = 0; i < ARRAY_SIZE(legacy_names); i++)
                 if (strcmp(name, legacy_names[i]) == 0)
@@ -244,7 +244,8 @@ void pg_conf_read(struct pg_conf *conf, const char *file, const char *data)
                 struct pg_conf_entry *e = &conf->entry[i];
 
                 e->in_auto_conf = true;
-                e->obsolete = pg_conf_is_role_parameter(e->name) || (conf->legacy && is_legacy_name(e->name));
+                e->obsolete = pg_conf_is_role_parameter(e->name) ||
+                              (conf->legacy && is_legacy_haven_parameter(e->name));
         }
 }
 

@@ -63,10 +63,10 @@ static void check_config_files(struct data_context *d)
         char why[DATA_TEXT_SIZE];
 
         if (find_config_error(d, why))
-                pg_set_warning(d, PG_WARN_CONFIG, "the server is running, but its next start would fail: %s",
-                               why);
+                pg_set_warning(d, PG_WARN_CONFIG_INVALID,
+                               "the server is running, but its next start would fail: %s", why);
         else
-                pg_clear_warning(d, PG_WARN_CONFIG);
+                pg_clear_warning(d, PG_WARN_CONFIG_INVALID);
 }
 
 /* Returns true if a socket listens on the address. The test is whether bind() fails: with SO_REUSEADDR, only
@@ -126,22 +126,23 @@ static void check_promotion_readiness(struct data_context *d)
 
         probe_tls(d);
         if (pg_is_reload_blocked(d))
-                pg_set_warning(d, PG_WARN_PROMOTION,
+                pg_set_warning(d, PG_WARN_CANNOT_PROMOTE,
                                "haven cannot change the server's role or its synchronous replicas: %s",
                                pg->files.error);
         else if (find_unbound_address(d, address))
                 pg_set_warning(
-                        d, PG_WARN_PROMOTION,
+                        d, PG_WARN_CANNOT_PROMOTE,
                         "the server does not listen on %s; restart the server, and if that does not help, set "
                         "listen_addresses = '*'",
                         address);
         else if (pg->files.error[0] == '\0' && pg_config_prevents_tls(d, why))
-                pg_set_warning(d, PG_WARN_PROMOTION, "%s", why);
+                pg_set_warning(d, PG_WARN_CANNOT_PROMOTE, "%s", why);
         else if (pg->readiness.tls_error[0] != '\0')
-                pg_set_warning(d, PG_WARN_PROMOTION, "a replica cannot connect to this server with TLS: %s",
+                pg_set_warning(d, PG_WARN_CANNOT_PROMOTE,
+                               "a replica cannot connect to this server with TLS: %s",
                                pg->readiness.tls_error);
         else
-                pg_clear_warning(d, PG_WARN_PROMOTION);
+                pg_clear_warning(d, PG_WARN_CANNOT_PROMOTE);
 }
 
 /* Returns true if the error that pg_file_settings shows for the parameter really means that a restart is
@@ -168,7 +169,7 @@ static void warn_if_restart_pending(struct data_context *d)
         const struct pg_engine *pg = pg_get_engine(d);
         PGresult *r =
                 pg->files.error[0] != '\0' ? NULL : pg_query(pg->conn, DATA_TIMEOUT_MS, sql, 0, NULL, NULL);
-        unsigned int raised = pg_limits_raised_mask(d);
+        unsigned int raised = pg_limits_above_configured_mask(d);
         struct pg_name_list names = {0};
         char text[PG_WARNING_SIZE];
 
@@ -183,10 +184,11 @@ static void warn_if_restart_pending(struct data_context *d)
                         pg_name_list_add(&names, pg_get_string(r, i, 0));
         PQclear(r);
         if (names.text[0] == '\0')
-                pg_clear_warning(d, PG_WARN_RESTART);
+                pg_clear_warning(d, PG_WARN_RESTART_NEEDED);
         else
                 pg_set_warning(
-                        d, PG_WARN_RESTART, "the server does not use the configured value of %s yet; %s",
+                        d, PG_WARN_RESTART_NEEDED,
+                        "the server does not use the configured value of %s yet; %s",
                         pg_name_list_format(&names, text),
                         raised != 0
                                 ? "a replica cannot use a lower value than the primary, so the value takes effect only after a switchover to this node"
@@ -200,7 +202,7 @@ static void restart_replica_if_outdated(struct data_context *d)
         struct pg_engine *pg = pg_get_engine(d);
         bool replicates = pg->state.streaming || (pg->state.paused && d->desired.delay != 0);
         bool may_restart = pg_has_primary(d) && !d->desired.alone && replicates && !pg->needs_restart &&
-                           pg->warning[PG_WARN_CONFIG][0] == '\0';
+                           pg->warning[PG_WARN_CONFIG_INVALID][0] == '\0';
         char address[IP_TEXT_SIZE];
 
         if (may_restart && pg_limits_need_restart(d, pg->state.paused)) {

@@ -47,7 +47,7 @@ static int save_memory_stream(struct data_context *d, struct memory_stream *t, c
 
 /* Extracts the error from the output of the validation. The line number is added, because PostgreSQL names
  * only the parameter that has an invalid value. */
-static void describe_error(struct pg_config_files *f, char *output)
+static void record_validation_error(struct pg_config_files *f, char *output)
 {
         char name[128], *line;
 
@@ -99,7 +99,7 @@ static void validate_config(struct data_context *d)
                         "%s did not finish checking the configuration files; check the node's load and its disks",
                         program);
         else if (run.status != 0)
-                describe_error(f, output);
+                record_validation_error(f, output);
 }
 
 bool pg_settings_read(struct data_context *d)
@@ -197,7 +197,7 @@ static void save_last_valid_config(const struct data_context *d)
         free(t.bytes);
 }
 
-static int write_main_file(struct data_context *d)
+static int write_main_conf_file(struct data_context *d)
 {
         const struct pg_overrides *all = pg_overrides_compute(d, NULL);
         const char *config = pg_get_engine(d)->install.config;
@@ -210,14 +210,15 @@ static int write_main_file(struct data_context *d)
         for (size_t i = 0; i < all->count; i++)
                 if (all->item[i].in_file)
                         pg_conf_print_setting(to, all->item[i].name, all->item[i].value);
-        pg_conf_print_setting(to, "include", PG_ROLE_CONF_FILE);
+        pg_conf_print_setting(to, "include", PG_REPLICATION_CONF_FILE);
         save_last_valid_config(d);
         return save_memory_stream(d, &t, pg_data_path(d, PG_MAIN_CONF_FILE, path));
 }
 
 /* Replaces the first line for a parameter in one of haven's files, or appends one. A NULL `value` removes the
  * line. */
-static int replace_line(struct data_context *d, const char *file, const char *name, const char *value)
+static int replace_parameter_line(struct data_context *d, const char *file, const char *name,
+                                  const char *value)
 {
         char path[PG_PATH_SIZE], start[96], *old = pg_conf_load_text(pg_data_path(d, file, path)), *at = old,
                                             *line;
@@ -253,7 +254,7 @@ void pg_settings_refresh(struct data_context *d)
         struct pg_config_files *f = &pg_get_engine(d)->files;
 
         if (pg_settings_read(d) && !f->generated) {
-                int r = pg_uses_generated_config(d) ? write_main_file(d) : 0;
+                int r = pg_uses_generated_config(d) ? write_main_conf_file(d) : 0;
 
                 f->generated = r >= 0;
                 f->reload_due |= r > 0;
@@ -314,16 +315,16 @@ static bool is_set_in_auto_conf(const struct pg_conf *conf, const char *name)
  * error in the user's files would block the change. In that case, haven_postgresql.conf is made to include
  * the last valid copy of the user's settings instead. pg_settings_refresh() undoes this once the user's files
  * are repaired. */
-static bool set_in_role_file(struct data_context *d, const char *name, const char *value)
+static bool set_in_replication_conf(struct data_context *d, const char *name, const char *value)
 {
         const struct pg_config_files *f = &pg_get_engine(d)->files;
         char path[PG_PATH_SIZE];
 
         pg_settings_read(d);
         if (f->blocks_reload && !pg_is_reload_blocked(d) &&
-            replace_line(d, PG_MAIN_CONF_FILE, "include", last_valid_config_path(d, path)) < 0)
+            replace_parameter_line(d, PG_MAIN_CONF_FILE, "include", last_valid_config_path(d, path)) < 0)
                 return false;
-        return replace_line(d, PG_ROLE_CONF_FILE, name, value) >= 0;
+        return replace_parameter_line(d, PG_REPLICATION_CONF_FILE, name, value) >= 0;
 }
 
 bool pg_set_parameter(struct data_context *d, const char *name, const char *value)
@@ -337,7 +338,7 @@ bool pg_set_parameter(struct data_context *d, const char *name, const char *valu
 
         if (!pg_uses_generated_config(d) || (!by_role && !temporary && alter_allowed))
                 done = alter_system(d, name, value);
-        else if (set_in_role_file(d, name, value))
+        else if (set_in_replication_conf(d, name, value))
                 done = temporary || !is_set_in_auto_conf(&pg->files.conf, name) ||
                        alter_system(d, name, NULL);
         else
@@ -352,7 +353,7 @@ bool pg_set_parameter(struct data_context *d, const char *name, const char *valu
         return false;
 }
 
-bool pg_role_file_write(struct data_context *d)
+bool pg_write_replication_conf(struct data_context *d)
 {
         char path[PG_PATH_SIZE], conninfo[2048] = "", slot[64] = "", delay[PG_DELAY_TEXT_SIZE];
         struct memory_stream t;
@@ -368,12 +369,12 @@ bool pg_role_file_write(struct data_context *d)
         pg_conf_print_setting(to, "synchronous_standby_names", PG_SYNC_NAMES_BLOCK_ALL);
         pg_conf_print_setting(to, "primary_conninfo", conninfo);
         pg_conf_print_setting(to, "primary_slot_name", slot);
-        if (pg_delay_format(d, delay) != NULL)
+        if (pg_format_apply_delay(d, delay) != NULL)
                 pg_conf_print_setting(to, PG_DELAY_PARAMETER, delay);
         /* Do not fill new WAL segments with zeros at first. After a promotion, commits would otherwise wait
          * while the first segment of the new timeline is filled. */
         pg_conf_print_setting(to, "wal_init_zero", "off");
-        return save_memory_stream(d, &t, pg_data_path(d, PG_ROLE_CONF_FILE, path)) >= 0;
+        return save_memory_stream(d, &t, pg_data_path(d, PG_REPLICATION_CONF_FILE, path)) >= 0;
 }
 
 static bool is_obsolete_line(const struct pg_conf *conf, const char *path, unsigned int line)
@@ -492,7 +493,7 @@ bool pg_settings_write(struct data_context *d)
                                 data_error_text(errno));
                 return false;
         }
-        if (!pg_role_file_write(d) || write_main_file(d) < 0 || !remove_obsolete_settings(d) ||
+        if (!pg_write_replication_conf(d) || write_main_conf_file(d) < 0 || !remove_obsolete_settings(d) ||
             !pg_passfile_write(d))
                 return false;
         report_overrides(d);

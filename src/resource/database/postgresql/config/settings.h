@@ -9,10 +9,10 @@
 
 #include "resource/database/postgresql/postgresql_internal.h"
 
-#define PG_MAIN_CONF_FILE "haven_postgresql.conf"
-#define PG_ROLE_CONF_FILE "haven_replication.conf"
-#define PG_OVERRIDES_MAX  32
-#define PG_LIMIT_COUNT    5
+#define PG_MAIN_CONF_FILE        "haven_postgresql.conf"
+#define PG_REPLICATION_CONF_FILE "haven_replication.conf"
+#define PG_OVERRIDES_MAX         32
+#define PG_LIMIT_COUNT           5
 
 struct pg_override {
         const char *name, *reason;
@@ -40,7 +40,7 @@ const struct pg_override *pg_override_find(const struct pg_overrides *all, const
  * primary. These functions return a limit's name, its configured value, and its value in
  * global/pg_control. */
 const char *pg_limit_name(int limit);
-uint32_t pg_limit_configured(const struct data_context *d, int limit);
+uint32_t pg_limit_configured_value(const struct data_context *d, int limit);
 uint32_t pg_limit_in_control_file(const struct pg_control_data *control, int limit);
 bool pg_is_same_file(const char *a, const char *b);
 /* Each function returns true if the configuration prevents a start or TLS, and describes the first such
@@ -105,7 +105,7 @@ enum data_step_result pg_start_as_primary(struct data_context *d);
 /* Lowering max_connections and similar limits (limits.c). */
 /* Returns a bit mask of the limits (such as max_connections; see pg_limit_name()) that are higher in the
  * running server than in the user's files. */
-unsigned int pg_limits_raised_mask(const struct data_context *d);
+unsigned int pg_limits_above_configured_mask(const struct data_context *d);
 /* Returns true if a replica must restart to adapt max_connections or a similar limit to the value of the
  * primary. */
 bool pg_limits_need_restart(struct data_context *d, bool paused);

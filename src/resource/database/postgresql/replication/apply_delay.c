@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-const char *pg_delay_format(const struct data_context *d, char to[static PG_DELAY_TEXT_SIZE])
+const char *pg_format_apply_delay(const struct data_context *d, char to[static PG_DELAY_TEXT_SIZE])
 {
         text_format(to, PG_DELAY_TEXT_SIZE, "%us", d->desired.delay);
         return d->desired.delay == 0 ? NULL : to;
@@ -15,20 +15,20 @@ const char *pg_delay_format(const struct data_context *d, char to[static PG_DELA
 
 /* Returns true if the generated haven_replication.conf sets recovery_min_apply_delay. A delay in the user's
  * own files is left unchanged. */
-static bool is_set_by_haven(const struct data_context *d)
+static bool is_delay_set_by_haven(const struct data_context *d)
 {
-        char path[PG_PATH_SIZE], *text = pg_conf_load_text(pg_data_path(d, PG_ROLE_CONF_FILE, path));
+        char path[PG_PATH_SIZE], *text = pg_conf_load_text(pg_data_path(d, PG_REPLICATION_CONF_FILE, path));
         bool found = text != NULL && strstr(text, PG_DELAY_PARAMETER) != NULL;
 
         free(text);
         return found;
 }
 
-void pg_delay_update(struct data_context *d)
+void pg_update_apply_delay(struct data_context *d)
 {
         struct pg_engine *pg = pg_get_engine(d);
 
-        if (pg->state.delay == d->desired.delay || (d->desired.delay == 0 && !is_set_by_haven(d)))
+        if (pg->state.delay == d->desired.delay || (d->desired.delay == 0 && !is_delay_set_by_haven(d)))
                 return;
         /* The delay belongs in the generated haven_replication.conf (config/settings.h), because a value set
          * with ALTER SYSTEM would be copied to other nodes. A server that an earlier haven release started
@@ -36,7 +36,8 @@ void pg_delay_update(struct data_context *d)
         if (!pg_uses_generated_config(d))
                 pg->needs_restart = !d->desired.alone;
         else
-                pg_set_parameter(d, PG_DELAY_PARAMETER, pg_delay_format(d, (char[PG_DELAY_TEXT_SIZE]){0}));
+                pg_set_parameter(d, PG_DELAY_PARAMETER,
+                                 pg_format_apply_delay(d, (char[PG_DELAY_TEXT_SIZE]){0}));
 }
 
 bool pg_is_replay_delayed(const struct data_context *d)

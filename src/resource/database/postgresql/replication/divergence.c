@@ -256,7 +256,7 @@ static void format_segment_name(uint32_t timeline, uint64_t position, uint64_t s
                     (unsigned int)((position & UINT32_MAX) / segment_size));
 }
 
-bool pg_has_next_segment(struct data_context *d)
+bool pg_has_next_wal_segment(struct data_context *d)
 {
         uint64_t position = pg_get_engine(d)->state.replayed, system, segment_size;
         char name[PG_WAL_NAME_SIZE], wal[PG_PATH_SIZE];
@@ -269,8 +269,9 @@ bool pg_has_next_segment(struct data_context *d)
 
 /* Reads the last used page of the local WAL before `position`, up to that position. The pages after a segment
  * switch are unused. Returns the number of bytes, or 0 if there are none. */
-static size_t read_last_page(const struct data_context *d, uint32_t timeline, uint64_t position,
-                             uint64_t segment_size, char to[static COMPARED_PAGE_SIZE], uint64_t *ret_start)
+static size_t read_last_wal_page(const struct data_context *d, uint32_t timeline, uint64_t position,
+                                 uint64_t segment_size, char to[static COMPARED_PAGE_SIZE],
+                                 uint64_t *ret_start)
 {
         char name[PG_WAL_NAME_SIZE], path[PG_PATH_SIZE];
         uint64_t start = (position - 1) / COMPARED_PAGE_SIZE * COMPARED_PAGE_SIZE, address;
@@ -356,7 +357,7 @@ static enum pg_compare_result compare_wal(struct data_context *d, uint32_t timel
 {
         char own[COMPARED_PAGE_SIZE], sql[96], why[DATA_TEXT_SIZE] = "the primary did not send its WAL";
         uint64_t start;
-        size_t n = read_last_page(d, timeline, position, segment_size, own, &start);
+        size_t n = read_last_wal_page(d, timeline, position, segment_size, own, &start);
 
         if (n == 0)
                 return PG_COMPARE_CAN_STREAM;
@@ -535,7 +536,7 @@ bool pg_repair_timeline_history(struct data_context *d)
 
         if (!has_timeline_diverged(d))
                 return false;
-        if (pg_may_have_unique_data(d)) {
+        if (pg_may_have_unreplicated_data(d)) {
                 pg_get_engine(d)->needs_clone = true;
                 return true;
         }

@@ -14,12 +14,12 @@
 
 static struct {
         enum {
-                HISTORY_INHERITED, /* An earlier haven-data process started the server. */
+                HISTORY_SERVER_ALREADY_RUNNING, /* An earlier haven-data process started the server. */
                 /* This haven-data process started the server, and has not compared its WAL with the primary's
                  * yet. */
                 HISTORY_UNCHECKED,
                 /* The server started from a new copy or a rewind, and is not consistent yet. */
-                HISTORY_COPIED,
+                HISTORY_FRESHLY_COPIED,
                 /* The server cannot finish starting without more WAL, so it may connect to the primary before
                  * its WAL has been compared with the primary's. */
                 HISTORY_NEEDS_WAL,
@@ -28,13 +28,13 @@ static struct {
         struct epoch epoch; /* Epoch for which HISTORY_VERIFIED is valid. */
 } history_check;
 
-void pg_history_reset(const struct data_context *d)
+void pg_history_reset_check_state(const struct data_context *d)
 {
         char path[PG_PATH_SIZE];
 
         if (access(pg_data_path(d, "backup_label", path), F_OK) == 0)
-                history_check.phase = HISTORY_COPIED;
-        else if (history_check.phase != HISTORY_COPIED)
+                history_check.phase = HISTORY_FRESHLY_COPIED;
+        else if (history_check.phase != HISTORY_FRESHLY_COPIED)
                 history_check.phase = HISTORY_UNCHECKED;
 }
 
@@ -49,17 +49,17 @@ static void unblock_stuck_startup(struct data_context *d)
             data_now_ms() < pg->started_at + STUCK_STARTUP_MS)
                 return;
         history_check.phase = HISTORY_NEEDS_WAL;
-        if (!pg_may_replicate(d) || !pg_role_file_write(d) || kill(pg->postmaster.pid, SIGHUP) == -1)
+        if (!pg_may_replicate(d) || !pg_write_replication_conf(d) || kill(pg->postmaster.pid, SIGHUP) == -1)
                 history_check.phase = HISTORY_UNCHECKED;
 }
 
-void pg_history_update(struct data_context *d)
+void pg_history_update_check_state(struct data_context *d)
 {
         if (!pg_get_engine(d)->state.responsive)
                 unblock_stuck_startup(d);
         else if (history_check.phase == HISTORY_NEEDS_WAL ||
-                 (history_check.phase == HISTORY_COPIED &&
-                  (!pg_has_primary(d) || pg_may_have_unique_data(d))))
+                 (history_check.phase == HISTORY_FRESHLY_COPIED &&
+                  (!pg_has_primary(d) || pg_may_have_unreplicated_data(d))))
                 /* The server is running now, so require the WAL comparison that its start has skipped. Only
                  * haven's own copy of the primary is exempt. Data that may exist on no other node is not such
                  * a copy; it can be a backup that an administrator has restored. */
@@ -80,7 +80,7 @@ static bool is_already_synchronous(const struct data_context *d)
 bool pg_history_needs_check(const struct data_context *d)
 {
         switch (history_check.phase) {
-        case HISTORY_INHERITED: return !is_already_synchronous(d);
+        case HISTORY_SERVER_ALREADY_RUNNING: return !is_already_synchronous(d);
         case HISTORY_UNCHECKED: return true;
         case HISTORY_VERIFIED: return !d->desired.mark && !epoch_equal(history_check.epoch, d->desired.epoch);
         default: return false;
@@ -97,7 +97,7 @@ bool pg_history_blocks_connection(const struct data_context *d)
 
         if (!pg_history_needs_check(d))
                 return false;
-        if (!data_is_asynchronous(d) || !seen->streaming)
+        if (!data_is_asynchronous_replica(d) || !seen->streaming)
                 return true;
         pg_build_primary_conninfo(d, conninfo, sizeof(conninfo));
         return strcmp(seen->conninfo, conninfo) != 0;
@@ -120,7 +120,7 @@ static bool is_waiting_for_archive(struct data_context *d)
 
         PQclear(r);
         text_format(path, sizeof(path), "/proc/%d/task/%d/children", pid, pid);
-        return unchanged && file_read(path, children, sizeof(children)) > 0 && !pg_has_next_segment(d);
+        return unchanged && file_read(path, children, sizeof(children)) > 0 && !pg_has_next_wal_segment(d);
 }
 
 bool pg_is_local_wal_replayed(struct data_context *d)

@@ -17,10 +17,10 @@
 
 /* Forgets, for a new server process, that the WAL was compared with the primary's. Call this before the
  * configuration for a start is written. */
-void pg_history_reset(const struct data_context *d);
+void pg_history_reset_check_state(const struct data_context *d);
 /* Updates the record of whether the WAL still has to be compared with the primary's. Call this in each step
  * of a replica, both while its server starts and while it runs. */
-void pg_history_update(struct data_context *d);
+void pg_history_update_check_state(struct data_context *d);
 /* Returns true if the WAL must be compared with the primary's. */
 bool pg_history_needs_check(const struct data_context *d);
 /* Returns true if the server must not connect to the primary yet, because its WAL must first be compared with
@@ -35,8 +35,8 @@ void pg_history_mark_verified(const struct data_context *d);
 
 /* Writes haven_replication.conf, which has the replication settings, for a standby that has not accepted
  * connections yet (config/settings.c). Returns false and sets the status text on failure. */
-bool pg_role_file_write(struct data_context *d);
+bool pg_write_replication_conf(struct data_context *d);
 
 /* Returns true if pg_wal has the segment after the one that is being replayed, or if that is unknown
  * (divergence.c). */
-bool pg_has_next_segment(struct data_context *d);
+bool pg_has_next_wal_segment(struct data_context *d);

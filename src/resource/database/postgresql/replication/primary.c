@@ -14,10 +14,10 @@
 
 /* Commits begin to wait for a replica that is becoming synchronous only when it lags by less than this many
  * bytes. */
-#define JOIN_LAG_MAX_BYTES    (16 * 1024 * 1024)
-#define PROMOTION_WAIT_MS     900 /* Time to wait for a promotion within one loop iteration. */
-#define WAKEUP_INTERVAL_MS    20
-#define HOUSEKEEPING_DELAY_MS 500 /* Delay of nonurgent work after a promotion. */
+#define SYNC_JOIN_LAG_MAX_BYTES (16 * 1024 * 1024)
+#define PROMOTION_WAIT_MS       900 /* Time to wait for a promotion within one loop iteration. */
+#define WAKEUP_INTERVAL_MS      20
+#define HOUSEKEEPING_DELAY_MS   500 /* Delay of nonurgent work after a promotion. */
 
 /* Creates an empty database with initdb. Used when no node has data. */
 static enum data_step_result create_database(struct data_context *d)
@@ -93,7 +93,7 @@ static void await_promotion(struct data_context *d)
         }
 }
 
-static bool enter_epoch(struct data_context *d)
+static bool record_primary_epoch(struct data_context *d)
 {
         int r = data_begin_primary_epoch(d);
 
@@ -117,21 +117,21 @@ static bool prepare_promotion(struct data_context *d)
         if (!pg->durability_checked)
                 pg_check_durability(d, false);
         /* The results of comparing this data with the previous primary no longer apply. */
-        pg->redundant = pg->diverged = pg->needs_clone = pg->swapping = false;
+        pg->redundant = pg->diverged = pg->needs_clone = pg->installing_copy = false;
         pg_archive_requeue_spooled(d);
-        return pg_unlogged_restore(d) && enter_epoch(d);
+        return pg_unlogged_restore(d) && record_primary_epoch(d);
 }
 
-/* Creates the flag file PG_MARKER_UNIQUE_DATA, which keeps haven from deleting the data, while there is no
+/* Creates the flag file PG_MARKER_UNREPLICATED_DATA, which keeps haven from deleting the data, while there is no
  * synchronous replica (`nodes` is 0). Commits then exist only on this node. Removes the file once a replica
  * has caught up. */
-static void update_unique_data_marker(struct data_context *d, uint64_t nodes)
+static void update_unreplicated_data_flag(struct data_context *d, uint64_t nodes)
 {
         if (nodes == 0) {
-                (void)pg_create_marker(d, PG_MARKER_UNIQUE_DATA);
+                (void)pg_create_marker(d, PG_MARKER_UNREPLICATED_DATA);
         } else if (d->observed.complete != 0) {
                 pg_remove_marker(d, PG_MARKER_RAN_UNMANAGED);
-                pg_remove_marker(d, PG_MARKER_UNIQUE_DATA);
+                pg_remove_marker(d, PG_MARKER_UNREPLICATED_DATA);
         }
 }
 
@@ -274,7 +274,7 @@ static void set_primary_status(struct data_context *d, uint64_t nodes)
                 format_node_names(d, comes, names, sizeof(names));
                 text_format(text + n, sizeof(text) - n, "; catching up: %s", names);
         }
-        pg_set_status(d, text);
+        pg_set_status_with_warnings(d, text);
 }
 
 /* Does the work that follows a promotion: slots, the replication role and a checkpoint. The work is deferred
@@ -308,7 +308,7 @@ static uint64_t choose_sync_replicas(const struct data_context *d)
 
         for (uint8_t i = 0; i < DATA_NODES_MAX; i++) {
                 const struct data_replica_progress *f = &d->observed.replica[i];
-                bool near = f->stream == DATA_STREAM_STREAMING && f->behind_bytes < JOIN_LAG_MAX_BYTES;
+                bool near = f->stream == DATA_STREAM_STREAMING && f->behind_bytes < SYNC_JOIN_LAG_MAX_BYTES;
 
                 if ((d->desired.wait & d->desired.may_join) >> i & 1 && (had >> i & 1 || near))
                         nodes |= UINT64_C(1) << i;
@@ -322,7 +322,7 @@ enum data_step_result pg_step_as_primary(struct data_context *d)
         enum data_step_result step;
 
         if (pg_limits_is_restarting(d))
-                return pg_limits_restart(d);
+                return pg_limits_continue_restart(d);
         if (!data_job_is_running(d) && pg_report_unusable_data_dir(d))
                 return DATA_STEP_FAILED;
         if (!pg_has_data(d) && pg->postmaster.pid == 0 && d->desired.begin != DATA_START_VERIFIED)
@@ -353,10 +353,10 @@ enum data_step_result pg_step_as_primary(struct data_context *d)
         pg->checkpoint_started_at = 0;
         uint64_t nodes = choose_sync_replicas(d);
         bool in_force = pg_set_sync_replicas(d, nodes);
-        if (in_force && epoch_compare(d->desired.epoch, d->persistent.led) > 0 && !enter_epoch(d))
+        if (in_force && epoch_compare(d->desired.epoch, d->persistent.led) > 0 && !record_primary_epoch(d))
                 return DATA_STEP_FAILED;
         run_post_promotion_tasks(d);
-        update_unique_data_marker(d, nodes);
+        update_unreplicated_data_flag(d, nodes);
         set_primary_status(d, nodes);
         return in_force ? DATA_STEP_DONE : DATA_STEP_PENDING;
 }

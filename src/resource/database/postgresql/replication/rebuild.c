@@ -37,7 +37,7 @@ static bool primary_has_all_data(const struct data_context *d)
 
         return pg->replacing ? !pg_has_run_unmanaged(d)
                              : pg->redundant && pg->compared_primary == d->desired.owner &&
-                                       !pg_may_have_unique_data(d);
+                                       !pg_may_have_unreplicated_data(d);
 }
 
 bool pg_rebuild_begin(struct data_context *d, bool accept_loss)
@@ -53,7 +53,7 @@ bool pg_rebuild_begin(struct data_context *d, bool accept_loss)
         /* A replica that is streaming has not diverged, because the primary sends WAL only to a replica whose
          * own WAL is a part of the primary's history. */
         if (pg_operations.get_replay_state(d) == DATA_REPLAY_RUNNING) {
-                pg->redundant = !pg_may_have_unique_data(d);
+                pg->redundant = !pg_may_have_unreplicated_data(d);
                 pg->divergence_lsn = UINT64_MAX;
                 pg->compared_primary = d->desired.owner;
         } else if (pg->compared_primary != d->desired.owner) {
@@ -61,7 +61,7 @@ bool pg_rebuild_begin(struct data_context *d, bool accept_loss)
         }
         pg->needs_clone = true;
         pg->diverged = false;
-        pg->shortage_count = 0;
+        pg->space_shortage_count = 0;
         rebuild_state = (typeof(rebuild_state)){.accept_loss = accept_loss};
         data_log_event(d, "rebuilding this replica with a new copy of the data from %s", primary_name(d));
         return true;
@@ -101,17 +101,17 @@ static int add_file_size(const char *path, const struct stat *st, int type, stru
 static bool deletion_frees_enough_space(const struct data_context *d)
 {
         const struct pg_engine *pg = pg_get_engine(d);
-        bool suffices = pg->shortage_count <= ARRAY_SIZE(pg->shortage);
+        bool suffices = pg->space_shortage_count <= ARRAY_SIZE(pg->space_shortage);
         glob_t paths;
 
         list_table_and_wal_files(d, &paths);
-        for (size_t disk = 0; suffices && disk < pg->shortage_count; disk++) {
-                rebuild_state.device = pg->shortage[disk].device;
+        for (size_t disk = 0; suffices && disk < pg->space_shortage_count; disk++) {
+                rebuild_state.device = pg->space_shortage[disk].device;
                 rebuild_state.bytes = 0;
                 for (size_t i = 0; i < paths.gl_pathc; i++)
                         (void)nftw(paths.gl_pathv[i], add_file_size, OPEN_DIRECTORIES_MAX,
                                    FTW_PHYS | FTW_MOUNT);
-                suffices = rebuild_state.bytes >= pg->shortage[disk].bytes;
+                suffices = rebuild_state.bytes >= pg->space_shortage[disk].bytes;
         }
         globfree(&paths);
         return suffices;
@@ -150,7 +150,7 @@ static enum data_step_result prepare_data_deletion(struct data_context *d)
 
         if (pg->replacing && proven)
                 return DATA_STEP_DONE;
-        enum data_step_result step = pg_archive_move_spool_out(d);
+        enum data_step_result step = pg_archive_move_spool_out_of_datadir(d);
         if (step != DATA_STEP_DONE)
                 return step;
         if (!pg_save_config_and_wal(d, proven ? pg->divergence_lsn : UINT64_MAX))
@@ -179,7 +179,8 @@ enum data_step_result pg_rebuild_prepare(struct data_context *d)
 {
         const struct pg_engine *pg = pg_get_engine(d);
 
-        if (pg->shortage_count == 0 || rebuild_state.deleted || data_job_is_running(d) || d->desired.alone)
+        if (pg->space_shortage_count == 0 || rebuild_state.deleted || data_job_is_running(d) ||
+            d->desired.alone)
                 return DATA_STEP_DONE;
         /* Delete nothing until the cluster has removed this node from the synchronous set. The removal shows
          * that the primary works, and that no failover depends on this data. */
@@ -195,7 +196,8 @@ enum data_step_result pg_rebuild_prepare(struct data_context *d)
                                 "the disk has no room for a second copy, and the old data might contain "
                                 "changes that %s lacks; free at least %llu MB. To delete the old data "
                                 "instead, repeat the command with --accept-loss",
-                                primary_name(d), (unsigned long long)pg->shortage[0].bytes / 1000000 + 1);
+                                primary_name(d),
+                                (unsigned long long)pg->space_shortage[0].bytes / 1000000 + 1);
                 return DATA_STEP_FAILED;
         }
         enum data_step_result step = pg_stop_server(d);
@@ -213,7 +215,7 @@ bool pg_rebuild_cancel(struct data_context *d)
 {
         struct pg_engine *pg = pg_get_engine(d);
 
-        if (pg->replacing || pg->swapping || d->empty)
+        if (pg->replacing || pg->installing_copy || d->empty)
                 return false;
         if (pg_clone_cancel(d) && !data_job_is_running(d))
                 data_job_clear(d);

@@ -23,14 +23,14 @@ static void choose_resync_method(struct data_context *d, bool can_rewind)
         struct pg_engine *pg = pg_get_engine(d);
 
         pg->compared_primary = d->desired.owner;
-        pg->redundant = !pg_may_have_unique_data(d) && pg_can_save_diverged_wal(d, pg->divergence_lsn);
+        pg->redundant = !pg_may_have_unreplicated_data(d) && pg_can_save_diverged_wal(d, pg->divergence_lsn);
         pg->diverged = can_rewind && pg->redundant;
         pg->needs_clone = !pg->diverged;
 }
 
 /* Periodically compares a replica with the primary, and acts on the result. Called while the replica is not
  * streaming, or while the comparison of its WAL is due (replication/history_check.h). */
-static enum data_step_result check_against_primary(struct data_context *d)
+static enum data_step_result check_and_handle_divergence(struct data_context *d)
 {
         struct pg_engine *pg = pg_get_engine(d);
         const char *owner = d->settings.node[d->desired.owner].name;
@@ -101,27 +101,27 @@ static enum data_step_result maintain_running_replica(struct data_context *d, bo
         const struct pg_engine *pg = pg_get_engine(d);
         char text[DATA_TEXT_SIZE];
 
-        pg_delay_update(d);
+        pg_update_apply_delay(d);
         if (!set_replication_source(d, !pg_may_replicate(d)))
                 return DATA_STEP_PENDING;
         if (nobody) {
-                pg_set_status(d, "running read-only; waiting for a primary");
+                pg_set_status_with_warnings(d, "running read-only; waiting for a primary");
                 return DATA_STEP_DONE;
         }
         if (!pg->state.streaming && pg_is_replay_delayed(d)) {
-                pg_set_status(
+                pg_set_status_with_warnings(
                         d,
                         "replaying the local WAL with a delay; nothing is received from the primary until the local WAL has been replayed");
                 return DATA_STEP_DONE;
         }
         if (!pg->state.streaming || pg_history_needs_check(d))
-                return check_against_primary(d);
+                return check_and_handle_divergence(d);
         if (d->desired.mark &&
             d->observed.data ==
                     DATA_REPLICA_VERIFIED) /* A synchronous replica has the same data as the primary. */
-                pg_remove_marker(d, PG_MARKER_UNIQUE_DATA);
+                pg_remove_marker(d, PG_MARKER_UNREPLICATED_DATA);
         text_format(text, sizeof(text), "replicating from %s", d->settings.node[d->desired.owner].name);
-        pg_set_status(d, text);
+        pg_set_status_with_warnings(d, text);
         return DATA_STEP_DONE;
 }
 
@@ -133,9 +133,9 @@ static void revalidate_after_rewind(struct data_context *d)
 {
         struct pg_engine *pg = pg_get_engine(d);
 
-        pg->marked = d->observed.data == DATA_REPLICA_VERIFIED;
-        if (pg->was_marked && data_revalidate_replica(d) == 0)
-                pg->was_marked = false;
+        pg->data_verified = d->observed.data == DATA_REPLICA_VERIFIED;
+        if (pg->verified_before_rewind && data_revalidate_replica(d) == 0)
+                pg->verified_before_rewind = false;
 }
 
 /* Stops replication on a server whose data will be replaced; returns true once it has stopped. The server
@@ -155,13 +155,13 @@ static enum data_step_result resync_if_needed(struct data_context *d, bool nobod
         struct pg_engine *pg = pg_get_engine(d);
         bool none = d->empty;
 
-        if (!none && !pg->needs_clone && !pg->diverged && !pg->swapping)
+        if (!none && !pg->needs_clone && !pg->diverged && !pg->installing_copy)
                 return DATA_STEP_DONE;
         if (nobody || (d->desired.alone && !data_job_is_running(d)))
                 return pg_clone_cancel(d) ? DATA_STEP_DONE : DATA_STEP_PENDING;
         if (!stop_replication(d))
                 return DATA_STEP_PENDING;
-        if (none || pg->needs_clone || pg->swapping)
+        if (none || pg->needs_clone || pg->installing_copy)
                 return pg_clone_from_primary(d) == DATA_STEP_FAILED ? DATA_STEP_FAILED : DATA_STEP_PENDING;
         enum data_step_result step = data_job_is_running(d) || data_job_has_exited(d, "rewind")
                                              ? DATA_STEP_DONE
@@ -182,7 +182,7 @@ static bool clone_if_rewind_unusable(struct data_context *d)
                 return false;
         data_log_event(
                 d, "the server cannot start after pg_rewind; taking a new copy of the data from the primary");
-        pg->rewound = pg->redundant = pg->was_marked = false;
+        pg->rewound = pg->redundant = pg->verified_before_rewind = false;
         pg->needs_clone = true;
         return true;
 }
@@ -202,7 +202,7 @@ enum data_step_result pg_step_as_replica(struct data_context *d)
 
         /* The primary has changed, so discard the results of comparing the data with the previous primary. */
         if (!nobody && pg->redundant && pg->compared_primary != d->desired.owner && !pg->replacing &&
-            !pg->swapping)
+            !pg->installing_copy)
                 pg->redundant = pg->diverged = pg->needs_clone = false;
 
         /* A server that needs the primary's WAL to start must be restarted when the primary changes. */
@@ -240,7 +240,7 @@ enum data_step_result pg_step_as_replica(struct data_context *d)
         if (step != DATA_STEP_DONE)
                 return step;
         step = pg_start_standby(d);
-        pg_history_update(d);
+        pg_history_update_check_state(d);
         if (step == DATA_STEP_FAILED && pg->starts_failed > 0 && !nobody &&
             (clone_if_rewind_unusable(d) || pg_repair_timeline_history(d)))
                 return DATA_STEP_PENDING;

@@ -16,8 +16,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define DISCARDED_SUFFIX "haven-discarded" /* Suffix of the replaced directory while it is being removed. */
-#define LEFTOVERS_MAX    32                /* Maximum number of paths for one run of rm. */
+#define DISCARDED_SUFFIX         "haven-discarded" /* Suffix of the replaced directory while it is being removed. */
+#define LEFTOVER_DIRECTORIES_MAX 32                /* Maximum number of paths for one run of rm. */
 
 static bool is_directory_empty(const char *path)
 {
@@ -73,18 +73,18 @@ static enum data_step_result start_job(struct data_context *d, const char *name,
 
 /* Starts a job that deletes unfinished copies and discarded data on all disks. Returns DATA_STEP_DONE if
  * there are none. */
-static enum data_step_result remove_leftovers(struct data_context *d, const char *job)
+static enum data_step_result remove_leftover_directories(struct data_context *d, const char *job)
 {
-        char paths[LEFTOVERS_MAX][PG_PATH_SIZE];
-        char *argv[LEFTOVERS_MAX + 5] = {(char[]){"/bin/rm"}, (char[]){"-rf"}, (char[]){"--one-file-system"},
-                                         (char[]){"--"}};
+        char paths[LEFTOVER_DIRECTORIES_MAX][PG_PATH_SIZE];
+        char *argv[LEFTOVER_DIRECTORIES_MAX + 5] = {(char[]){"/bin/rm"}, (char[]){"-rf"},
+                                                    (char[]){"--one-file-system"}, (char[]){"--"}};
         size_t n = 0;
 
         if (!pg_is_file_absent(pg_resolve_data_path(d, DISCARDED_SUFFIX, paths[n])))
                 n++;
         if (!pg_is_file_absent(pg_resolve_data_path(d, PG_NEW_DIR_SUFFIX, paths[n])))
                 n++;
-        n += pg_layout_find_leftovers(d, paths + n, LEFTOVERS_MAX - n);
+        n += pg_layout_find_leftover_dirs(d, paths + n, LEFTOVER_DIRECTORIES_MAX - n);
         for (size_t i = 0; i < n; i++)
                 argv[4 + i] = paths[i];
         return n == 0 ? DATA_STEP_DONE : start_job(d, job, argv);
@@ -136,11 +136,11 @@ static enum data_step_result start_clone(struct data_context *d)
         if (pg->postmaster.pid == 0 && d->server.pid == 0 && !pg->postmaster.has_orphans &&
             !pg_layout_move_into_place(d))
                 return DATA_STEP_FAILED;
-        enum data_step_result step = remove_leftovers(d, "remove");
+        enum data_step_result step = remove_leftover_directories(d, "remove");
         if (step != DATA_STEP_DONE)
                 return step;
         struct pg_clone_destination *places =
-                pg_passfile_write(d) ? pg_destinations_prepare(d, &count) : NULL;
+                pg_passfile_write(d) ? pg_prepare_clone_destinations(d, &count) : NULL;
         if (places == NULL)
                 return DATA_STEP_FAILED;
         step = run_basebackup(d, places, count);
@@ -163,7 +163,7 @@ static void report_progress(struct data_context *d)
 
 /* Removes the flag files (enum pg_marker) that a copy or rewind has brought along from the primary, and
  * creates standby.signal. */
-static void reset_inherited_markers(const struct data_context *d)
+static void remove_markers_copied_from_primary(const struct data_context *d)
 {
         (void)pg_create_standby_signal(d);
         for (enum pg_marker mark = 0; mark < PG_MARKER_COUNT; mark++)
@@ -214,14 +214,14 @@ static bool can_discard_old_data(const struct data_context *d)
 
         return pg->replacing ? !pg_has_run_unmanaged(d)
                              : pg->redundant && pg->compared_primary == pg->copied_from &&
-                                       !pg_may_have_unique_data(d);
+                                       !pg_may_have_unreplicated_data(d);
 }
 
 static const char *reason_to_keep_old_data(const struct data_context *d)
 {
         return pg_has_run_unmanaged(d)
                        ? "that directory might contain changes that were made while haven was not managing PostgreSQL"
-               : pg_may_have_unique_data(d)
+               : pg_may_have_unreplicated_data(d)
                        ? "that directory might contain data that no other node has (from before haven managed the database, from a restored backup, or from unreplicated commits)"
                        : "that directory has diverged from the primary and cannot be rewound with pg_rewind";
 }
@@ -234,7 +234,7 @@ static enum data_step_result install_new_data(struct data_context *d)
         bool had = !is_directory_empty(d->settings.data), keeps = had && !can_discard_old_data(d),
              saves = had && !keeps && !pg->replacing;
         enum data_step_result step =
-                pg_layout_move_into_place(d) ? pg_archive_move_spool_out(d) : DATA_STEP_FAILED;
+                pg_layout_move_into_place(d) ? pg_archive_move_spool_out_of_datadir(d) : DATA_STEP_FAILED;
 
         if (step != DATA_STEP_DONE)
                 return step;
@@ -246,7 +246,7 @@ static enum data_step_result install_new_data(struct data_context *d)
                                 data_error_text(-r));
                 return DATA_STEP_FAILED;
         }
-        pg_destination_add_links(d);
+        pg_copy_symlinks_to_clone(d);
         if (!pg_layout_move_aside(d, keeps))
                 return DATA_STEP_FAILED;
         pg_resolve_data_path(d, PG_NEW_DIR_SUFFIX, made);
@@ -257,10 +257,10 @@ static enum data_step_result install_new_data(struct data_context *d)
         if (r != 0) {
                 data_set_status(d, "cannot replace %s with the new copy %s: %s", d->settings.data, made,
                                 data_error_text(-r));
-                pg->swapping = false;
+                pg->installing_copy = false;
                 return DATA_STEP_FAILED;
         }
-        reset_inherited_markers(d);
+        remove_markers_copied_from_primary(d);
         if (keeps)
                 data_log_event(
                         d, "copied the data from %s; the previous data directory is kept as %s, because %s",
@@ -274,7 +274,7 @@ static enum data_step_result install_new_data(struct data_context *d)
         /* Failures can be ignored here: the next server start repeats the move, and pg_clone_cleanup()
          * repeats the removal. */
         if (pg_layout_move_into_place(d))
-                (void)remove_leftovers(d, "remove");
+                (void)remove_leftover_directories(d, "remove");
         return DATA_STEP_DONE;
 }
 
@@ -292,7 +292,7 @@ static enum data_step_result handle_clone_failure(struct data_context *d)
 
         extract_job_error(d, why, sizeof(why));
         data_job_clear(d);
-        enum data_step_result step = remove_leftovers(d, "cleanup");
+        enum data_step_result step = remove_leftover_directories(d, "cleanup");
         data_set_status(d, "cannot copy the data from %s: pg_basebackup failed: %s", primary_name(d), why);
         return step == DATA_STEP_PENDING ? DATA_STEP_PENDING : DATA_STEP_FAILED;
 }
@@ -317,16 +317,16 @@ enum data_step_result pg_clone_from_primary(struct data_context *d)
                 return DATA_STEP_FAILED;
         }
         if (data_job_has_exited(d, "copy"))
-                pg->swapping = true;
+                pg->installing_copy = true;
         data_job_clear(d);
-        if (!pg->swapping)
+        if (!pg->installing_copy)
                 return start_clone(d);
         step = pg_stop_server(d);
         if (step != DATA_STEP_DONE)
                 return step;
         step = install_new_data(d);
         if (step == DATA_STEP_DONE) {
-                pg->swapping = pg->needs_clone = pg->redundant = pg->diverged = pg->replacing = false;
+                pg->installing_copy = pg->needs_clone = pg->redundant = pg->diverged = pg->replacing = false;
                 pg->rewound = false;
                 pg->position = 0;
                 pg_save_engine_state(d);
@@ -360,13 +360,13 @@ static enum data_step_result start_rewind(struct data_context *d)
         pg_build_primary_conninfo(d, from, sizeof(from));
         pg_conninfo_add(from, sizeof(from), "application_name", "haven-rewind");
         pg_conninfo_add(from, sizeof(from), "dbname", "postgres");
-        enum data_step_result step = pg_archive_move_spool_out(d);
+        enum data_step_result step = pg_archive_move_spool_out_of_datadir(d);
         if (step != DATA_STEP_DONE)
                 return step;
         if (!pg->replacing && !pg_save_config_and_wal(d, pg->divergence_lsn))
                 return DATA_STEP_FAILED;
         pg->replacing = true;
-        pg->was_marked = pg->marked;
+        pg->verified_before_rewind = pg->data_verified;
         pg->position = 0;
         pg_save_engine_state(d);
         int r = data_invalidate_replica(d);
@@ -395,7 +395,7 @@ enum data_step_result pg_run_rewind(struct data_context *d)
                 uint64_t fork = parse_divergence_lsn(d->job.output_tail);
 
                 pg_archive_after_rewind(d);
-                reset_inherited_markers(d);
+                remove_markers_copied_from_primary(d);
                 pg->replacing = pg->redundant = false;
                 pg->rewound = true;
                 pg_save_engine_state(d);
@@ -407,7 +407,7 @@ enum data_step_result pg_run_rewind(struct data_context *d)
                 data_job_clear(d);
                 return DATA_STEP_DONE;
         }
-        pg->was_marked = false;
+        pg->verified_before_rewind = false;
         extract_job_error(d, why, sizeof(why));
         data_log_event(d, "pg_rewind failed (%s); taking a new copy of the data from the primary", why);
         data_job_clear(d);
@@ -418,11 +418,12 @@ enum data_step_result pg_run_rewind(struct data_context *d)
 void pg_clone_cleanup(struct data_context *d)
 {
         const struct pg_engine *pg = pg_get_engine(d);
-        bool is_repairing = d->empty || pg->needs_clone || pg->diverged || pg->swapping || pg->replacing;
+        bool is_repairing =
+                d->empty || pg->needs_clone || pg->diverged || pg->installing_copy || pg->replacing;
 
         if (d->has_desired && !d->desired.alone && !is_repairing && !data_job_is_running(d) &&
             !removal_has_failed(d))
-                (void)remove_leftovers(d, "remove");
+                (void)remove_leftover_directories(d, "remove");
 }
 
 bool pg_clone_cancel(struct data_context *d)

@@ -12,10 +12,10 @@
 #include <unistd.h>
 
 /* Marker file in a replication slot's directory: the slot is haven's copy of a slot of the primary. */
-#define COPY_MARKER "haven.copy"
+#define SLOT_COPY_MARKER_FILE "haven.copy"
 /* Marker file in a replication slot's directory: the slot existed while this node was the primary. */
-#define ORIGINAL_MARKER     "haven.primary"
-#define COMPARE_INTERVAL_MS 9000
+#define SLOT_ORIGINAL_MARKER_FILE "haven.primary"
+#define COMPARE_INTERVAL_MS       9000
 
 enum {
         COLUMN_NAME,
@@ -85,11 +85,11 @@ static bool has_slot_marker(const struct data_context *d, const char *slot, cons
         return access(slot_marker_path(d, slot, mark, path), F_OK) == 0;
 }
 
-/* Creates the marker file `mark` (COPY_MARKER or ORIGINAL_MARKER) in the slot's directory, and removes the
+/* Creates the marker file `mark` (SLOT_COPY_MARKER_FILE or SLOT_ORIGINAL_MARKER_FILE) in the slot's directory, and removes the
  * other one. NULL removes both. */
 static void set_slot_marker(const struct data_context *d, const char *slot, const char *mark)
 {
-        static const char *const marks[] = {COPY_MARKER, ORIGINAL_MARKER};
+        static const char *const marks[] = {SLOT_COPY_MARKER_FILE, SLOT_ORIGINAL_MARKER_FILE};
         char path[PG_PATH_SIZE];
 
         for (size_t i = 0; i < ARRAY_SIZE(marks); i++)
@@ -121,7 +121,7 @@ static void create_slot_copy(struct data_context *d, const PGresult *there, int 
         const char *name = pg_get_string(there, k, COLUMN_NAME);
 
         if (pg_slot_create(pg_get_engine(d)->conn, name, !PQgetisnull(there, k, COLUMN_RESTART_LSN)))
-                set_slot_marker(d, name, COPY_MARKER);
+                set_slot_marker(d, name, SLOT_COPY_MARKER_FILE);
 }
 
 static void update_slot_copy(struct data_context *d, const PGresult *here, int i, const PGresult *there)
@@ -131,11 +131,11 @@ static void update_slot_copy(struct data_context *d, const PGresult *here, int i
                 "from pg_replication_slots where slot_name = $1 and restart_lsn < $2::pg_lsn";
         PGconn *conn = pg_get_engine(d)->conn;
         const char *name = pg_get_string(here, i, COLUMN_NAME);
-        bool is_copy = has_slot_marker(d, name, COPY_MARKER);
+        bool is_copy = has_slot_marker(d, name, SLOT_COPY_MARKER_FILE);
         int k = find_slot_row(there, name);
 
         if (!is_column_true(here, i, COLUMN_PHYSICAL) ||
-            (!is_copy && !has_slot_marker(d, name, ORIGINAL_MARKER)))
+            (!is_copy && !has_slot_marker(d, name, SLOT_ORIGINAL_MARKER_FILE)))
                 return;
         if (!can_copy_slot(there, k)) {
                 if (is_copy && !d->desired.alone)
@@ -146,7 +146,7 @@ static void update_slot_copy(struct data_context *d, const PGresult *here, int i
         } else {
                 const char *values[] = {name, pg_get_string(there, k, COLUMN_RESTART_LSN)};
 
-                set_slot_marker(d, name, COPY_MARKER);
+                set_slot_marker(d, name, SLOT_COPY_MARKER_FILE);
                 if (!PQgetisnull(there, k, COLUMN_RESTART_LSN))
                         PQclear(pg_query(conn, DATA_TIMEOUT_MS, advance, 2, values, NULL));
         }
@@ -172,7 +172,7 @@ static const char *find_stale_reason(const struct data_context *d, const PGresul
         const char *name = pg_get_string(here, i, COLUMN_NAME);
 
         if (pg_get_engine(d)->state.in_recovery &&
-            (has_slot_marker(d, name, COPY_MARKER) || is_column_true(here, i, COLUMN_SYNCED)))
+            (has_slot_marker(d, name, SLOT_COPY_MARKER_FILE) || is_column_true(here, i, COLUMN_SYNCED)))
                 return NULL;
         if (has_wal_status(here, i, "lost"))
                 return "invalidated";
@@ -180,7 +180,7 @@ static const char *find_stale_reason(const struct data_context *d, const PGresul
                 return "exceeds max_slot_wal_keep_size";
         if (is_column_true(here, i, COLUMN_ACTIVE))
                 return NULL;
-        if (compared && has_slot_marker(d, name, ORIGINAL_MARKER))
+        if (compared && has_slot_marker(d, name, SLOT_ORIGINAL_MARKER_FILE))
                 return "left on this former primary";
         return has_wal_status(here, i, "extended") ? "inactive, retains more WAL than max_wal_size" : NULL;
 }
@@ -230,7 +230,7 @@ static void report_missing_slots(struct data_context *d, const PGresult *here, c
                 pg_clear_warning(d, PG_WARN_SLOTS_MISSING);
 }
 
-static void compare_with_primary(struct data_context *d, const PGresult *before)
+static void sync_slots_with_primary(struct data_context *d, const PGresult *before)
 {
         PGresult *there = list_primary_slots(d);
 
@@ -255,7 +255,7 @@ void pg_user_slots_maintain(struct data_context *d)
                 return;
         for (int i = 0; i < PQntuples(here); i++)
                 if (!pg->state.in_recovery)
-                        set_slot_marker(d, pg_get_string(here, i, COLUMN_NAME), ORIGINAL_MARKER);
+                        set_slot_marker(d, pg_get_string(here, i, COLUMN_NAME), SLOT_ORIGINAL_MARKER_FILE);
                 /* A consumer reads from this slot on the replica, so haven must not treat the slot as its own
                  * copy. */
                 else if (is_column_true(here, i, COLUMN_ACTIVE))
@@ -266,7 +266,7 @@ void pg_user_slots_maintain(struct data_context *d)
                 pg->slots_due = 0;
         } else if (data_now_ms() >= pg->slots_due) {
                 pg->slots_due = data_now_ms() + COMPARE_INTERVAL_MS;
-                compare_with_primary(d, here);
+                sync_slots_with_primary(d, here);
         }
         PQclear(here);
 }

@@ -114,7 +114,7 @@ static bool choose_staging_directory(struct data_context *d, const char *name, c
 static bool prepare_wal_destination(struct data_context *d, struct pg_clone_destination *to)
 {
         char path[PG_PATH_SIZE];
-        int r = pg_layout_find_home_dir(d, PG_WAL_LINK, NULL, to->disk);
+        int r = pg_layout_find_regular_location(d, PG_WAL_LINK, NULL, to->disk);
 
         if (r != 0) {
                 data_set_status(
@@ -158,7 +158,7 @@ static bool prepare_tablespace(struct data_context *d, const PGresult *rows, int
         const char *oid = pg_get_string(rows, row, COLUMN_OID), *name = pg_get_string(rows, row, COLUMN_NAME),
                    *location = pg_get_string(rows, row, COLUMN_LOCATION);
         char path[PG_PATH_SIZE];
-        int error = -pg_layout_find_home_dir(d, oid, location, to->disk);
+        int error = -pg_layout_find_regular_location(d, oid, location, to->disk);
 
         if (error == 0 && pg_is_inside_data_dir(d, to->disk)) {
                 data_set_status(
@@ -195,11 +195,11 @@ static bool is_same_disk(const char *a, const char *b)
 static void record_space_shortage(struct pg_engine *pg, const char *disk, uint64_t bytes)
 {
         struct stat st = {0};
-        size_t i = pg->shortage_count++;
+        size_t i = pg->space_shortage_count++;
 
         (void)stat(disk, &st);
-        if (i < ARRAY_SIZE(pg->shortage))
-                pg->shortage[i] = (typeof(pg->shortage[i])){.device = st.st_dev, .bytes = bytes};
+        if (i < ARRAY_SIZE(pg->space_shortage))
+                pg->space_shortage[i] = (typeof(pg->space_shortage[i])){.device = st.st_dev, .bytes = bytes};
 }
 
 /* Returns true if `disk` has space for all destinations that are on it, plus 10%. */
@@ -226,11 +226,11 @@ static bool has_enough_space(struct data_context *d, const char *disk, const str
         return false;
 }
 
-struct pg_clone_destination *pg_destinations_prepare(struct data_context *d, size_t *ret_count)
+struct pg_clone_destination *pg_prepare_clone_destinations(struct data_context *d, size_t *ret_count)
 {
         PGresult *rows = query_tablespaces(d);
 
-        pg_get_engine(d)->shortage_count = 0;
+        pg_get_engine(d)->space_shortage_count = 0;
         if (rows == NULL)
                 return NULL;
         struct pg_clone_destination *all = calloc((size_t)PQntuples(rows) + 2, sizeof(*all));
@@ -262,7 +262,7 @@ static bool is_database_entry(const char *name)
                (strncmp(name, "pg_", 3) == 0 && strchr(name, '.') == NULL && strcmp(name, "pg_log") != 0);
 }
 
-void pg_destination_add_links(const struct data_context *d)
+void pg_copy_symlinks_to_clone(const struct data_context *d)
 {
         char made[PG_PATH_SIZE], target[PG_PATH_SIZE], link[2 * PG_PATH_SIZE];
         DIR *dir = opendir(d->settings.data);

@@ -16,15 +16,15 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define VARIANT_INFIX       ".haven-"
-#define NESTED_VARIANT_NAME "contents"
-#define VARIANT_NEW         "new"
-#define VARIANT_DISCARDED   "discarded"
+#define ALT_DIR_INFIX          ".haven-"
+#define NESTED_ALT_DIR_NAME    "contents"
+#define ALT_DIR_KIND_NEW       "new"
+#define ALT_DIR_KIND_DISCARDED "discarded"
 /* Prefix of the files "temporary-KIND.LINK" next to the state file. Each holds the path of a temporary WAL or
  * tablespace directory, so that haven can find and delete it later. */
-#define RECORD_FILE_PREFIX "temporary-"
-#define DIGITS             "0123456789"
-#define LINK_TARGET_MAX    (PG_PATH_SIZE - 64) /* Leaves space for a suffix such as ".haven-old.2". */
+#define TEMP_DIR_RECORD_PREFIX "temporary-"
+#define DIGITS                 "0123456789"
+#define LINK_TARGET_MAX        (PG_PATH_SIZE - 64) /* Leaves space for a suffix such as ".haven-old.2". */
 
 struct linked_dir {
         const char *name;
@@ -126,39 +126,39 @@ bool pg_is_mount_point(const char *path)
 
 /* If `path` is one of haven's alternative directories for the WAL or a tablespace, returns its suffix, such
  * as ".haven-old.2". Otherwise returns NULL. */
-static const char *find_variant_suffix(const char *path)
+static const char *find_alt_dir_suffix(const char *path)
 {
         const char *suffix = NULL;
 
-        for (const char *at = strstr(path, VARIANT_INFIX); at != NULL; at = strstr(at + 1, VARIANT_INFIX))
+        for (const char *at = strstr(path, ALT_DIR_INFIX); at != NULL; at = strstr(at + 1, ALT_DIR_INFIX))
                 suffix = at;
         if (suffix == NULL)
                 return NULL;
-        const char *kind = suffix + strlen(VARIANT_INFIX), *dot = strchr(kind, '.');
+        const char *kind = suffix + strlen(ALT_DIR_INFIX), *dot = strchr(kind, '.');
         if (dot == NULL)
                 return is_number(kind) || strcmp(kind, "old") == 0 ? suffix : NULL;
-        bool is_known = starts_with(kind, "old.") || starts_with(kind, VARIANT_NEW ".") ||
-                        starts_with(kind, VARIANT_DISCARDED ".");
+        bool is_known = starts_with(kind, "old.") || starts_with(kind, ALT_DIR_KIND_NEW ".") ||
+                        starts_with(kind, ALT_DIR_KIND_DISCARDED ".");
         return is_known && is_number(dot + 1) ? suffix : NULL;
 }
 
-static bool is_temporary_variant(const char *path)
+static bool is_temporary_alt_dir(const char *path)
 {
-        const char *suffix = find_variant_suffix(path);
+        const char *suffix = find_alt_dir_suffix(path);
 
-        return suffix != NULL && (starts_with(suffix, VARIANT_INFIX VARIANT_NEW) ||
-                                  starts_with(suffix, VARIANT_INFIX VARIANT_DISCARDED));
+        return suffix != NULL && (starts_with(suffix, ALT_DIR_INFIX ALT_DIR_KIND_NEW) ||
+                                  starts_with(suffix, ALT_DIR_INFIX ALT_DIR_KIND_DISCARDED));
 }
 
-static void strip_variant_suffix(const char *path, char to[static PG_PATH_SIZE])
+static void strip_alt_dir_suffix(const char *path, char to[static PG_PATH_SIZE])
 {
         const char *suffix;
 
         text_copy(to, PG_PATH_SIZE, path);
-        while ((suffix = find_variant_suffix(to)) != NULL) {
+        while ((suffix = find_alt_dir_suffix(to)) != NULL) {
                 to[suffix - to] = '\0';
                 char *last = strrchr(to, '/');
-                if (last != NULL && last != to && strcmp(last + 1, NESTED_VARIANT_NAME) == 0)
+                if (last != NULL && last != to && strcmp(last + 1, NESTED_ALT_DIR_NAME) == 0)
                         *last = '\0';
         }
 }
@@ -171,24 +171,24 @@ static bool can_create_sibling_dir(const char *home)
         text_format(parent, sizeof(parent), "%s/..", home);
         return lstat(home, &st) == 0 && S_ISDIR(st.st_mode) && !pg_is_mount_point(home) &&
                !device_differs_from_parent(home) && access(parent, W_OK | X_OK) == 0 &&
-               strcmp(strrchr(home, '/') + 1, NESTED_VARIANT_NAME) != 0;
+               strcmp(strrchr(home, '/') + 1, NESTED_ALT_DIR_NAME) != 0;
 }
 
 /* Builds the beginning of the path of an alternative directory on the same file system as `path`:
  * "PATH.haven-", or "PATH/contents.haven-" if nothing can be created next to `path`. Returns the length. */
-static size_t build_variant_prefix(const char *path, char to[static PG_PATH_SIZE])
+static size_t build_alt_dir_prefix(const char *path, char to[static PG_PATH_SIZE])
 {
-        const char *suffix = find_variant_suffix(path);
+        const char *suffix = find_alt_dir_suffix(path);
 
         if (suffix != NULL)
-                return text_format(to, PG_PATH_SIZE, "%.*s" VARIANT_INFIX, (int)(suffix - path), path);
-        return text_format(to, PG_PATH_SIZE, "%s%s" VARIANT_INFIX, path,
-                           can_create_sibling_dir(path) ? "" : "/" NESTED_VARIANT_NAME);
+                return text_format(to, PG_PATH_SIZE, "%.*s" ALT_DIR_INFIX, (int)(suffix - path), path);
+        return text_format(to, PG_PATH_SIZE, "%s%s" ALT_DIR_INFIX, path,
+                           can_create_sibling_dir(path) ? "" : "/" NESTED_ALT_DIR_NAME);
 }
 
-static void find_unused_variant_path(const char *path, bool is_old, char to[static PG_PATH_SIZE])
+static void find_unused_alt_dir_path(const char *path, bool is_old, char to[static PG_PATH_SIZE])
 {
-        size_t n = build_variant_prefix(path, to);
+        size_t n = build_alt_dir_prefix(path, to);
 
         text_copy(to + n, PG_PATH_SIZE - n, is_old ? "old" : "1");
         for (unsigned int i = 2; access(to, F_OK) == 0; i++)
@@ -219,11 +219,11 @@ static int register_temporary_path(const struct data_context *d, const char *nam
                                    const char *kind, char to[static PG_PATH_SIZE])
 {
         char text[PG_PATH_SIZE], record[PG_PATH_SIZE];
-        size_t n = build_variant_prefix(path, to);
+        size_t n = build_alt_dir_prefix(path, to);
 
         text_format(text, sizeof(text), "%s/%s", d->settings.data, name);
         text_format(to + n, PG_PATH_SIZE - n, "%s.%u", kind, (unsigned int)text_hash(text));
-        text_format(text, sizeof(text), RECORD_FILE_PREFIX "%s.%s", kind, name);
+        text_format(text, sizeof(text), TEMP_DIR_RECORD_PREFIX "%s.%s", kind, name);
         return file_replace(build_state_path(d, text, record), to, strlen(to), 0600);
 }
 
@@ -276,7 +276,7 @@ static bool is_destination_free(const struct linked_dir *p, const char *director
         while (!occupied && (entry = readdir(dir)) != NULL) {
                 text_format(path, sizeof(path), "%s/%s", directory, entry->d_name);
                 occupied = entry_belongs_to_dir(p, entry->d_name) ||
-                           (find_variant_suffix(path) != NULL && !is_temporary_variant(path) &&
+                           (find_alt_dir_suffix(path) != NULL && !is_temporary_alt_dir(path) &&
                             strcmp(path, p->target) != 0);
         }
         closedir(dir);
@@ -311,7 +311,7 @@ static int move_files(const struct linked_dir *p, const char *from, const char *
         return r != 0 ? r : pg_fsync_path(from);
 }
 
-static bool has_move_journal(const struct linked_dir *p)
+static bool has_unfinished_move(const struct linked_dir *p)
 {
         struct stat st;
 
@@ -334,7 +334,7 @@ static int finish_move(struct linked_dir *p, const char *to)
         r = pg_fsync_parent(p->link);
         if (r == 0)
                 r = pg_fsync_parent(p->journal);
-        if (r == 0 && find_variant_suffix(p->target) != NULL)
+        if (r == 0 && find_alt_dir_suffix(p->target) != NULL)
                 (void)rmdir(p->target);
         text_copy(p->target, sizeof(p->target), to);
         return r;
@@ -363,7 +363,7 @@ static int move_linked_dir(struct linked_dir *p, const char *to)
         r = symlink(to, p->journal) == 0 ? pg_fsync_parent(p->journal) : -errno;
         if (r == 0)
                 r = finish_move(p, to);
-        if (r != 0 && find_variant_suffix(to) != NULL && !has_move_journal(p))
+        if (r != 0 && find_alt_dir_suffix(to) != NULL && !has_unfinished_move(p))
                 (void)rmdir(to);
         return r;
 }
@@ -381,22 +381,22 @@ static bool check_move_result(struct data_context *d, const struct linked_dir *p
         return r == 0;
 }
 
-static bool move_to_home_dir(struct data_context *d, struct linked_dir *p)
+static bool move_to_regular_location(struct data_context *d, struct linked_dir *p)
 {
         char home[PG_PATH_SIZE], to[PG_PATH_SIZE];
         int r = read_link(p->journal, to) == 0 ? finish_move(p, to) : 0;
 
-        if (r != 0 && has_move_journal(p))
+        if (r != 0 && has_unfinished_move(p))
                 return check_move_result(d, p, to, r);
-        if (find_variant_suffix(p->target) == NULL)
+        if (find_alt_dir_suffix(p->target) == NULL)
                 return true;
-        strip_variant_suffix(p->target, home);
+        strip_alt_dir_suffix(p->target, home);
         r = move_linked_dir(p, home);
-        if (r == 0 || has_move_journal(p))
+        if (r == 0 || has_unfinished_move(p))
                 return check_move_result(d, p, home, r);
-        if (!is_temporary_variant(p->target))
+        if (!is_temporary_alt_dir(p->target))
                 return true;
-        find_unused_variant_path(p->target, false, to);
+        find_unused_alt_dir_path(p->target, false, to);
         if (!check_move_result(d, p, to, move_linked_dir(p, to)))
                 return false;
         data_log_event(
@@ -413,7 +413,7 @@ static bool preserve_linked_dir(struct data_context *d, struct linked_dir *p)
 
         if (pg_is_file_absent(p->target))
                 return true;
-        find_unused_variant_path(p->target, true, to);
+        find_unused_alt_dir_path(p->target, true, to);
         if (!check_move_result(d, p, to, move_linked_dir(p, to)))
                 return false;
         data_log_event(d, "the %s files of the previous data directory are kept in %s",
@@ -427,7 +427,7 @@ static bool discard_linked_dir(struct data_context *d, struct linked_dir *p)
 
         if (pg_is_file_absent(p->target))
                 return true;
-        int r = register_temporary_path(d, p->name, p->target, VARIANT_DISCARDED, to);
+        int r = register_temporary_path(d, p->name, p->target, ALT_DIR_KIND_DISCARDED, to);
         return check_move_result(d, p, to, r != 0 ? r : move_linked_dir(p, to));
 }
 
@@ -479,8 +479,8 @@ char *pg_layout_wal_record_path(const struct data_context *d, char to[static PG_
         return build_state_path(d, "wal-directory", to);
 }
 
-int pg_layout_find_home_dir(const struct data_context *d, const char *name, const char *on_primary,
-                            char to[static PG_PATH_SIZE])
+int pg_layout_find_regular_location(const struct data_context *d, const char *name, const char *on_primary,
+                                    char to[static PG_PATH_SIZE])
 {
         char record[PG_PATH_SIZE];
         struct linked_dir p;
@@ -495,7 +495,7 @@ int pg_layout_find_home_dir(const struct data_context *d, const char *name, cons
                 return r == -ENOENT || r == -EINVAL ? 0 : r;
         trim_slashes(p.target);
         if (on_primary != NULL || !pg_is_inside_data_dir(d, p.target))
-                strip_variant_suffix(p.target, to);
+                strip_alt_dir_suffix(p.target, to);
         return 0;
 }
 
@@ -503,7 +503,7 @@ static void record_wal_directory(const struct data_context *d)
 {
         char home[PG_PATH_SIZE], record[PG_PATH_SIZE], recorded[PG_PATH_SIZE];
 
-        if (pg_layout_find_home_dir(d, PG_WAL_LINK, NULL, home) != 0)
+        if (pg_layout_find_regular_location(d, PG_WAL_LINK, NULL, home) != 0)
                 return;
         pg_layout_wal_record_path(d, record);
         if (home[0] == '\0')
@@ -515,7 +515,7 @@ static void record_wal_directory(const struct data_context *d)
 int pg_layout_choose_staging_dir(const struct data_context *d, const char *name, const char *home,
                                  char to[static PG_PATH_SIZE])
 {
-        return register_temporary_path(d, name, home, VARIANT_NEW, to);
+        return register_temporary_path(d, name, home, ALT_DIR_KIND_NEW, to);
 }
 
 bool pg_layout_move_aside(struct data_context *d, bool keep)
@@ -527,10 +527,10 @@ bool pg_layout_move_aside(struct data_context *d, bool keep)
 bool pg_layout_move_into_place(struct data_context *d)
 {
         record_wal_directory(d);
-        return for_each_linked_dir(d, move_to_home_dir);
+        return for_each_linked_dir(d, move_to_regular_location);
 }
 
-static bool may_be_in_use(const struct data_context *d, const char *name, const char *path)
+static bool may_directory_be_in_use(const struct data_context *d, const char *name, const char *path)
 {
         struct linked_dir p;
         struct stat linked, found;
@@ -538,14 +538,15 @@ static bool may_be_in_use(const struct data_context *d, const char *name, const 
 
         if (r != 0)
                 return r != -ENOENT && r != -EINVAL;
-        if (has_move_journal(&p) || stat(path, &found) == -1)
+        if (has_unfinished_move(&p) || stat(path, &found) == -1)
                 return true;
         if (stat(p.link, &linked) == -1)
                 return errno != ENOENT;
         return linked.st_dev == found.st_dev && linked.st_ino == found.st_ino;
 }
 
-size_t pg_layout_find_leftovers(const struct data_context *d, char (*ret_paths)[PG_PATH_SIZE], size_t most)
+size_t pg_layout_find_leftover_dirs(const struct data_context *d, char (*ret_paths)[PG_PATH_SIZE],
+                                    size_t most)
 {
         char record[PG_PATH_SIZE];
         DIR *dir = opendir(build_state_path(d, "", record));
@@ -556,14 +557,14 @@ size_t pg_layout_find_leftovers(const struct data_context *d, char (*ret_paths)[
                 const char *dot = strchr(entry->d_name, '.');
                 char *path = ret_paths[n];
 
-                if (!starts_with(entry->d_name, RECORD_FILE_PREFIX) || dot == NULL)
+                if (!starts_with(entry->d_name, TEMP_DIR_RECORD_PREFIX) || dot == NULL)
                         continue;
                 bool is_valid = (is_number(dot + 1) || strcmp(dot + 1, PG_WAL_LINK) == 0) &&
                                 read_recorded_path(build_state_path(d, entry->d_name, record), path) == 0 &&
-                                is_temporary_variant(path);
+                                is_temporary_alt_dir(path);
                 if (is_valid && pg_is_file_absent(path))
                         (void)unlink(record);
-                else if (is_valid && !may_be_in_use(d, dot + 1, path))
+                else if (is_valid && !may_directory_be_in_use(d, dot + 1, path))
                         n++;
         }
         if (dir != NULL)

@@ -33,8 +33,8 @@ char *pg_layout_wal_record_path(const struct data_context *d, char to[static PG_
  * tablespace's OID. Uses the symbolic link in the local data directory, or else `on_primary`, the location on
  * the primary (NULL for the WAL). `to` is "" if there is no separate directory. Returns 0 or a negative
  * errno. */
-int pg_layout_find_home_dir(const struct data_context *d, const char *name, const char *on_primary,
-                            char to[static PG_PATH_SIZE]);
+int pg_layout_find_regular_location(const struct data_context *d, const char *name, const char *on_primary,
+                                    char to[static PG_PATH_SIZE]);
 /* Chooses and records the temporary directory that receives the new copy of the WAL or of a tablespace.
  * Returns 0 or a negative errno. */
 int pg_layout_choose_staging_dir(const struct data_context *d, const char *name, const char *home,
@@ -50,7 +50,8 @@ bool pg_layout_move_aside(struct data_context *d, bool keep);
 bool pg_layout_move_into_place(struct data_context *d);
 /* Finds up to `most` temporary WAL or tablespace directories (unfinished copies and discarded data) that can
  * be deleted, and returns their number. */
-size_t pg_layout_find_leftovers(const struct data_context *d, char (*ret_paths)[PG_PATH_SIZE], size_t most);
+size_t pg_layout_find_leftover_dirs(const struct data_context *d, char (*ret_paths)[PG_PATH_SIZE],
+                                    size_t most);
 
 /* A directory that receives part of a new copy (clone_destination.c). */
 struct pg_clone_destination {
@@ -62,7 +63,7 @@ struct pg_clone_destination {
  * directories for the WAL and the tablespaces. Checks that there is enough space, and that the copy can
  * replace the data afterwards. The caller frees the result. Returns NULL and sets the status text on
  * failure. */
-struct pg_clone_destination *pg_destinations_prepare(struct data_context *d, size_t *ret_count);
+struct pg_clone_destination *pg_prepare_clone_destinations(struct data_context *d, size_t *ret_count);
 /* Recreates this node's symbolic links to files and log directories in the new copy, because pg_basebackup
  * omits them. */
-void pg_destination_add_links(const struct data_context *d);
+void pg_copy_symlinks_to_clone(const struct data_context *d);

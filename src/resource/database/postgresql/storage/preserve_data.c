@@ -25,7 +25,7 @@
 
 static const char *const marker_files[PG_MARKER_COUNT] = {[PG_MARKER_RAN_UNMANAGED] =
                                                                   PG_UNMANAGED_MARKER_FILE,
-                                                          [PG_MARKER_UNIQUE_DATA] = "haven.unique",
+                                                          [PG_MARKER_UNREPLICATED_DATA] = "haven.unique",
                                                           [PG_MARKER_PROMOTED] = "haven.promoted",
                                                           [PG_MARKER_PROMOTING] = "haven.promoting"};
 
@@ -83,9 +83,9 @@ bool pg_has_run_unmanaged(const struct data_context *d)
                 !pg_has_marker(d, PG_MARKER_PROMOTING));
 }
 
-bool pg_may_have_unique_data(const struct data_context *d)
+bool pg_may_have_unreplicated_data(const struct data_context *d)
 {
-        return pg_has_run_unmanaged(d) || pg_has_marker(d, PG_MARKER_UNIQUE_DATA);
+        return pg_has_run_unmanaged(d) || pg_has_marker(d, PG_MARKER_UNREPLICATED_DATA);
 }
 
 /* PostgreSQL removes old segments in order, so if the segment that contains `fork`, the point of divergence

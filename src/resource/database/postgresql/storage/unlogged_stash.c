@@ -126,8 +126,8 @@ int pg_unlogged_list(const char *directory, unsigned long **ret_numbers, size_t 
         return r;
 }
 
-static int link_relations(const char *directory, const char *stash, const unsigned long *numbers,
-                          size_t count)
+static int link_relation_files_into_stash(const char *directory, const char *stash,
+                                          const unsigned long *numbers, size_t count)
 {
         char from[PG_PATH_SIZE], to[PG_PATH_SIZE];
         DIR *dir = opendir(directory);
@@ -161,7 +161,7 @@ static int stash_database(const char *directory, void *any)
                 *(bool *)any = true;
                 r = pg_make_directory(join_path(directory, STASH_DIR, stash));
                 if (r == 0)
-                        r = link_relations(directory, stash, numbers, count);
+                        r = link_relation_files_into_stash(directory, stash, numbers, count);
         }
         free(numbers);
         return r;
@@ -280,7 +280,7 @@ static uint64_t stashed_checkpoint(const struct data_context *d)
                        : 0;
 }
 
-static int write_marker(const struct data_context *d, uint64_t checkpoint)
+static int write_stash_marker(const struct data_context *d, uint64_t checkpoint)
 {
         char path[PG_PATH_SIZE], text[32];
 
@@ -324,7 +324,7 @@ static int stash_all_databases(const struct data_context *d, uint64_t checkpoint
                 r = pg_for_each_database(d, remove_stash, NULL);
         if (r == 0)
                 r = pg_for_each_database(d, stash_database, &any);
-        return r == 0 && any ? write_marker(d, checkpoint) : r;
+        return r == 0 && any ? write_stash_marker(d, checkpoint) : r;
 }
 
 bool pg_unlogged_stash(struct data_context *d, uint32_t state, uint64_t checkpoint)

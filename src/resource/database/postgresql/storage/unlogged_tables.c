@@ -84,7 +84,7 @@ static int scan_database(const char *directory, void *user)
         return r;
 }
 
-void pg_unlogged_report(struct data_context *d)
+void pg_unlogged_update_warning(struct data_context *d)
 {
         struct pg_unlogged_state *u = &pg_get_engine(d)->unlogged;
         struct unlogged_scan s = {.d = d};

@@ -23,15 +23,15 @@
 
 /* Directory in which haven keeps WAL files that are not archived yet. pg_rewind does not copy names that
  * begin with "pgsql_tmp" from its source. */
-#define SPOOL_DIR             "pg_wal/pgsql_tmp.haven-unarchived"
+#define UNARCHIVED_WAL_DIR    "pg_wal/pgsql_tmp.haven-unarchived"
 #define EXTERNAL_SPOOL_SUFFIX "haven-unarchived"
 #define ARCHIVE_STATUS_DIR    "pg_wal/archive_status"
 #define READY_SUFFIX          ".ready"
-#define RETRY_MS              2000
+#define ARCHIVE_RETRY_MS      2000
 /* After a promotion, haven waits this long for the former primary to reconnect before it warns of a possible
  * gap in the WAL archive. After a switchover, the former primary reconnects sooner. */
-#define FORMER_PRIMARY_GRACE_MS 10000
-#define COMMAND_TIMEOUT_MS      20000
+#define FORMER_PRIMARY_GRACE_MS    10000
+#define ARCHIVE_COMMAND_TIMEOUT_MS 20000
 
 static char *build_data_path(const struct data_context *d, const char *directory, const char *name,
                              const char *suffix, char to[static PG_PATH_SIZE])
@@ -90,7 +90,7 @@ static void mark_archived(const struct data_context *d, const char *name)
                 (void)pg_fsync_parent(done);
 }
 
-/* Saves an unarchived WAL file in SPOOL_DIR, as a hard link if `by_link` is set and otherwise as a copy. A
+/* Saves an unarchived WAL file in UNARCHIVED_WAL_DIR, as a hard link if `by_link` is set and otherwise as a copy. A
  * link is safe only if the server will not recycle the segment, which would overwrite it.
  *
  * Returns 0 or a negative errno. Without `by_link`, returns 1 after it has copied a file; copying is slow, so
@@ -99,9 +99,9 @@ static int spool_file(const struct data_context *d, const char *name, bool by_li
 {
         char from[PG_PATH_SIZE], to[PG_PATH_SIZE];
 
-        if (!pg_is_file_absent(build_data_path(d, SPOOL_DIR, name, "", to)))
+        if (!pg_is_file_absent(build_data_path(d, UNARCHIVED_WAL_DIR, name, "", to)))
                 return 0;
-        int r = pg_make_directory(pg_data_path(d, SPOOL_DIR, from));
+        int r = pg_make_directory(pg_data_path(d, UNARCHIVED_WAL_DIR, from));
         if (r != 0)
                 return r;
         build_data_path(d, "pg_wal", name, "", from);
@@ -111,7 +111,7 @@ static int spool_file(const struct data_context *d, const char *name, bool by_li
         return r != 0 ? r : !by_link;
 }
 
-/* Saves all unarchived WAL files in SPOOL_DIR. PostgreSQL does not fsync its .ready files, so after a crash,
+/* Saves all unarchived WAL files in UNARCHIVED_WAL_DIR. PostgreSQL does not fsync its .ready files, so after a crash,
  * a complete segment without any status also counts as unarchived. */
 static int spool_unarchived_files(const struct data_context *d, bool by_link, bool crashed)
 {
@@ -132,7 +132,7 @@ static int spool_unarchived_files(const struct data_context *d, bool by_link, bo
                         r = spool_file(d, name, by_link);
         }
         closedir(dir);
-        if (r == 0 && !pg_is_file_absent(pg_data_path(d, SPOOL_DIR, wal)))
+        if (r == 0 && !pg_is_file_absent(pg_data_path(d, UNARCHIVED_WAL_DIR, wal)))
                 r = pg_fsync_path(wal);
         return r;
 }
@@ -165,7 +165,7 @@ static void report_failure(struct data_context *d, int r)
                         d->settings.data, ARCHIVE_STATUS_DIR, data_error_text(-r));
 }
 
-bool pg_archive_spool_pending(struct data_context *d, uint32_t state, bool *ret_any)
+bool pg_archive_spool_unarchived_wal(struct data_context *d, uint32_t state, bool *ret_any)
 {
         char path[PG_PATH_SIZE], name[PG_WAL_NAME_SIZE];
         enum pg_archive_mode mode = pg_get_engine(d)->archive.mode;
@@ -175,7 +175,7 @@ bool pg_archive_spool_pending(struct data_context *d, uint32_t state, bool *ret_
 
         if (r != 0)
                 report_failure(d, r);
-        *ret_any = find_next_wal_file(pg_data_path(d, SPOOL_DIR, path), "", name) > 0;
+        *ret_any = find_next_wal_file(pg_data_path(d, UNARCHIVED_WAL_DIR, path), "", name) > 0;
         return r == 0;
 }
 
@@ -183,12 +183,13 @@ bool pg_archive_spool_pending(struct data_context *d, uint32_t state, bool *ret_
  * finish. */
 bool pg_archive_is_idle(struct data_context *d)
 {
-        if (d->side_job.pid != 0 && data_now_ms() > pg_get_engine(d)->archive.started_at + COMMAND_TIMEOUT_MS)
+        if (d->side_job.pid != 0 &&
+            data_now_ms() > pg_get_engine(d)->archive.started_at + ARCHIVE_COMMAND_TIMEOUT_MS)
                 data_side_job_terminate(d);
         return d->side_job.pid == 0;
 }
 
-static void handle_command_result(struct data_context *d)
+static void handle_archive_command_result(struct data_context *d)
 {
         struct pg_archive_state *a = &pg_get_engine(d)->archive;
         char path[PG_PATH_SIZE];
@@ -197,13 +198,13 @@ static void handle_command_result(struct data_context *d)
                 return;
         if (WIFEXITED(d->side_job.status) && WEXITSTATUS(d->side_job.status) == 0) {
                 mark_archived(d, a->name);
-                if (unlink(build_data_path(d, SPOOL_DIR, a->name, "", path)) == 0)
+                if (unlink(build_data_path(d, UNARCHIVED_WAL_DIR, a->name, "", path)) == 0)
                         (void)pg_fsync_parent(path);
                 a->error[0] = '\0';
         } else {
                 text_format(a->error, sizeof(a->error), "archive_command failed for %s%s%.60s", a->name,
                             d->side_job.output_tail[0] == '\0' ? "" : ": ", d->side_job.output_tail);
-                a->due = data_now_ms() + RETRY_MS;
+                a->due = data_now_ms() + ARCHIVE_RETRY_MS;
         }
         d->side_job.name = NULL;
 }
@@ -217,23 +218,23 @@ static bool is_on_conflicting_timeline(const struct data_context *d, const char 
         return pg_get_engine(d)->archive.conflicting_timeline != 0 && strncmp(name, timeline, 8) >= 0;
 }
 
-enum data_step_result pg_archive_move_spool_out(struct data_context *d)
+enum data_step_result pg_archive_move_spool_out_of_datadir(struct data_context *d)
 {
         char from[PG_PATH_SIZE], to[PG_PATH_SIZE], name[PG_WAL_NAME_SIZE];
 
         if (!pg_archive_is_idle(d))
                 return DATA_STEP_PENDING;
-        handle_command_result(d);
+        handle_archive_command_result(d);
         /* The WAL of a server that ran outside haven does not belong in the archive. It is kept with its data
          * directory. */
         if (pg_is_file_absent(pg_data_path(d, ARCHIVE_STATUS_DIR, from)) || pg_has_run_unmanaged(d))
                 return DATA_STEP_DONE;
-        /* Save any remaining unarchived WAL files in SPOOL_DIR. Skip this after an interrupted pg_rewind,
+        /* Save any remaining unarchived WAL files in UNARCHIVED_WAL_DIR. Skip this after an interrupted pg_rewind,
          * because the .ready files may then have been copied from the primary. */
         int r = pg_get_engine(d)->archive.mode == PG_ARCHIVE_OFF || pg_get_engine(d)->replacing
                         ? 0
                         : spool_unarchived_files(d, true, false);
-        if (r == 0 && find_next_wal_file(pg_data_path(d, SPOOL_DIR, from), "", name) > 0) {
+        if (r == 0 && find_next_wal_file(pg_data_path(d, UNARCHIVED_WAL_DIR, from), "", name) > 0) {
                 /* The primary uses this file's timeline number for different WAL, so neither this file nor
                  * the later ones may be archived. They stay in the old data directory. */
                 if (is_on_conflicting_timeline(d, name))
@@ -267,8 +268,8 @@ static bool queue_for_archiver(const struct data_context *d, const char *name)
 {
         char from[PG_PATH_SIZE], to[PG_PATH_SIZE];
 
-        if (link(build_data_path(d, SPOOL_DIR, name, "", from), build_data_path(d, "pg_wal", name, "", to)) ==
-            0) {
+        if (link(build_data_path(d, UNARCHIVED_WAL_DIR, name, "", from),
+                 build_data_path(d, "pg_wal", name, "", to)) == 0) {
                 if (pg_fsync_parent(to) != 0)
                         return false;
         } else if (errno != EEXIST) {
@@ -287,7 +288,7 @@ void pg_archive_requeue_spooled(const struct data_context *d)
         char directory[PG_PATH_SIZE], path[PG_PATH_SIZE];
         DIR *dir = pg_get_engine(d)->archive.mode == PG_ARCHIVE_OFF
                            ? NULL
-                           : opendir(pg_data_path(d, SPOOL_DIR, directory));
+                           : opendir(pg_data_path(d, UNARCHIVED_WAL_DIR, directory));
         const struct dirent *entry;
 
         if (dir == NULL)
@@ -303,22 +304,22 @@ void pg_archive_requeue_spooled(const struct data_context *d)
                          access(build_data_path(d, ARCHIVE_STATUS_DIR, name, READY_SUFFIX, path), F_OK) ==
                                  0 &&
                          access(build_data_path(d, "pg_wal", name, "", path), F_OK) == 0)
-                        (void)unlink(build_data_path(d, SPOOL_DIR, name, "", path));
+                        (void)unlink(build_data_path(d, UNARCHIVED_WAL_DIR, name, "", path));
         }
         closedir(dir);
 }
 
-/* Handles an unarchived WAL file in SPOOL_DIR when there is no archive_command that haven could run, for
+/* Handles an unarchived WAL file in UNARCHIVED_WAL_DIR when there is no archive_command that haven could run, for
  * example because the server uses an archive_library. A primary passes the file to its own archiver.
  * Otherwise the operator is asked to archive the file. */
-static void archive_without_command(struct data_context *d)
+static void handle_missing_archive_command(struct data_context *d)
 {
         struct pg_engine *pg = pg_get_engine(d);
         char path[PG_PATH_SIZE];
 
         if (!pg->state.in_recovery && pg->archive.mode != PG_ARCHIVE_OFF &&
             queue_for_archiver(d, pg->archive.name)) {
-                (void)unlink(build_data_path(d, SPOOL_DIR, pg->archive.name, "", path));
+                (void)unlink(build_data_path(d, UNARCHIVED_WAL_DIR, pg->archive.name, "", path));
                 pg->archive.due = 0;
                 return;
         }
@@ -334,7 +335,7 @@ void pg_archive_expand_command(const char *command, const char *name, char *to, 
         to[0] = '\0';
         for (const char *c = command; *c != '\0'; c++) {
                 if (c[0] == '%' && c[1] == 'p')
-                        n += text_format(to + n, size - n, "%s/%s", SPOOL_DIR, name);
+                        n += text_format(to + n, size - n, "%s/%s", UNARCHIVED_WAL_DIR, name);
                 else if (c[0] == '%' && c[1] == 'f')
                         n += text_format(to + n, size - n, "%s", name);
                 else if (n + 1 < size)
@@ -359,9 +360,9 @@ static void start_archive_command(struct data_context *d)
         int error = 0;
 
         pg_archive_expand_command(pg_get_string(r, 0, 0), a->name, command, sizeof(command));
-        a->due = data_now_ms() + RETRY_MS;
+        a->due = data_now_ms() + ARCHIVE_RETRY_MS;
         if (r != NULL && (command[0] == '\0' || pg_get_string(r, 0, 1)[0] == 't'))
-                archive_without_command(d);
+                handle_missing_archive_command(d);
         else if (r != NULL)
                 error = strlen(command) == sizeof(command) - 1 ? -E2BIG
                                                                : data_side_job_start(d, "archive", argv);
@@ -373,14 +374,14 @@ static void start_archive_command(struct data_context *d)
         PQclear(r);
 }
 
-/* Archives the next WAL file in SPOOL_DIR, and updates the warning about unarchived files. A file that fails
+/* Archives the next WAL file in UNARCHIVED_WAL_DIR, and updates the warning about unarchived files. A file that fails
  * does not hold up the later ones, because it may already be in the archive, and some archive commands refuse
  * duplicates. */
 static void archive_next_spooled_file(struct data_context *d, unsigned int outside, bool may_begin)
 {
         struct pg_archive_state *a = &pg_get_engine(d)->archive;
         char path[PG_PATH_SIZE], next[PG_WAL_NAME_SIZE];
-        unsigned int count = find_next_wal_file(pg_data_path(d, SPOOL_DIR, path), a->name, next);
+        unsigned int count = find_next_wal_file(pg_data_path(d, UNARCHIVED_WAL_DIR, path), a->name, next);
 
         a->spooled = count + outside > 0;
         if (!a->spooled) {
@@ -443,19 +444,20 @@ void pg_archive_maintain(struct data_context *d, bool thorough)
 {
         struct pg_engine *pg = pg_get_engine(d);
         char outside[PG_PATH_SIZE], path[PG_PATH_SIZE], name[PG_WAL_NAME_SIZE];
-        bool leaving = pg->needs_clone || pg->diverged || pg->swapping;
+        bool leaving = pg->needs_clone || pg->diverged || pg->installing_copy;
 
         if (pg->state.streaming && pg_has_primary(d))
                 pg->archive.former_primary = UINT64_C(1) << d->desired.owner;
         if (pg->state.in_recovery)
                 pg->archive.gap_warning_due = data_now_ms() + FORMER_PRIMARY_GRACE_MS;
         warn_about_archive_gap(d);
-        handle_command_result(d);
+        handle_archive_command_result(d);
         pg_path_outside_data_dir(d, EXTERNAL_SPOOL_SUFFIX, outside);
         if (!leaving && !pg_is_file_absent(outside))
-                (void)move_first_wal_file(outside, pg_data_path(d, SPOOL_DIR, path));
+                (void)move_first_wal_file(outside, pg_data_path(d, UNARCHIVED_WAL_DIR, path));
         if (!pg->state.in_recovery) {
-                if (pg->archive.spooled || find_next_wal_file(pg_data_path(d, SPOOL_DIR, path), "", name) > 0)
+                if (pg->archive.spooled ||
+                    find_next_wal_file(pg_data_path(d, UNARCHIVED_WAL_DIR, path), "", name) > 0)
                         archive_next_spooled_file(d, 0, true);
                 else if (thorough)
                         warn_if_archiver_failing(d);

@@ -40,9 +40,9 @@ static void stop(struct resource *r)
 static void look(struct resource *r)
 {
         if (access(marker_settings(&r->config)->path, F_OK) == 0)
-                resource_report(r, RESOURCE_EV_PRESENT, "exists");
+                resource_report(r, RESOURCE_EV_FOUND_RUNNING, "exists");
         else
-                resource_report(r, errno == ENOENT ? RESOURCE_EV_ABSENT : RESOURCE_EV_PROBE_FAILED,
+                resource_report(r, errno == ENOENT ? RESOURCE_EV_FOUND_STOPPED : RESOURCE_EV_PROBE_FAILED,
                                 "was not found");
 }
 

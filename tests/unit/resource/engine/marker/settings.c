@@ -27,7 +27,7 @@ static bool same_instance(const struct config_resource *a, const struct config_r
 {
         const struct marker_settings *x = marker_settings(a), *y = marker_settings(b);
 
-        return strcmp(x->path, y->path) == 0 && resource_lists_equal(x->lines, y->lines);
+        return strcmp(x->path, y->path) == 0 && resource_string_lists_equal(x->lines, y->lines);
 }
 
 const struct resource_type resource_type_marker = {
