@@ -55,8 +55,8 @@ static void test_leader_yields_to_higher_term(struct scenario_context *s)
         world_cut_links_between(s->w, 0, 4, true);
         for (int i = 0; i < 600 && node_term(s, 2) == term && node_term(s, 3) == term; i++)
                 scenario_run_for(s, span_ms(1));
-        world_cut_links_between(s->w, 2, 4,
-                                true); /* node 4 would vote for node 2 or 3, but its vote is lost */
+        /* node 4 would vote for node 2 or 3, but its vote is lost */
+        world_cut_links_between(s->w, 2, 4, true);
         world_cut_links_between(s->w, 3, 4, true);
         world_cut_links_between(s->w, 0, 2, false);
         world_cut_links_between(s->w, 0, 3, false);
@@ -118,8 +118,8 @@ static void move_group1_to_node_2(struct scenario_context *s)
         world_set_degraded(s->w, 1, 1, false);
         scenario_run_for(s, span_s(1));
         scenario_expect_holder(s, 1, 2);
-        world_cut_links_between(s->w, 1, 2,
-                                true); /* neither node can see whether the other holds the group */
+        /* neither node can see whether the other holds the group */
+        world_cut_links_between(s->w, 1, 2, true);
         scenario_run_for(s, span_s(1));
         scenario_expect_holder(s, 1, 2);
 }

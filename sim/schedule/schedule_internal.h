@@ -22,8 +22,8 @@ struct schedule {
 /* Returns whether this number of nodes, together with the arbiter, is a majority. */
 bool schedule_is_quorum(const struct schedule *s, unsigned nodes);
 span schedule_min_tuned_timeout(const struct world_config *c);
-/* schedule_configure_for_jitter() configures a simulation without faults. schedule_replay_jitter() then replays
- * recorded scheduling delays in it for `length`. */
+/* schedule_configure_for_jitter() configures a simulation without faults. schedule_replay_jitter() then
+ * replays recorded scheduling delays in it for `length`. */
 void schedule_configure_for_jitter(const struct schedule_options *o, struct world_config *c);
 void schedule_replay_jitter(struct schedule *s, span length);
 /* Injects one random fault. */

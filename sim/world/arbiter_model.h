@@ -7,8 +7,8 @@
  * of the simulator needs no change.
  *
  * A model may access the internals of the world (world_internal.h). It delivers replies to a node's core with
- * machine_process_event(), which drops them if the core is down or paused. For anything that takes time, the model
- * schedules an event with arbiter_model_schedule_event(). */
+ * machine_process_event(), which drops them if the core is down or paused. For anything that takes time, the
+ * model schedules an event with arbiter_model_schedule_event(). */
 #pragma once
 
 #include "world/world_internal.h"
@@ -30,8 +30,8 @@ struct arbiter_model {
         void (*adjust_settings)(const struct world *w, struct cluster_settings *s);
 
         /* Handles the request in w->output.arbiter_request from the core of `node`. All other output of that
-         * node's state machine has already been processed, so the model may immediately call machine_process_event()
-         * for any node. The first such call overwrites w->output. */
+         * node's state machine has already been processed, so the model may immediately call
+         * machine_process_event() for any node. The first such call overwrites w->output. */
         void (*on_request)(struct world *w, void *self, uint8_t node);
         /* Handles an event that the model has scheduled. If h->incarnation differs from
          * machine[node].incarnation, the haven-core process for which the event was scheduled has exited.

@@ -526,8 +526,8 @@ static void exit_core(struct world *w, struct machine *m)
 
 static void process_step_output(struct world *w, struct machine *m)
 {
-        /* `output` is valid only until the arbiter model is called. The model may call machine_process_event(), which
-         * overwrites it. */
+        /* `output` is valid only until the arbiter model is called. The model may call
+         * machine_process_event(), which overwrites it. */
         const struct cluster_output *output = &w->output;
         const struct arbiter_model *arbiter = w->config.arbiter;
 

@@ -214,8 +214,8 @@ void world_set_degraded(struct world *w, uint8_t node, uint8_t group, bool unfit
  * start on the node waits for the prerequisite. */
 void world_set_prerequisite_missing(struct world *w, uint8_t node, uint8_t group, bool unable);
 /* Sets whether the node has a backlog of mirrored files that it has yet to receive. With a backlog, the node
- * does not become ready for a switchover. If world_set_prerequisite_missing() is also in effect, the backlog is reported
- * as the reason. */
+ * does not become ready for a switchover. If world_set_prerequisite_missing() is also in effect, the backlog
+ * is reported as the reason. */
 void world_set_mirror_backlog(struct world *w, uint8_t node, uint8_t group, bool backlog);
 /* Lowers the node's score for all groups, as a health check with a penalty does. */
 void world_set_penalty(struct world *w, uint8_t node, uint16_t penalty);
@@ -296,8 +296,8 @@ void world_upgrade_outdated_nodes(struct world *w);
 /* Simulates `haven restart`: a new core of the given release continues from shared memory. Release 0 is the
  * current one, and release N supports N more feature levels. */
 void world_restart_with_release(struct world *w, uint8_t node, uint32_t release);
-/* Sets the haven release that the node runs after the next restart of haven-core. apply_haven_version_settings() in
- * machine.c defines what each release supports. */
+/* Sets the haven release that the node runs after the next restart of haven-core.
+ * apply_haven_version_settings() in machine.c defines what each release supports. */
 void world_set_next_haven_version(struct world *w, uint8_t node, uint32_t release);
 /* Injects one random fault into the arbiter. */
 void world_inject_arbiter_fault(struct world *w);

@@ -211,8 +211,8 @@ struct world {
         span delay[WORLD_NODES_MAX][WORLD_NODES_MAX];
         void *arbiter_state;
         struct sim_database_group *databases; /* one per group with replicated data; NULL: no such group */
-        /* Some node has used VARIANT_DEFAULT_REPLICA_MODES, which turns off asynchronous replicas, never-promoted
-         * replicas and strict mode. The checks of replica_invariants.h then do not apply. */
+        /* Some node has used VARIANT_DEFAULT_REPLICA_MODES, which turns off asynchronous replicas,
+         * never-promoted replicas and strict mode. The checks of replica_invariants.h then do not apply. */
         bool used_default_replica_modes;
         uint64_t manually_promoted; /* nodes that an operator has promoted */
         uint32_t flapping;          /* generation number; flap events of earlier generations are ignored */

@@ -143,8 +143,8 @@ struct cluster_settings {
         uint8_t link_count;
         struct timing timing;
         /* Length of one measurement period for the automatic tuning of the heartbeat interval and the failure
-         * timeout (timing/delay_stats.h), normally TUNING_SAMPLE_INTERVAL. With tuning, `timing` holds only the
-         * initial values. 0 turns the tuning off, so that `timing` applies unchanged. */
+         * timeout (timing/delay_stats.h), normally TUNING_SAMPLE_INTERVAL. With tuning, `timing` holds only
+         * the initial values. 0 turns the tuning off, so that `timing` applies unchanged. */
         span tuning_round;
         span tuning_min_dead; /* shortest failure timeout that automatic tuning may choose */
         /* The user has configured `tuning_min_dead`. The tuning then does not raise that minimum for groups

@@ -101,8 +101,8 @@ struct group_ownership {
         /* Resources of the group are being restarted on this node (CLUSTER_EV_RESTARTING). */
         bool restarting;
         bool announces_restart; /* a local restart of the group is being reported to the other nodes */
-        struct restart_dependency_digests
-                providers;      /* epochs of the `restart-with` groups when this group started */
+        /* epochs of the `restart-with` groups when this group started */
+        struct restart_dependency_digests providers;
         bool unmanaged_on_disk; /* the state file still says that haven never managed the group */
         struct restart_measurement restart;
         struct migration_progress migration;

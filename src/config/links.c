@@ -189,8 +189,9 @@ const struct config_serial *config_link_serial(const struct config *c, int link,
 }
 
 /* Sizes for estimating a heartbeat on a serial line (docs/protocol.md). HEARTBEAT_BYTES is the size of the
- * leader's heartbeat, with framing but without the replicated state. Each group adds HEARTBEAT_BYTES_PER_GROUP. A test
- * compares these values with real packets. Each byte takes ten bits on the line. */
+ * leader's heartbeat, with framing but without the replicated state. Each group adds
+ * HEARTBEAT_BYTES_PER_GROUP. A test compares these values with real packets. Each byte takes ten bits on the
+ * line. */
 #define HEARTBEAT_BYTES           190
 #define HEARTBEAT_BYTES_PER_GROUP 24
 

@@ -24,9 +24,9 @@
 #define SOCKET_DEFAULT "/run/haven/haven.sock"
 /* Interval between attempts to read the status file while havend is not running. */
 #define RETRY_INTERVAL_US 500000
-#define STATUS_FILE_POLL_INTERVAL_US                                                                         \
-        100000 /* Polling interval if no inotify instance or watch is available. */
-#define DEFAULT_LOCK_GRACE_MS 10000
+/* Polling interval if no inotify instance or watch is available. */
+#define STATUS_FILE_POLL_INTERVAL_US 100000
+#define DEFAULT_LOCK_GRACE_MS        10000
 /* Maximum number of attempts to read a consistent snapshot of the status file. Retries are rare, because the
  * file changes only a few times a minute. */
 #define SNAPSHOT_ATTEMPTS_MAX 100

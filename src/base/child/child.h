@@ -14,8 +14,8 @@
 struct child;
 
 /* Called when the child has exited. `status` is a wait status as from waitpid(2). If the program could not be
- * started, the upper bits of `status` also hold the errno, which child_status_exec_errno() extracts. The `struct
- * child` is freed automatically after the call. */
+ * started, the upper bits of `status` also hold the errno, which child_status_exec_errno() extracts. The
+ * `struct child` is freed automatically after the call. */
 typedef void child_exit_fn(void *user, int status);
 
 /* The status that is reported if waitid() fails, for example because an adopted process (child_adopt()) is

@@ -3,8 +3,8 @@
 
 #include "cluster/arbiter/fence_limit.h"
 
-#define POWER_OFF_ATTEMPTS_MAX                                                                               \
-        3 /* automatic attempts per POWER_OFF_ATTEMPTS_WINDOW, so that futile fencing ends */
+/* automatic attempts per POWER_OFF_ATTEMPTS_WINDOW, so that futile fencing ends */
+#define POWER_OFF_ATTEMPTS_MAX    3
 #define POWER_OFF_ATTEMPTS_WINDOW span_s(600)
 #define POWER_OFF_RETRY_DELAY     span_s(10)
 

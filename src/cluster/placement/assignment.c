@@ -143,8 +143,9 @@ static bool resolve_split_brain(struct cluster *c, uint8_t g, const struct assig
                 if (!peer_holds_epoch(c, d.node, g, d.epoch) || cluster_node_boot_count(c, d.node) != d.boot)
                         continue;
                 if (cluster_group_report(c, d.node, g).freeze != FREEZE_NONE)
-                        /* The group is frozen on that node, so this is no split brain. freeze_try_return_to_old_owner()
-                         * decides whether the group returns there (rule 42). */
+                        /* The group is frozen on that node, so this is no split brain.
+                         * freeze_try_return_to_old_owner() decides whether the group returns there (rule
+                         * 42). */
                         continue;
                 if (eligibility_of_node(c, g, d.node) != ELIGIBILITY_OK &&
                     eligibility_of_node(c, g, d.node) != ELIGIBILITY_MAINTENANCE)

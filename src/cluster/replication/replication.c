@@ -131,8 +131,8 @@ static bool is_leaving(const struct cluster *c, uint8_t node)
 
 /* Returns whether the node must be removed from the synchronous set. A replica that does not respond is
  * removed after the failure timeout. A replica whose data lacks the marker by which haven recognizes the
- * group's data (replication rule K7) is removed after the failure timeout or UNMARKED_REPLICA_TIMEOUT, whichever is
- * longer. */
+ * group's data (replication rule K7) is removed after the failure timeout or UNMARKED_REPLICA_TIMEOUT,
+ * whichever is longer. */
 static bool is_replica_lost(const struct cluster *c, uint8_t g, uint8_t node)
 {
         const struct group_replication *k = &c->replication[g];

@@ -2,10 +2,10 @@
  * nodes that may take over the group (docs/rules.md, K1 to K11). */
 #include "cluster/cluster_internal.h"
 
-#define AVOID_NODE_AFTER_PRIMARY_EXIT                                                                        \
-        span_s(30) /* how long other nodes are preferred after the primary has exited */
-#define RESTART_DELAY_INITIAL span_ms(250)
-#define RESTART_DELAY_MAX     span_s(5)
+/* how long other nodes are preferred after the primary has exited */
+#define AVOID_NODE_AFTER_PRIMARY_EXIT span_s(30)
+#define RESTART_DELAY_INITIAL         span_ms(250)
+#define RESTART_DELAY_MAX             span_s(5)
 
 static uint64_t node_bit(uint8_t node)
 {

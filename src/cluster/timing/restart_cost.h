@@ -48,7 +48,8 @@ enum freeze_obstacle {
 };
 struct freeze_prediction {
         enum freeze_obstacle obstacle;
-        uint8_t other; /* the group of FREEZE_OBSTACLE_DEPENDENCY, or the node of FREEZE_OBSTACLE_OLD_VERSION */
+        /* the group of FREEZE_OBSTACLE_DEPENDENCY, or the node of FREEZE_OBSTACLE_OLD_VERSION */
+        uint8_t other;
 };
 /* Predicts whether `node` would freeze the group on losing its lease. freeze/freeze.c makes the actual
  * decision. */

@@ -19,7 +19,8 @@ _Static_assert(DELAY_LINKS_MAX == CLUSTER_LINKS_MAX, "each link is a source");
 #define SAMPLES_BEFORE_LOWERING_TIMEOUT 6
 /* how long peers may still use the previous, longer heartbeat interval */
 #define OLD_HEARTBEAT_INTERVAL_GRACE span_s(2)
-#define REPORT_TIMEOUT               span_s(5) /* a peer that sends no delay report for this long does not support tuning */
+/* a peer that sends no delay report for this long does not support tuning */
+#define REPORT_TIMEOUT span_s(5)
 
 static bool is_tuning_enabled(const struct cluster *c)
 {

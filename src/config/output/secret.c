@@ -343,8 +343,9 @@ void config_print_masked(const struct config *c, FILE *to)
 /* Registering the secrets that other programs might print. */
 
 /* Registers the parts of a secret for masking in the output of other programs, because a program may print
- * only one part, such as the token in "Bearer TOKEN". A part must have at least SECRET_PART_LENGTH_MIN bytes, and
- * must either come first or not look like an ordinary word. The host name after a login is not registered. */
+ * only one part, such as the token in "Bearer TOKEN". A part must have at least SECRET_PART_LENGTH_MIN bytes,
+ * and must either come first or not look like an ordinary word. The host name after a login is not
+ * registered. */
 static void register_secret_parts(const char *text, size_t length)
 {
         const char *at = memrchr(text, '@', length), *end = at ? at : text + length;

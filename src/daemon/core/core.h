@@ -82,8 +82,8 @@ struct core {
         char guard_program[PATH_SIZE];   /* path of haven-guard */
         char data_program[PATH_SIZE];    /* path of haven-data */
         char data_dir[PATH_SIZE];        /* directory for the persistent state of databases */
-        char data_secret
-                [KEY_REPLICATION_PASSWORD_SIZE]; /* secret with which databases authenticate each other */
+        /* secret with which databases authenticate each other */
+        char data_secret[KEY_REPLICATION_PASSWORD_SIZE];
         struct monitoring *monitoring;
         struct event_collector *event_collector;
         struct problem_collector *problems;

@@ -31,8 +31,8 @@ struct smtp_transfer {
         int error_code;           /* Code of the latest error reply, or 0 if there is none. */
         char error_reply[ERROR_REPLY_SIZE]; /* Text of the latest error reply. */
         bool reply_continues;               /* The current reply has more lines. */
-        char rejected
-                [REJECTED_RECIPIENTS_SIZE]; /* The rejected recipients and the reasons, for the operator. */
+        /* The rejected recipients and the reasons, for the operator. */
+        char rejected[REJECTED_RECIPIENTS_SIZE];
         char deferred[DEFERRED_RECIPIENTS_SIZE]; /* The temporarily rejected recipients, one per line. */
 };
 

@@ -61,9 +61,9 @@ struct conflict_check {
         /* A query for other hosts that use the address was sent in the current round of the periodic network
          * checks (reachability.c). */
         bool probe_sent;
-        unsigned
-                consecutive_conflicts; /* The number of consecutive checks in which another host replied for the address. */
-        struct mac mac;                /* The MAC address of the conflicting host. */
+        /* The number of consecutive checks in which another host replied for the address. */
+        unsigned consecutive_conflicts;
+        struct mac mac; /* The MAC address of the conflicting host. */
         instant seen_at, due;
 };
 

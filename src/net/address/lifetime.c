@@ -18,9 +18,9 @@ bool vip_is_lease_expired(const struct address *a, instant now)
 }
 
 /* If the lease filter is in effect, the lifetime of an address is extended by one second for every
- * ADDRESSES_PER_EXTRA_LIFETIME_S addresses, so that it needs fewer updates. The more addresses an interface has,
- * the longer Linux takes for each update: half a millisecond with a thousand IPv6 addresses. Addresses with
- * routes get no extension, because their lifetime updates also serve to restore missing routes. */
+ * ADDRESSES_PER_EXTRA_LIFETIME_S addresses, so that it needs fewer updates. The more addresses an interface
+ * has, the longer Linux takes for each update: half a millisecond with a thousand IPv6 addresses. Addresses
+ * with routes get no extension, because their lifetime updates also serve to restore missing routes. */
 #define ADDRESSES_PER_EXTRA_LIFETIME_S 32
 
 static bool can_extend_lifetime(const struct address *a)

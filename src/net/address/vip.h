@@ -180,11 +180,11 @@ bool vip_find_interface(struct vip_manager *t, const struct ip *local, char name
 
 /* The following functions manage the eBPF lease filter (lease_gate/gate.h), with which the kernel itself
  * blocks a held address once the lease has expired. At startup, call them in this order:
- * vip_gate_remove_leftover_addresses(), vip_gate_load(), vip_gate_add_address() for each address that is already held,
- * and vip_gate_attach_all(). A restarted haven-core must skip the first call, which would remove the
- * addresses that it is about to adopt. The last call atomically replaces the filter of an earlier haven-core
- * on each interface. Addresses that are taken or released later are registered automatically. `instance`
- * distinguishes this havend from others in the network namespace. */
+ * vip_gate_remove_leftover_addresses(), vip_gate_load(), vip_gate_add_address() for each address that is
+ * already held, and vip_gate_attach_all(). A restarted haven-core must skip the first call, which would
+ * remove the addresses that it is about to adopt. The last call atomically replaces the filter of an earlier
+ * haven-core on each interface. Addresses that are taken or released later are registered automatically.
+ * `instance` distinguishes this havend from others in the network namespace. */
 #define VIP_GATE_TEXT_SIZE 200 /* Equal to LEASE_GATE_ERROR_SIZE. */
 /* Removes from the kernel the virtual IPs that a previous havend left behind. They are found in that havend's
  * eBPF lease filter, which is still attached. */

@@ -49,8 +49,8 @@ struct cloud_vip {
 
 enum cloud_operation {
         CLOUD_READ_ASSIGNMENT, /* Finds out where the provider sends the traffic. */
-        /* Like CLOUD_READ_ASSIGNMENT, but also tests, without changing anything, whether the address could be assigned
-         * to this node. */
+        /* Like CLOUD_READ_ASSIGNMENT, but also tests, without changing anything, whether the address could be
+         * assigned to this node. */
         CLOUD_CHECK_ASSIGNABLE,
         CLOUD_ASSIGN, /* Begins to move the address to this node, or takes the next step of that move. */
 };
@@ -85,8 +85,8 @@ enum cloud_location {
 
 struct cloud_reply {
         enum cloud_result result;
-        /* Where the address is assigned. Set whenever that could be read, even if a later step of CLOUD_CHECK_ASSIGNABLE
-         * failed. */
+        /* Where the address is assigned. Set whenever that could be read, even if a later step of
+         * CLOUD_CHECK_ASSIGNABLE failed. */
         enum cloud_location location;
         uint32_t calls;         /* The number of API calls that were made. */
         uint32_t retry_after_s; /* The pause that the provider has asked for, or 0. */

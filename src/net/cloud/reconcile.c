@@ -67,8 +67,8 @@ struct reconcile_step reconcile_next_step(const struct reconcile_state *r)
                                       .due = r->wanted ? r->due : INSTANT_NEVER,
                                       .urgent = urgent};
 
-        /* Send a requested CLOUD_CHECK_ASSIGNABLE in place of the next CLOUD_READ_ASSIGNMENT. A check takes longer, so while the
-         * address is being moved here, do this only if the move is already stalled. */
+        /* Send a requested CLOUD_CHECK_ASSIGNABLE in place of the next CLOUD_READ_ASSIGNMENT. A check takes
+         * longer, so while the address is being moved here, do this only if the move is already stalled. */
         if (r->check_requested && step.operation == CLOUD_READ_ASSIGNMENT &&
             (!urgent || is_assignment_stalled(r))) {
                 step.operation = CLOUD_CHECK_ASSIGNABLE;

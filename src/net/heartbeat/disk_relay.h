@@ -1,8 +1,8 @@
 /* The transport backend (medium.h) for heartbeats over the shared disk that serves as the quorum tiebreaker.
  * It only relays packets, which src/quorum/disk writes and reads.
  *
- * haven-core connects this medium to the disk with disk_relay_set_send_callback(). Until then, and while the disk does not
- * work, sending fails with -EIO, as on any link that is down. */
+ * haven-core connects this medium to the disk with disk_relay_set_send_callback(). Until then, and while the
+ * disk does not work, sending fails with -EIO, as on any link that is down. */
 #pragma once
 
 #include "net/heartbeat/medium.h"

@@ -40,8 +40,8 @@ struct replay_window {
         } link[WINDOW_LINKS_MAX];
 };
 
-/* Returns whether the packet belongs to the sender's current incarnation, and is at most WINDOW_LINK_LAG_MESSAGES_MAX
- * behind its newest message. */
+/* Returns whether the packet belongs to the sender's current incarnation, and is at most
+ * WINDOW_LINK_LAG_MESSAGES_MAX behind its newest message. */
 bool replay_window_is_recent(const struct replay_window *w, struct incarnation of, uint32_t seq);
 
 /* Classifies an authenticated packet as new, duplicate or replayed. Records its sequence number unless it is

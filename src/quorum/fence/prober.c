@@ -44,8 +44,8 @@ struct device_probe {
         instant not_before;
         /* hash of the password, the user ID and any lookup error, to detect that one of them has changed */
         uint32_t credentials_hash;
-        uint32_t
-                changes; /* incremented to make the check due at once, for example when `credentials_hash` changes */
+        /* incremented to make the check due at once, for example when `credentials_hash` changes */
+        uint32_t changes;
         unsigned refusals; /* consecutive failures that may have been refused logins */
         bool has_password;
         bool tests_device; /* The check may run the agent's action "status" (setting `confirm = yes`). */

@@ -54,9 +54,9 @@ struct data_operation_report {
          * unless it is asynchronous or the synchronous set is already full. A delayed replica only has to
          * respond. */
         bool ready;
-        /* Result of DATA_OP_CHECK_RESTART: the primary's configuration files lower a limit such as PostgreSQL's
-         * max_connections. This matters for the order of restarts, because a replica cannot run with a lower
-         * limit than its primary. */
+        /* Result of DATA_OP_CHECK_RESTART: the primary's configuration files lower a limit such as
+         * PostgreSQL's max_connections. This matters for the order of restarts, because a replica cannot run
+         * with a lower limit than its primary. */
         bool lowers_limits;
         uint32_t pid; /* Process ID of the server; 0 if it is not running. */
 };

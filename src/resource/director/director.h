@@ -61,7 +61,8 @@ struct director_setup {
         enum director_backend_type backend;
         /* Nftables only: apply source NAT, so that servers see the director as the client. */
         bool masquerade;
-        bool remove_foreign_services; /* Also remove virtual services that other programs have added to the kernel's table. */
+        /* Also remove virtual services that other programs have added to the kernel's table. */
+        bool remove_foreign_services;
         /* When the director stops, virtual services with plan_service.keep_on_stop stay in the kernel's
          * table. */
         bool allow_keep_on_stop;
@@ -106,7 +107,8 @@ void director_stop(struct director *d);
  * with `held` false, or until the director has been started or stopped. */
 void director_set_eligible(struct director *d, bool ready, bool held);
 /* Checks whether a previous process has left this director's load balancing table in the kernel. If so, the
- * director adopts the table and becomes active. The result is DIRECTOR_EV_TABLE_PRESENT or DIRECTOR_EV_TABLE_ABSENT. */
+ * director adopts the table and becomes active. The result is DIRECTOR_EV_TABLE_PRESENT or
+ * DIRECTOR_EV_TABLE_ABSENT. */
 void director_probe(struct director *d);
 
 /* Drains or undrains a real server; port 0 matches every port. The state survives a restart of the daemon.

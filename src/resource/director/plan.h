@@ -90,8 +90,8 @@ struct plan_file {
         bool parsed;     /* the file was parsed successfully; otherwise `autoreload` is unreliable */
         bool autoreload; /* The file sets `autoreload`, so it is reloaded when it changes. */
         uint32_t digest; /* digest of the contents; 0 if the file was unreadable */
-        /* The file's contents, for callers that save a copy. NULL if they exceed PLAN_KEPT_FILE_TEXT_MAX or a caller
-         * has taken them. */
+        /* The file's contents, for callers that save a copy. NULL if they exceed PLAN_KEPT_FILE_TEXT_MAX or a
+         * caller has taken them. */
         char *text;
         bool changed;              /* last result of plan_file_has_changed() */
         uint32_t last_seen_digest; /* digest at the last call of plan_file_has_changed() */

@@ -123,8 +123,8 @@ struct resource_ops {
         /* Returns why freeze() would fail on this node, as far as that is known in advance, or NULL. Required
          * if `freeze` is set. */
         const char *(*freeze_blocker)(const struct resource *r);
-        /* Probes whether the resource is running. Reports RESOURCE_EV_FOUND_RUNNING, RESOURCE_EV_FOUND_STOPPED or
-         * RESOURCE_EV_PROBE_FAILED, possibly before returning. */
+        /* Probes whether the resource is running. Reports RESOURCE_EV_FOUND_RUNNING,
+         * RESOURCE_EV_FOUND_STOPPED or RESOURCE_EV_PROBE_FAILED, possibly before returning. */
         void (*probe)(struct resource *r);
         /* Runs the periodic health check of a started resource immediately. May be NULL. */
         void (*check_now)(struct resource *r);

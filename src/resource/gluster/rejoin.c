@@ -163,8 +163,8 @@ static bool stop_glusterd(void)
 }
 
 /* Writes this node's previous UUID and its peers into glusterd's state directory, and restarts glusterd. The
- * peers are written last, because gluster_has_peers_or_volumes() takes their presence as proof that the node is in
- * a pool. If this function is interrupted before that step, the next start therefore runs it again. */
+ * peers are written last, because gluster_has_peers_or_volumes() takes their presence as proof that the node
+ * is in a pool. If this function is interrupted before that step, the next start therefore runs it again. */
 static void restore_pool_membership(const struct gluster_params *w, const struct peer_query_result *p)
 {
         char path[128], text[192];

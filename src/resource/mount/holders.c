@@ -25,8 +25,8 @@
 
 #define PROC_PATH_SIZE 64
 
-static ino_t
-        cached_namespace; /* The mount namespace whose mounts get_process_mount_subtree() has cached, or 0. */
+/* The mount namespace whose mounts get_process_mount_subtree() has cached, or 0. */
+static ino_t cached_namespace;
 
 static ino_t get_mount_namespace(pid_t pid)
 {

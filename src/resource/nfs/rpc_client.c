@@ -30,8 +30,8 @@ const char *nfs_health_check_address(const struct nfs_server *s)
         return s->address[0] && strcmp(s->address, "0.0.0.0") != 0 ? s->address : "127.0.0.1";
 }
 
-/* Connects to the server. The source address is also nfs_health_check_address(), because the exports admit that
- * address. */
+/* Connects to the server. The source address is also nfs_health_check_address(), because the exports admit
+ * that address. */
 static int connect_to_server(const struct nfs_server *s, int ms)
 {
         struct sockaddr_in6 six = {.sin6_family = AF_INET6};

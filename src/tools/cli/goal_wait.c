@@ -15,8 +15,8 @@
 #include <string.h>
 
 #define DEFAULT_TIMEOUT span_s(600)
-/* How long the awaited state must appear unreachable (GOAL_NEEDS_OPERATOR) before the wait fails. A group can look
- * stuck for a moment after a failure, before haven recovers it. */
+/* How long the awaited state must appear unreachable (GOAL_NEEDS_OPERATOR) before the wait fails. A group can
+ * look stuck for a moment after a failure, before haven recovers it. */
 #define UNREACHABLE_GOAL_TIMEOUT span_s(2)
 /* `haven online --wait` returns only after the node has been online for this long with no group starting or
  * stopping on it. The delay is needed because groups begin to fail back shortly after the node comes

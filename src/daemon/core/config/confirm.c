@@ -2,10 +2,10 @@
  * operator confirms the new one in time.
  *
  * The previous configuration is saved in a file in the run directory. The first line of that file (format
- * ROLLBACK_HEADER_FORMAT) holds the deadline for the confirmation, and a digest of the new, unconfirmed configuration.
- * With this file, a restarted haven-core keeps waiting for the same deadline, and does not load the new
- * configuration again if it has already been reverted. The saved file is ignored as soon as the configuration
- * file has a different digest, which means that it was edited again. */
+ * ROLLBACK_HEADER_FORMAT) holds the deadline for the confirmation, and a digest of the new, unconfirmed
+ * configuration. With this file, a restarted haven-core keeps waiting for the same deadline, and does not
+ * load the new configuration again if it has already been reverted. The saved file is ignored as soon as the
+ * configuration file has a different digest, which means that it was edited again. */
 #include "daemon/core/core.h"
 
 #include "base/file.h"

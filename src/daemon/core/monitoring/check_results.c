@@ -7,8 +7,8 @@
 #include "base/text.h"
 #include "monitor/watch/check_record.h"
 
-#define CHECK_RESULT_RECORDS_MAX                                                                             \
-        1024 /* cluster-wide limit on shared check results, to leave room for alert records */
+/* cluster-wide limit on shared check results, to leave room for alert records */
+#define CHECK_RESULT_RECORDS_MAX 1024
 
 /* Returns the key of a check's result in the replicated alert state. `g` is NULL for a check of the node
  * itself. The key changes whenever haven-core restarts on that node. This is necessary because the logical

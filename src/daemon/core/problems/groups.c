@@ -156,8 +156,8 @@ static struct problem *raise_group_state_problem(const struct core *core, int gr
 }
 
 /* Examines a group that runs on all its nodes (`everywhere`), and raises a problem for each node on which it
- * should run but does not. Nodes on which the group has failed are reported by raise_recorded_group_failures()
- * instead. */
+ * should run but does not. Nodes on which the group has failed are reported by
+ * raise_recorded_group_failures() instead. */
 static void raise_everywhere_group_problems(const struct core *core, int group,
                                             const struct state_reason *overall, const struct problem_sink *to)
 {

@@ -26,8 +26,8 @@ const struct problem_list *core_problems_get_list(const struct core *core);
  * collected again first, unless an event is being handled, a reload is in progress, or this process is
  * exiting. */
 void core_problems_view(struct core *core, struct view *v);
-/* These functions write and read the problem reports that are attached to heartbeats. core_problems_write_report()
- * returns false if there is nothing to send. */
+/* These functions write and read the problem reports that are attached to heartbeats.
+ * core_problems_write_report() returns false if there is nothing to send. */
 bool core_problems_write_report(struct core *core, int node, struct writer *w);
 void core_problems_read_report(struct core *core, int node, struct reader *r);
 

@@ -10,9 +10,9 @@
 
 /* The first probes of new checks are spread over this time, or over the check interval if that is shorter. */
 #define FIRST_PROBE_SPREAD_MS 1000
-/* A probe may start late by 1/SLACK_DIVISOR of its interval, but by at most PROBE_START_SLACK_MAX_MS, so that several
- * probes can be started in one wakeup. A result may be late by a tenth of the interval in total. The divisor
- * allows half of that for the start, and leaves the other half for reading the response. */
+/* A probe may start late by 1/SLACK_DIVISOR of its interval, but by at most PROBE_START_SLACK_MAX_MS, so that
+ * several probes can be started in one wakeup. A result may be late by a tenth of the interval in total. The
+ * divisor allows half of that for the start, and leaves the other half for reading the response. */
 #define PROBE_START_SLACK_DIVISOR 20
 #define PROBE_START_SLACK_MAX_MS  100
 /* While a probe runs, the runner wakes up this many times per timeout. A late wakeup reveals that the process

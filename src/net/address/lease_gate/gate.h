@@ -71,8 +71,8 @@ int lease_gate_attach(struct lease_gate *g, struct netlink *n, unsigned ifindex)
 #define GATE_ERROR_EXCLUDED (-ECANCELED)
 const char *lease_gate_attach_error_text(int error);
 
-/* lease_gate_for_each_leftover_ip() calls `on_found` for each address in the filter that an earlier process has
- * attached to the interface: the registered ones, and those that were recently removed from the node. It
+/* lease_gate_for_each_leftover_ip() calls `on_found` for each address in the filter that an earlier process
+ * has attached to the interface: the registered ones, and those that were recently removed from the node. It
  * returns 0, even if no filter is attached, or a negative errno. -EPERM means that this process may not read
  * the filter. */
 typedef void lease_gate_address_fn(void *user, const struct ip *ip, uint8_t prefix);

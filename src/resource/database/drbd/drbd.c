@@ -14,9 +14,9 @@
 #define CONNECT_RETRY_MS   2000  /* Interval between connection attempts. */
 #define REFUSED_RETRY_MS   10000 /* Interval between attempts after DRBD has refused the replica. */
 #define DEVICE_UP_RETRY_MS 5000
-#define METADATA_PROBE_INTERVAL_MS                                                                           \
-        3000                   /* Interval between attempts to read the DRBD metadata of an unusable disk. */
-#define COMMAND_ATTEMPTS_MAX 5 /* Failures in a row before haven gives up on an action. */
+/* Interval between attempts to read the DRBD metadata of an unusable disk. */
+#define METADATA_PROBE_INTERVAL_MS 3000
+#define COMMAND_ATTEMPTS_MAX       5 /* Failures in a row before haven gives up on an action. */
 
 struct drbd_engine *drbd_get_engine(struct data_context *d)
 {

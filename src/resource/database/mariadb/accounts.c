@@ -290,8 +290,9 @@ bool maria_accounts_create(struct data_context *d)
 }
 
 /* The user locks (GET_LOCK) that `node` holds on this server show which haven release it runs. The current
- * release holds a MARIA_RESTRICT_HOSTS_LOCK lock; an earlier release holds only a MARIA_CLONE_REQUEST_LOCK_PREFIX
- * lock. A node that holds neither has just disconnected, and must not be mistaken for an earlier release. */
+ * release holds a MARIA_RESTRICT_HOSTS_LOCK lock; an earlier release holds only a
+ * MARIA_CLONE_REQUEST_LOCK_PREFIX lock. A node that holds neither has just disconnected, and must not be
+ * mistaken for an earlier release. */
 bool maria_accounts_prepare_clone(struct data_context *d, uint8_t node)
 {
         struct maria_engine *m = maria_get_engine(d);

@@ -22,8 +22,8 @@
 /* Time limit for a replica that is becoming synchronous to reconnect with the account that may acknowledge
  * commits (haven:confirm:NODE). */
 #define SYNC_JOIN_TIMEOUT_MS 5000
-/* A replica that exceeds SYNC_JOIN_TIMEOUT_MS gets no new attempt to become synchronous for this long, so that
- * another replica can try. */
+/* A replica that exceeds SYNC_JOIN_TIMEOUT_MS gets no new attempt to become synchronous for this long, so
+ * that another replica can try. */
 #define SYNC_JOIN_BACKOFF_MS 15000
 
 /* Returns the process that holds the server's exclusive lock on its data files, or 0. Sets *ret_hidden if

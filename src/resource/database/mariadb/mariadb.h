@@ -488,8 +488,8 @@ enum data_step_result maria_create_database(struct data_context *d);
 /* Full copies of the primary's data (clone/clone.c). */
 /* Takes one step toward replacing the data with a copy of the primary's. The previous data is kept in
  * MARIA_PRIVATE_DIR/before, or in MARIA_PRIVATE_DIR/found-TIME if it never belonged to this group. If the
- * disk cannot hold both, previous data that is `old_data_redundant` or covered by `may_discard_old_data` is deleted instead.
- * `why` is the reason to log, and may be NULL. */
+ * disk cannot hold both, previous data that is `old_data_redundant` or covered by `may_discard_old_data` is
+ * deleted instead. `why` is the reason to log, and may be NULL. */
 enum data_step_result maria_clone_from_primary(struct data_context *d, const char *why);
 /* Completes a replacement of the data that was interrupted. Called at startup. Returns 0 or a negative
  * errno. */

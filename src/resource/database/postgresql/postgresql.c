@@ -431,9 +431,10 @@ static void inspect_server(struct data_context *d)
                 run_housekeeping(d);
 }
 
-/* Creates the flag file PG_MARKER_UNREPLICATED_DATA for data that did not come from haven's replication, such as a
- * restored backup, so that haven never deletes that data. This must happen before the state file records the
- * data as invalid (`unproven`). After that, such data cannot be told apart from a new copy or a rewind. */
+/* Creates the flag file PG_MARKER_UNREPLICATED_DATA for data that did not come from haven's replication, such
+ * as a restored backup, so that haven never deletes that data. This must happen before the state file records
+ * the data as invalid (`unproven`). After that, such data cannot be told apart from a new copy or a
+ * rewind. */
 static void protect_data_of_unknown_origin(struct data_context *d)
 {
         enum data_replica_state copy = d->observed.data;

@@ -252,7 +252,8 @@ struct pg_engine {
                 dev_t device;
                 uint64_t bytes;
         } space_shortage[32]; /* The space that was missing on each disk in the last attempt at a copy. */
-        size_t space_shortage_count; /* Number of disks that lacked space; may exceed the size of `space_shortage`. */
+        /* Number of disks that lacked space; may exceed the size of `space_shortage`. */
+        size_t space_shortage_count;
         uint64_t last_position; /* Position of the server when it last ran. */
         /* Position at which the local WAL diverges from the primary's; UINT64_MAX if it does not, 0 if
          * unknown. */
@@ -360,7 +361,8 @@ bool pg_is_shutdown_complete(const struct data_context *d);
  * max_connections. Call this immediately before the promotion. */
 void pg_limits_plan_restart(struct data_context *d);
 /* Returns true while the new primary is being restarted to lower max_connections or a similar limit. The
- * engine then does not query the server, and must call pg_limits_continue_restart() instead of its normal step. */
+ * engine then does not query the server, and must call pg_limits_continue_restart() instead of its normal
+ * step. */
 bool pg_limits_is_restarting(const struct data_context *d);
 void pg_limits_before_inspect(struct data_context *d);
 void pg_limits_after_inspect(struct data_context *d);

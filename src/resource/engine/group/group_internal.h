@@ -46,8 +46,8 @@ struct resource_group {
         char name[NAME_SIZE];
         size_t count;
         struct resource *resource[RESOURCES_MAX];
-        /* Caches that no resource has a `set_ready` operation, so that resource_group_set_standby_readiness() can skip
-         * its loop. */
+        /* Caches that no resource has a `set_ready` operation, so that resource_group_set_standby_readiness()
+         * can skip its loop. */
         bool has_no_ready_op;
         /* The resources that a reload must stop, in reverse order, before anything else is stopped or
          * started. */

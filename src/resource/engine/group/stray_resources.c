@@ -37,8 +37,8 @@
 /* The time that a restarted haven-core needs at most to detect a manually mounted file system again. */
 #define STRAY_MOUNT_DETECTION_TIME span_s(5)
 /* How long a node's replicated note that it might be running a group stays valid after the haven-core that
- * wrote it has been replaced. This is longer than STRAY_MOUNT_DETECTION_TIME, so that the new haven-core has time to
- * publish the note again. */
+ * wrote it has been replaced. This is longer than STRAY_MOUNT_DETECTION_TIME, so that the new haven-core has
+ * time to publish the note again. */
 #define OUTDATED_STRAY_NOTE_EXPIRY span_s(10)
 #define STRAY_NOTE_NAME_SIZE       (2 * NAME_SIZE + 16)
 #define STRAY_NOTE_VALUE_SIZE      160
@@ -313,8 +313,8 @@ void group_refresh_stray_note(struct resource_group *g)
 
         /* A note about a manually mounted file system is treated differently, because a probe would unmount
          * the file system. Leave that note in place until resource/types/filesystem/mount_monitor.c has had
-         * time to detect the mount again. Setting `stray_note_published` makes group_publish_stray_note() replace
-         * or delete the old note. */
+         * time to detect the mount again. Setting `stray_note_published` makes group_publish_stray_note()
+         * replace or delete the old note. */
         if (note && (!mount || is_stray_note_outdated_for(g, s->self, STRAY_MOUNT_DETECTION_TIME)))
                 g->stray_note_published = true;
         if (probe && g->state == GROUP_IDLE)

@@ -23,6 +23,6 @@ bool damage_filter_must_delay_change(struct scan *l, const struct manifest_row *
                                      const struct item *is);
 /* Called when a scan finds that the entry `r` has disappeared. If that was the last known name of a damaged
  * file, the file may have been renamed and changed without the scan having read it yet. The replicas must
- * then keep their intact versions. The function therefore sets `l->needs_new_timeline`, which delays the deletion
- * until a new timeline begins. */
+ * then keep their intact versions. The function therefore sets `l->needs_new_timeline`, which delays the
+ * deletion until a new timeline begins. */
 void damage_filter_check_deletion(struct scan *l, const char *dir, const struct manifest_row *r);

@@ -39,8 +39,8 @@ static struct {
         _Atomic(struct repair_batch *) batch;
         atomic_bool done;
         /* `requested` and `compared` are the ticket numbers of the last requested and the last completed full
-         * comparison (repair_request_full_comparison()). `missing` counts the entries that the completed one could
-         * not bring up to date. */
+         * comparison (repair_request_full_comparison()). `missing` counts the entries that the completed one
+         * could not bring up to date. */
         _Atomic uint64_t requested, compared, missing;
 } repair_state = {.submitter = PTHREAD_MUTEX_INITIALIZER};
 

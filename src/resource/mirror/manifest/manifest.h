@@ -165,8 +165,8 @@ uint64_t manifest_prune_tombstones(struct manifest *m, uint64_t line, unsigned k
  * another one yet. It covers this node's current and previous run as primary. `origin` is the inode.
  * `version` says when the name was lost, or is 0 if that was before the end of this run's first scan.
  *
- * CONTENT_REPLACED_NOT_APPENDED has the contents that replaced a shorter file instead of being appended to it (mirror
- * rule M25). */
+ * CONTENT_REPLACED_NOT_APPENDED has the contents that replaced a shorter file instead of being appended to it
+ * (mirror rule M25). */
 enum content_list {
         CONTENT_VANISHED,
         CONTENT_MISSING,

@@ -61,9 +61,9 @@ void channel_end_message(struct channel *w);
 /* Returns the buffer of CHANNEL_LARGE_MESSAGE_MAX bytes for the content of a large message, or NULL if out of
  * memory. */
 uint8_t *channel_get_large_message_buffer(struct channel *w);
-/* Sends the buffered messages, and then the first `n` bytes of channel_get_large_message_buffer() as one large message.
- * That buffer is overwritten. The peer must have announced that it accepts large messages. The return value
- * is as for channel_flush(). */
+/* Sends the buffered messages, and then the first `n` bytes of channel_get_large_message_buffer() as one
+ * large message. That buffer is overwritten. The peer must have announced that it accepts large messages. The
+ * return value is as for channel_flush(). */
 int channel_send_large_message(struct channel *w, uint8_t tag, size_t n);
 /* Returns true if the last megabyte was sent quickly. Large messages should be used only then: on a slow
  * connection, one takes so long to arrive that this node would appear unresponsive. */

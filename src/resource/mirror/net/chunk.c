@@ -11,9 +11,9 @@
 #define CHUNK_SIZE_MIN     (16U << 10)
 #define CHUNK_SIZE_AVERAGE (64U << 10)
 #define BUFFER_SIZE        (4 * CHUNK_SIZE_MAX)
-/* A chunk ends where the masked bits of the rolling hash are all zero. BOUNDARY_MASK_STRICT applies while the chunk is
- * shorter than CHUNK_SIZE_AVERAGE, and BOUNDARY_MASK_LOOSE after that. The masks use the upper bits, because those
- * depend on the most input bytes. */
+/* A chunk ends where the masked bits of the rolling hash are all zero. BOUNDARY_MASK_STRICT applies while the
+ * chunk is shorter than CHUNK_SIZE_AVERAGE, and BOUNDARY_MASK_LOOSE after that. The masks use the upper bits,
+ * because those depend on the most input bytes. */
 #define BOUNDARY_MASK_STRICT (((1ULL << 18) - 1) << 46)
 #define BOUNDARY_MASK_LOOSE  (((1ULL << 14) - 1) << 50)
 

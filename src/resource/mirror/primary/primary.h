@@ -41,7 +41,8 @@ struct mirror_primary {
         /* when these are due next: a full scan, a flush to disk, and a scan of the files that change
          * continuously */
         int64_t next_full_scan_ms, next_sync_ms, next_busy_scan_ms;
-        /* when snapshot_free_unneeded() is due next, and until when the problem mirror-file-busy stays raised */
+        /* when snapshot_free_unneeded() is due next, and until when the problem mirror-file-busy stays
+         * raised */
         int64_t next_sweep_ms, busy_problem_until_ms;
         int64_t next_rescan_ms; /* when the postponed paths in `scan.rescan_paths` are due to be scanned */
         /* end of the last scan of changed paths, and start of the current series of such scans in quick

@@ -69,7 +69,8 @@ struct range_list {
         size_t count, capacity;
         struct delta_range {
                 uint64_t offset, end;
-                /* offset in the older file, or RANGE_SOURCE_PRIMARY to fetch the range, or RANGE_SOURCE_ZEROS for zeros */
+                /* offset in the older file, or RANGE_SOURCE_PRIMARY to fetch the range, or RANGE_SOURCE_ZEROS
+                 * for zeros */
                 uint64_t source;
         } * ranges;
 };

@@ -31,8 +31,10 @@
 /* While any change is unapplied, the replica keeps the files that it has replaced, in case they were only
  * renamed. It keeps them at most this many ms, because some changes can never be applied. */
 #define KEEP_REPLACED_FILES_MAX_MS 60000
-#define RENAMES_PER_PRUNE          10000 /* old rename records are pruned each time this many new ones have arrived */
-#define LAG_DROP_NOTIFY_MS         2000 /* if the lag drops by more ms than this, haven-core is notified at once */
+/* old rename records are pruned each time this many new ones have arrived */
+#define RENAMES_PER_PRUNE 10000
+/* if the lag drops by more ms than this, haven-core is notified at once */
+#define LAG_DROP_NOTIFY_MS 2000
 
 /* --- Callbacks for struct content_source --- */
 
@@ -126,8 +128,8 @@ static int switch_timeline(struct mirror_replica *f, const struct proto_welcome 
         c->base_version = w->base_version;
         c->primary_history = w->history;
         f->oldest_target = f->newest_target = (struct lag_target){0};
-        f->all_applied_ms =
-                mirror_now_ms(); /* Restart the KEEP_REPLACED_FILES_MAX_MS timer for the new timeline. */
+        /* Restart the KEEP_REPLACED_FILES_MAX_MS timer for the new timeline. */
+        f->all_applied_ms = mirror_now_ms();
         apply_switch_timeline(c, again, w->continued_timeline && w->continued_timeline == seen);
         manifest_begin(f->mirror->manifest);
         manifest_set_number(f->mirror->manifest, "seen", w->timeline);
@@ -504,8 +506,8 @@ int replica_pull_changes(struct mirror_replica *f)
         if (f->applier.unfinished == 0)
                 f->all_applied_ms = now;
         /* Keep the replaced files while some changes are unapplied, unless the disk is full or
-         * KEEP_REPLACED_FILES_MAX_MS has elapsed. A file that was renamed and changed may already be gone from its old
-         * name but not yet exist under its new name. */
+         * KEEP_REPLACED_FILES_MAX_MS has elapsed. A file that was renamed and changed may already be gone
+         * from its old name but not yet exist under its new name. */
         if (f->applier.unfinished == 0)
                 apply_discard_held_files(&f->applier, f->applier.resolved_version);
         else if (f->applier.disk_full || now - f->all_applied_ms > KEEP_REPLACED_FILES_MAX_MS)

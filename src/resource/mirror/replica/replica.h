@@ -33,7 +33,8 @@ struct mirror_replica {
         bool needs_full_listing;   /* request the list of all files instead of only the changes */
         /* the list of all files has arrived from the primary, and has not been applied completely yet */
         bool applying_full_listing;
-        /* ticket number from repair_request_full_comparison() for the current full comparison with the primary */
+        /* ticket number from repair_request_full_comparison() for the current full comparison with the
+         * primary */
         uint64_t comparison_ticket;
         /* when the primary's file list for `comparison_ticket` was processed; 0 if not yet */
         int64_t comparison_ms;

@@ -24,9 +24,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#define FULL_SCAN_TIME_SLICE_NS                                                                              \
-        50000000LL         /* ns for which a full scan runs before it lets other work proceed */
-#define READAHEAD_FILES 64 /* number of new files to read ahead; the disk fetches many about as fast as one */
+/* ns for which a full scan runs before it lets other work proceed */
+#define FULL_SCAN_TIME_SLICE_NS 50000000LL
+#define READAHEAD_FILES         64 /* number of new files to read ahead; the disk fetches many about as fast as one */
 
 static bool is_stopped(const struct scan *l)
 {

@@ -25,10 +25,10 @@
  * the journal is used to undo the partial commit in the copy. */
 #define COMMIT_WAIT_MS 40
 #define RETRY_SLEEP_US 1000
-#define FREE_SPACE_RESERVE_DIVISOR                                                                           \
-        20 /* a snapshot must leave 1/RESERVE_DIVISOR of the disk free for the applications */
-#define FREE_SPACE_RESERVE_MAX                                                                               \
-        (1ULL << 30) /* upper limit of the disk space that snapshots leave free, in bytes */
+/* a snapshot must leave 1/RESERVE_DIVISOR of the disk free for the applications */
+#define FREE_SPACE_RESERVE_DIVISOR 20
+/* upper limit of the disk space that snapshots leave free, in bytes */
+#define FREE_SPACE_RESERVE_MAX (1ULL << 30)
 
 struct copy_attempt {
         const struct snapshot_job *job;

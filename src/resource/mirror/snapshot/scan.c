@@ -14,9 +14,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#define SNAPSHOT_IDLE_EXPIRY_MS                                                                              \
-        10000                /* a file that has not changed for this long is sent without a snapshot again */
-#define WRITE_SETTLE_MS 2000 /* time after which a write is assumed to have ended */
+/* a file that has not changed for this long is sent without a snapshot again */
+#define SNAPSHOT_IDLE_EXPIRY_MS 10000
+#define WRITE_SETTLE_MS         2000 /* time after which a write is assumed to have ended */
 /* after a replica has failed to fetch a file, the file is sent through snapshots for this long */
 #define FETCH_FAILURE_EXPIRY_MS 600000
 

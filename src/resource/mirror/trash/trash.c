@@ -362,7 +362,8 @@ static int open_dir_in_current_generation(struct trash *t, const struct entry_or
         if (strcmp(generation, t->skip_through) <= 0)
                 t->skip_through[0] = '\0';
         /* A directory that is queued for removal may gain entries here, and its removal then fails. Claim
-         * progress, because fill_expiry_queue() would otherwise skip this minute's files as impossible to remove. */
+         * progress, because fill_expiry_queue() would otherwise skip this minute's files as impossible to
+         * remove. */
         t->made_progress = true;
         return make_directories(t, o, id);
 }

@@ -372,8 +372,8 @@ static bool is_eligible_for_switchover(const struct mirror_resource *m)
                instant_before(m->up_to_date_at, instant_sub(m->all_received_at, span_ms(1)));
 }
 
-/* Works like mirror_can_be_first_primary(), but adds haven-mirror's explanation of why the initial synchronization
- * cannot finish. */
+/* Works like mirror_can_be_first_primary(), but adds haven-mirror's explanation of why the initial
+ * synchronization cannot finish. */
 static bool can_be_first_primary_with_detail(const struct mirror_resource *m, char *why, size_t size)
 {
         if (mirror_can_be_first_primary(m, why, size))

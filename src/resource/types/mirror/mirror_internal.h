@@ -54,8 +54,8 @@ struct mirror_resource {
         struct mirror_desired_state desired; /* The last command that was sent to haven-mirror. */
         struct mirror_status status;
         bool has_status;
-        /* This node may act as the primary: approve_or_refuse_promotion() has found its files recent enough, or it was
-         * already the primary when haven-core restarted. */
+        /* This node may act as the primary: approve_or_refuse_promotion() has found its files recent enough,
+         * or it was already the primary when haven-core restarted. */
         bool promotion_approved;
         bool was_primary; /* This node has been the primary since haven-core started. */
         /* The other node to which the group was most recently assigned. -1 if there is none, or if this node

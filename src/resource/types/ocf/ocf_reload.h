@@ -11,8 +11,8 @@ bool ocf_reload_is_possible(const struct resource *r, const struct ocf_metadata 
  * current parameters. Returns 0 or -ENOMEM. */
 int ocf_reload_stage_parameters(const struct resource *r, const struct config_resource *config,
                                 char ***pending);
-/* Replaces the resource's OCF parameters with `*pending`, which ocf_reload_stage_parameters() has set. Does nothing if
- * `*pending` is NULL. */
+/* Replaces the resource's OCF parameters with `*pending`, which ocf_reload_stage_parameters() has set. Does
+ * nothing if `*pending` is NULL. */
 void ocf_reload_commit_parameters(struct resource *r, char ***pending);
 /* Runs reload-agent as the step PROGRAM_RELOADING. `agent` is the path of the agent. */
 void ocf_reload_run(struct program_resource *p, const char *agent);

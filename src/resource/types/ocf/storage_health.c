@@ -38,8 +38,8 @@ struct storage_health {
                 standby;
         struct action *probe;
         size_t count;
-        struct helper_problem
-                finding[HELPER_PROBLEMS_MAX]; /* The problems that the last health check reported. */
+        /* The problems that the last health check reported. */
+        struct helper_problem finding[HELPER_PROBLEMS_MAX];
         /* For each entry of `finding`: the health check before the last one reported it too. */
         bool repeated[HELPER_PROBLEMS_MAX];
         instant repeat_at;  /* When to run an extra health check to confirm a newly reported problem. */

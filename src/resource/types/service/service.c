@@ -309,7 +309,8 @@ static void handle_unit_state_while_stopping(struct service_resource *s,
                                         ? "had to be killed, because it did not stop normally"
                                         : "");
         else if (s->freezer_busy)
-                /* A freeze or thaw request is still unanswered. on_freeze_or_thaw_reply() continues the stop. */
+                /* A freeze or thaw request is still unanswered. on_freeze_or_thaw_reply() continues the
+                 * stop. */
                 return;
         else if (!s->command_sent)
                 send_unit_command(s, s->may_be_frozen ? SYSTEMD_THAW : SYSTEMD_STOP);

@@ -112,8 +112,8 @@ static enum cli_status find_active_node(const struct drill_context *d, char node
 }
 
 /* Waits until the group is started on `node` (on any node if `node` is NULL), and the test client has
- * received responses without interruption for the time SERVICE_STABLE_PERIOD. Returns CLI_FAILED if the group fails
- * to start on `node`, or if the timeout `within` expires. */
+ * received responses without interruption for the time SERVICE_STABLE_PERIOD. Returns CLI_FAILED if the group
+ * fails to start on `node`, or if the timeout `within` expires. */
 static enum cli_status wait_for_service(const struct drill_context *d, const char *node, span within)
 {
         instant until = instant_add(instant_now(), within);

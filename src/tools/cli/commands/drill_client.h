@@ -29,6 +29,6 @@ void drill_client_reset_outage(struct drill_client *c);
 /* Returns true if the service has been responding steadily for at least `time`, that is, with no more than
  * 100 ms between two responses. */
 bool drill_client_service_is_stable(struct drill_client *c, span time);
-/* Returns the longest time between two responses since drill_client_reset_outage(), including a gap that has not
- * ended yet. */
+/* Returns the longest time between two responses since drill_client_reset_outage(), including a gap that has
+ * not ended yet. */
 span drill_client_longest_outage(struct drill_client *c);

@@ -13,7 +13,8 @@
 /* If the group is neither starting nor stopping for this long, the move has stalled. */
 #define STALL_TIMEOUT_MS 2000
 
-/* The switchover that `haven move` has requested. `original_node` is the node that ran the group beforehand. */
+/* The switchover that `haven move` has requested. `original_node` is the node that ran the group
+ * beforehand. */
 struct move_request {
         const char *group;
         const char *node; /* target node; NULL for any node except `original_node` */
@@ -205,8 +206,8 @@ static enum cli_status wait_for_move(const struct arguments *a, const struct mov
         return status;
 }
 
-/* Stores in `w->original_node` the node that runs the group before the move, so that the command can tell when the
- * group has reached another node. */
+/* Stores in `w->original_node` the node that runs the group before the move, so that the command can tell
+ * when the group has reached another node. */
 static enum cli_status record_current_owner(const struct arguments *a, struct move_request *w)
 {
         json_t *answer;

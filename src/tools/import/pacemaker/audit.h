@@ -3,8 +3,8 @@
  *
  * The audit reads only the elements of the input and the sections of the draft. It does not trust the
  * translation's own bookkeeping: it ignores the `used` marks and the scores and dependencies in struct
- * pcm_top_resource, and uses the texts from pcm_set_skip_reason() only in its report. Anything that it cannot find in
- * the draft is reported, as REMARK_UNSAFE if the loss makes the cluster less safe. */
+ * pcm_top_resource, and uses the texts from pcm_set_skip_reason() only in its report. Anything that it cannot
+ * find in the draft is reported, as REMARK_UNSAFE if the loss makes the cluster less safe. */
 #pragma once
 
 #include "tools/import/pacemaker/pacemaker_internal.h"

@@ -272,8 +272,8 @@ static void audit_order_or_colocation(struct audit_context *a, const struct dire
 }
 
 /* Tests whether the generated haven.conf honors one score of a Pacemaker location constraint. Returns
- * CONSTRAINT_KEPT if so, and otherwise the severity. `scored` is the constraint itself, or one of its rules. A ban
- * (score -INFINITY) counts as enforced if the banned node is not in the group's `nodes` list. */
+ * CONSTRAINT_KEPT if so, and otherwise the severity. `scored` is the constraint itself, or one of its rules.
+ * A ban (score -INFINITY) counts as enforced if the banned node is not in the group's `nodes` list. */
 static enum constraint_loss audit_location_score(const struct audit_context *a, const struct directive *e,
                                                  const struct directive *scored,
                                                  const struct audit_position *place)

@@ -38,8 +38,8 @@ static void set_attribute(struct cib_expansion *x, struct directive *e, const ch
         e->count += 2;
 }
 
-/* Appends a deep copy of `from` to `in`, and deducts the copied elements from `x->copies_left`. The budget is not
- * enforced here. Callers test it before they start an expansion, so that no copy is left incomplete. */
+/* Appends a deep copy of `from` to `in`, and deducts the copied elements from `x->copies_left`. The budget is
+ * not enforced here. Callers test it before they start an expansion, so that no copy is left incomplete. */
 static struct directive *copy_element(struct cib_expansion *x, const struct directive *from,
                                       struct directive *in)
 {

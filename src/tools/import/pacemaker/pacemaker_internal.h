@@ -62,8 +62,8 @@ struct corosync_node {
 struct corosync_node *pcm_read_corosync(struct import *im, const char *path,
                                         struct input_location *ret_device);
 
-/* A Pacemaker resource within a top-level resource (struct pcm_top_resource). `parent` is the enclosing group or
- * clone, from which it inherits meta attributes. */
+/* A Pacemaker resource within a top-level resource (struct pcm_top_resource). `parent` is the enclosing group
+ * or clone, from which it inherits meta attributes. */
 struct pcm_member {
         struct directive *element;
         const struct pcm_member *parent;
@@ -242,7 +242,8 @@ void pcm_report_unimported_options(struct pcm_importer *p);
 /* expand.c */
 /* expands id-ref references, resource templates and the meta attribute "container" */
 void pcm_expand_definitions(struct pcm_importer *p);
-/* splits location constraints with patterns or sets into one per resource; call after collect_top_resources() */
+/* splits location constraints with patterns or sets into one per resource; call after
+ * collect_top_resources() */
 void pcm_expand_locations(struct pcm_importer *p);
 
 /* Defined in rule.c. The *_matches() functions return 1 for a match, 0 for no match, and -1 if the

@@ -271,9 +271,9 @@ static void build_node_list(const struct pcm_importer *p, struct pcm_top_resourc
         append_nodes_by_weight(p, u, s->weight, usable | spare);
 }
 
-/* Sets `u->placement_warning` to describe the first predicted behavior of Pacemaker that an ordered list of nodes
- * cannot reproduce. `healthy` is the placement with all nodes online, and without[n] is the placement after
- * node n has failed. */
+/* Sets `u->placement_warning` to describe the first predicted behavior of Pacemaker that an ordered list of
+ * nodes cannot reproduce. `healthy` is the placement with all nodes online, and without[n] is the placement
+ * after node n has failed. */
 static void find_placement_deviation(const struct pcm_importer *p, struct pcm_top_resource *u,
                                      const struct resource_placement *healthy,
                                      const struct resource_placement *const *without, unsigned standby)

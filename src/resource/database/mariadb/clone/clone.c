@@ -241,8 +241,8 @@ static const char *describe_job_failure(const char *message, char line[static DA
 
 /* Returns true if the received copy has the file in which mariabackup records the binary log position.
  * Without that position, the replica would apply all of the primary's transactions again. If the file has its
- * newer name, BINLOG_POSITION_FILE_V11, it is renamed to BINLOG_POSITION_FILE. This is done only in the new copy, because
- * such a file in the existing data may hold a position from long ago. */
+ * newer name, BINLOG_POSITION_FILE_V11, it is renamed to BINLOG_POSITION_FILE. This is done only in the new
+ * copy, because such a file in the existing data may hold a position from long ago. */
 static bool ensure_position_file(const struct data_settings *s)
 {
         char new[MARIA_PATH_SIZE], name[MARIA_PATH_SIZE], name_11[MARIA_PATH_SIZE];

@@ -122,9 +122,9 @@ static bool prepare_promotion(struct data_context *d)
         return pg_unlogged_restore(d) && record_primary_epoch(d);
 }
 
-/* Creates the flag file PG_MARKER_UNREPLICATED_DATA, which keeps haven from deleting the data, while there is no
- * synchronous replica (`nodes` is 0). Commits then exist only on this node. Removes the file once a replica
- * has caught up. */
+/* Creates the flag file PG_MARKER_UNREPLICATED_DATA, which keeps haven from deleting the data, while there is
+ * no synchronous replica (`nodes` is 0). Commits then exist only on this node. Removes the file once a
+ * replica has caught up. */
 static void update_unreplicated_data_flag(struct data_context *d, uint64_t nodes)
 {
         if (nodes == 0) {

@@ -16,8 +16,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define DISCARDED_SUFFIX         "haven-discarded" /* Suffix of the replaced directory while it is being removed. */
-#define LEFTOVER_DIRECTORIES_MAX 32                /* Maximum number of paths for one run of rm. */
+/* Suffix of the replaced directory while it is being removed. */
+#define DISCARDED_SUFFIX         "haven-discarded"
+#define LEFTOVER_DIRECTORIES_MAX 32 /* Maximum number of paths for one run of rm. */
 
 static bool is_directory_empty(const char *path)
 {

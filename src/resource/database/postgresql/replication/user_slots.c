@@ -85,8 +85,8 @@ static bool has_slot_marker(const struct data_context *d, const char *slot, cons
         return access(slot_marker_path(d, slot, mark, path), F_OK) == 0;
 }
 
-/* Creates the marker file `mark` (SLOT_COPY_MARKER_FILE or SLOT_ORIGINAL_MARKER_FILE) in the slot's directory, and removes the
- * other one. NULL removes both. */
+/* Creates the marker file `mark` (SLOT_COPY_MARKER_FILE or SLOT_ORIGINAL_MARKER_FILE) in the slot's
+ * directory, and removes the other one. NULL removes both. */
 static void set_slot_marker(const struct data_context *d, const char *slot, const char *mark)
 {
         static const char *const marks[] = {SLOT_COPY_MARKER_FILE, SLOT_ORIGINAL_MARKER_FILE};

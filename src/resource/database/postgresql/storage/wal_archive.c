@@ -90,8 +90,8 @@ static void mark_archived(const struct data_context *d, const char *name)
                 (void)pg_fsync_parent(done);
 }
 
-/* Saves an unarchived WAL file in UNARCHIVED_WAL_DIR, as a hard link if `by_link` is set and otherwise as a copy. A
- * link is safe only if the server will not recycle the segment, which would overwrite it.
+/* Saves an unarchived WAL file in UNARCHIVED_WAL_DIR, as a hard link if `by_link` is set and otherwise as a
+ * copy. A link is safe only if the server will not recycle the segment, which would overwrite it.
  *
  * Returns 0 or a negative errno. Without `by_link`, returns 1 after it has copied a file; copying is slow, so
  * the caller should continue in a later iteration. */
@@ -111,8 +111,8 @@ static int spool_file(const struct data_context *d, const char *name, bool by_li
         return r != 0 ? r : !by_link;
 }
 
-/* Saves all unarchived WAL files in UNARCHIVED_WAL_DIR. PostgreSQL does not fsync its .ready files, so after a crash,
- * a complete segment without any status also counts as unarchived. */
+/* Saves all unarchived WAL files in UNARCHIVED_WAL_DIR. PostgreSQL does not fsync its .ready files, so after
+ * a crash, a complete segment without any status also counts as unarchived. */
 static int spool_unarchived_files(const struct data_context *d, bool by_link, bool crashed)
 {
         char wal[PG_PATH_SIZE];
@@ -229,8 +229,8 @@ enum data_step_result pg_archive_move_spool_out_of_datadir(struct data_context *
          * directory. */
         if (pg_is_file_absent(pg_data_path(d, ARCHIVE_STATUS_DIR, from)) || pg_has_run_unmanaged(d))
                 return DATA_STEP_DONE;
-        /* Save any remaining unarchived WAL files in UNARCHIVED_WAL_DIR. Skip this after an interrupted pg_rewind,
-         * because the .ready files may then have been copied from the primary. */
+        /* Save any remaining unarchived WAL files in UNARCHIVED_WAL_DIR. Skip this after an interrupted
+         * pg_rewind, because the .ready files may then have been copied from the primary. */
         int r = pg_get_engine(d)->archive.mode == PG_ARCHIVE_OFF || pg_get_engine(d)->replacing
                         ? 0
                         : spool_unarchived_files(d, true, false);
@@ -309,8 +309,8 @@ void pg_archive_requeue_spooled(const struct data_context *d)
         closedir(dir);
 }
 
-/* Handles an unarchived WAL file in UNARCHIVED_WAL_DIR when there is no archive_command that haven could run, for
- * example because the server uses an archive_library. A primary passes the file to its own archiver.
+/* Handles an unarchived WAL file in UNARCHIVED_WAL_DIR when there is no archive_command that haven could run,
+ * for example because the server uses an archive_library. A primary passes the file to its own archiver.
  * Otherwise the operator is asked to archive the file. */
 static void handle_missing_archive_command(struct data_context *d)
 {
@@ -374,9 +374,9 @@ static void start_archive_command(struct data_context *d)
         PQclear(r);
 }
 
-/* Archives the next WAL file in UNARCHIVED_WAL_DIR, and updates the warning about unarchived files. A file that fails
- * does not hold up the later ones, because it may already be in the archive, and some archive commands refuse
- * duplicates. */
+/* Archives the next WAL file in UNARCHIVED_WAL_DIR, and updates the warning about unarchived files. A file
+ * that fails does not hold up the later ones, because it may already be in the archive, and some archive
+ * commands refuse duplicates. */
 static void archive_next_spooled_file(struct data_context *d, unsigned int outside, bool may_begin)
 {
         struct pg_archive_state *a = &pg_get_engine(d)->archive;
