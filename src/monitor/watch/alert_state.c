@@ -366,6 +366,10 @@ static void merge_records(struct alert_state *b, int8_t from, struct reader *r,
 static void reset_peer_sync_state(struct alert_state *b, struct peer_sync_state *p, uint64_t instance,
                                   uint32_t whole)
 {
+        /* The peer may have lost the records that it once sent, so they must be sent back too. */
+        for (size_t i = 0; i < b->count; i++)
+                if (b->record[i]->from_peer == p - b->peer)
+                        b->record[i]->from_peer = -1;
         *p = (struct peer_sync_state){
                 .instance = instance, .initial_peer_seq = whole, .initial_local_seq = b->seq};
 }

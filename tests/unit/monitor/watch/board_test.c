@@ -293,9 +293,26 @@ static void a_damaged_file_is_refused(void **state)
         alert_state_free(again);
 }
 
+static void a_node_that_lost_its_state_gets_its_own_records_back(void **state)
+{
+        struct alert_state *node[2];
+        char text[ALERT_STATE_VALUE_MAX + 1];
+
+        make(node, 2);
+        put(node[0], "web", "silenced");
+        talk_all(node, 2, 0, 5);
+        alert_state_free(node[0]);
+        node[0] = alert_state_new(100, 8000);
+        talk_all(node, 2, 0, 5);
+        assert_string_equal(get(node[0], "web", text), "silenced");
+        assert_true(quiet(node, 2));
+        done(node, 2);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
+                cmocka_unit_test(a_node_that_lost_its_state_gets_its_own_records_back),
                 cmocka_unit_test(what_one_writes_all_have_and_then_they_are_quiet),
                 cmocka_unit_test(what_a_node_does_not_know_it_passes_on),
                 cmocka_unit_test(the_later_writing_wins_everywhere),
