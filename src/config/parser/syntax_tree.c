@@ -70,7 +70,7 @@ static void sanitize_message(char *text)
 {
         size_t n = strlen(text);
 
-        if (n > ERROR_LENGTH_MAX) {
+        if (n > ERROR_LENGTH_MAX + strlen("...")) {
                 n = ERROR_LENGTH_MAX;
                 while (n > 0 && ((unsigned char)text[n] & 0xc0) == 0x80)
                         n--; /* Do not cut a UTF-8 sequence. */

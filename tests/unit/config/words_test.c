@@ -5,6 +5,8 @@
 #include "config/output/diff.h"
 #include "files.h"
 
+#include "config/parser/syntax_tree.h"
+
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -259,9 +261,21 @@ static void the_manual_knows_no_other_words(void **state)
         knows_no_other_words(MANUAL_PROTOCOL_CHECKS);
 }
 
+static void truncation_never_lengthens_an_error(void **state)
+{
+        for (int length = 590; length < 610; length++) {
+                struct config_tree tree = {0};
+
+                config_error(&tree, (struct config_location){0}, "%*s", length, "");
+                assert_in_range(strlen(tree.errors[0].text), 590, length);
+                config_tree_free(&tree);
+        }
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
+                cmocka_unit_test(truncation_never_lengthens_an_error),
                 cmocka_unit_test(a_slip_is_recognised_and_another_word_is_not),
                 cmocka_unit_test(all_words_of_a_section_are_found),
                 cmocka_unit_test(the_manual_says_what_the_table_says),
