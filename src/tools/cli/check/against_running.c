@@ -225,7 +225,12 @@ bool cli_check_against_running(const struct arguments *a, const struct config *c
 
         if (!cli_get_local_node_name(a, config, self))
                 return false;
-        c.self = (uint8_t)config_find_node(config, self);
+        int node = config_find_node(config, self);
+        if (node < 0) {
+                cli_fail("%s has no node '%s'; specify one of its nodes with -n", config->path, self);
+                return false;
+        }
+        c.self = (uint8_t)node;
         import_init(&c.machine);
         import_read_machine_info(&c.machine, "/dev/null");
         for (size_t g = 0; g < config->group_count; g++)
