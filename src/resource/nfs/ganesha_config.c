@@ -112,13 +112,14 @@ int nfs_write_ganesha_config(const struct nfs_server *s, FILE *to)
                 "Only_Numeric_Owners = true; }\nLOG { Default_Log_Level = EVENT; }\n",
                 grace - GRACE_EXTRA_S, grace, s->state_directory);
         for (const char *at = s->exports; nfs_next_line(&at, path);) {
+                if (count == EXPORTS_MAX)
+                        return -E2BIG;
                 number[count] = export_id(path);
                 for (size_t i = 0; i < count; i++)
                         if (number[i] == number[count])
                                 return -EEXIST;
                 write_export(s, path, to);
-                if (++count == EXPORTS_MAX)
-                        return -E2BIG;
+                count++;
         }
         return ferror(to) ? -EIO : 0;
 }
