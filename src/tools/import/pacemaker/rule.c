@@ -131,14 +131,22 @@ bool pcm_rule_tests_sensor(const struct pcm_importer *p, struct directive *rule)
         return false;
 }
 
+static bool has_back_reference(const char *pattern)
+{
+        for (const char *at = pattern; *at; at++)
+                if (at[0] == '\\' && at[1] >= '1' && at[1] <= '9')
+                        return true;
+        return false;
+}
+
 int pcm_pattern_matches(const char *pattern, const char *text)
 {
         regex_t regex;
 
         /* Reject repetition counts and back-references, with which regcomp() and regexec() can run
          * arbitrarily long. */
-        if (!*pattern || strlen(pattern) > PATTERN_MAX || strchr(pattern, '{') || strstr(pattern, "\\1") ||
-            regcomp(&regex, pattern, REG_EXTENDED | REG_NOSUB) != 0)
+        if (!*pattern || strlen(pattern) > PATTERN_MAX || strchr(pattern, '{') ||
+            has_back_reference(pattern) || regcomp(&regex, pattern, REG_EXTENDED | REG_NOSUB) != 0)
                 return -1;
         bool matches = regexec(&regex, text, 0, NULL, 0) == 0;
         regfree(&regex);
