@@ -160,7 +160,7 @@ REMOVALS = [
     ("M15", "files are applied in the order of their names instead of their changes", "manifest/change_queue.c",
      "part == BATCH_FILES ? w->sort_key : (int64_t)0", "(int64_t)0", "copies files_come_in_the_order_of_their_changes"),
     ("M15", "links are created before their targets", "scan/scan.c",
-     "                *ret_ctime = item_timespec_ns(&st->st_ctim); /* M15 */\n", "", "scenarios a_link_comes_after_what_it_leads_to"),
+     "                *ret_ctime = item_timespec_ns(&st->st_ctim);\n        }\n", "        }\n", "scenarios a_link_comes_after_what_it_leads_to"),
     ("M16", "an entry that cannot be completed is retried endlessly", "apply/apply.c",
      "        change_queue_set_state(c->manifest, w->dir, w->name, CHANGE_ATTEMPTED);\n", "", "copies half_a_copy_is_none"),
     ("M17", "the position advances past files that are incomplete", "apply/apply.c",
