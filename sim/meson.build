@@ -5,7 +5,7 @@ sim_sources = files(
   'scenarios/membership.c', 'scenarios/migration.c', 'scenarios/operations.c', 'scenarios/ownership.c', 'scenarios/placement.c',
   'scenarios/prerequisites.c', 'scenarios/replica_modes.c', 'scenarios/replication.c', 'scenarios/replication_helpers.c',
   'scenarios/restart_cost.c', 'scenarios/runner.c', 'scenarios/safety_rules.c', 'scenarios/slow_actions.c', 'scenarios/strong_arbiter.c',
-  'scenarios/tuning.c', 'scenarios/weak_arbiter.c', 'scenarios/witness.c', 'schedule/faults.c', 'schedule/jitter.c',
+  'scenarios/tuning.c', 'scenarios/weak_arbiter.c', 'scenarios/witness.c', 'schedule/faults.c', 'schedule/generate.c', 'schedule/jitter.c',
   'schedule/jitter_traces.c', 'schedule/outage_bound.c', 'schedule/schedule.c', 'schedule/short_disturbances.c', 'world/arbiter_model.c',
   'world/database.c', 'world/database_invariants.c', 'world/disk_arbiter.c', 'world/etcd_arbiter.c', 'world/event_queue.c',
   'world/faults.c', 'world/fence.c', 'world/fence_arbiter.c', 'world/invariants.c', 'world/lock.c', 'world/machine.c', 'world/membership.c',

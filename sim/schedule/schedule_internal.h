@@ -21,6 +21,10 @@ struct schedule {
 
 /* Returns whether this number of nodes, together with the arbiter, is a majority. */
 bool schedule_is_quorum(const struct schedule *s, unsigned nodes);
+/* Returns the configuration of the simulated cluster. The same options and seed always give the same result.
+ * The simulation writes its trace to `trace`, which may be NULL. */
+struct world_config schedule_generate_world_config(const struct schedule_options *o, uint64_t seed,
+                                                   FILE *trace);
 span schedule_min_tuned_timeout(const struct world_config *c);
 /* schedule_configure_for_jitter() configures a simulation without faults. schedule_replay_jitter() then
  * replays recorded scheduling delays in it for `length`. */
