@@ -199,6 +199,7 @@ struct installed_file {
  *   rename.c    renamed files
  *   in_place.c  files that are changed in place
  *   install.c   moving files into and out of the tree, and the fate of the old files
+ *   quarantine.c   moving old files into quarantine
  *   small_files.c   small new files, created while others are put into the tree
  *   sync.c    syncing to disk */
 
