@@ -1,0 +1,390 @@
+/* Serves one replica's connection on a mirror's primary: performs the handshake, and answers requests for
+ * changes and for file content. Each connection has its own thread. server.c manages the state that the
+ * connections share. */
+#include "resource/mirror/primary/server_internal.h"
+
+#include "base/clock.h"
+#include "base/text.h"
+#include "resource/mirror/fs/attributes.h"
+#include "resource/mirror/fs/id_map.h"
+#include "resource/mirror/net/gcm.h"
+#include "resource/mirror/primary/file_sender.h"
+#include "resource/mirror/primary/upload.h"
+#include "resource/mirror/scan/exclude.h"
+#include "resource/mirror/scan/pattern.h"
+#include "resource/mirror/scan/renames.h"
+
+#include <errno.h>
+#include <pthread.h>
+#include <string.h>
+#include <unistd.h>
+
+#define LONG_POLL_MAX_MS 2000 /* maximum ms for which a request waits for changes */
+/* replaces LONG_POLL_MAX_MS while a stopping primary waits for the replicas to catch up */
+#define SHUTDOWN_POLL_MS 5
+
+/* once a change has remained unannounced for this many ms, the replicas are told the reason */
+#define REPORT_REASON_AFTER_MS 1000
+
+struct connection {
+        struct mirror_server *server;
+        struct channel *channel;
+        /* the replica's configuration if it is outside the cluster; NULL for a cluster node */
+        const struct external_receiver *external;
+        struct connected_replica *replica;
+        const struct mirror_tree *tree;
+        struct manifest *manifest;
+        uint64_t timeline;
+        uint8_t seed[HASH_SEED_SIZE];
+        /* the last reply told the replica that all renames and deletions up to this version are known */
+        uint64_t resolved_version;
+        bool sent_final_reply;  /* the last reply was sent after the stopping primary's final scan */
+        uint32_t inline_budget; /* bytes of inline content that the current reply may still carry */
+        struct item root;       /* the root's attributes as last sent; ITEM_DELETED until then */
+        struct snapshot_reader snapshots;
+        uint32_t features; /* the replica's feature bits */
+        struct id_map id_map;
+        char exclude[MIRROR_EXCLUDE_BYTES_MAX]; /* the primary's exclude patterns */
+};
+
+static int acquire_replica_slot(struct mirror_server *s, struct channel *w)
+{
+        int found = -1;
+
+        pthread_mutex_lock(&s->lock);
+        for (int i = 0; i < SERVER_REPLICAS_MAX && found == -1; i++)
+                if (!s->channels[i])
+                        found = i;
+        if (found != -1) {
+                s->channels[found] = w;
+                s->replicas[found] = (struct connected_replica){0};
+        }
+        pthread_mutex_unlock(&s->lock);
+        return found;
+}
+
+static void release_replica_slot(struct mirror_server *s, int place)
+{
+        pthread_mutex_lock(&s->lock);
+        s->channels[place] = NULL;
+        pthread_cond_broadcast(&s->cond);
+        pthread_mutex_unlock(&s->lock);
+}
+
+static bool send_lost_version_record(void *user, const struct content_record *k)
+{
+        proto_send_content_record(user, PROTO_MISSING_CONTENT, k);
+        return true;
+}
+
+/* Performs the handshake. Refuses a node that expects another epoch or knows a newer timeline. */
+static int perform_handshake(struct connection *c)
+{
+        struct mirror_server *s = c->server;
+        struct proto_hello hello;
+        struct proto_welcome w = {.supports_chunks = true};
+        char why[TREE_ERROR_SIZE] = "";
+        struct reader r;
+        uint8_t tag;
+        int error = channel_next_message(c->channel, &tag, &r);
+
+        if (error || tag != PROTO_HELLO)
+                return error ? error : -EBADMSG;
+        proto_decode_hello(&r, &hello);
+        if (r.failed)
+                return -EBADMSG;
+        pthread_mutex_lock(&s->lock);
+        if (!s->serving)
+                text_copy(why, sizeof(why), s->refusal_reason);
+        else if (!c->external && strcmp(s->epoch, hello.epoch) != 0)
+                text_copy(
+                        why, sizeof(why),
+                        "and this node have different versions of the cluster state; replication resumes automatically when both have the latest version");
+        else if (!c->external && hello.newest_timeline > s->timeline)
+                text_copy(
+                        why, sizeof(why),
+                        "is restarting replication, because this replica has files from another node that became the primary more recently");
+        if (!c->external && hello.newest_timeline > s->newest_peer_timeline)
+                s->newest_peer_timeline = hello.newest_timeline;
+        text_copy(c->replica->node, sizeof(c->replica->node), c->external ? c->external->name : hello.node);
+        c->replica->is_external = c->external != NULL;
+        c->tree = s->tree;
+        c->timeline = w.timeline = s->timeline;
+        w.base_version = s->base_version;
+        w.history = s->history;
+        w.continued_timeline = s->continued_timeline;
+        memcpy(w.seed, s->seed, sizeof(w.seed));
+        memcpy(c->seed, s->seed, sizeof(c->seed));
+        bool prepared = !s->serving && s->has_seed;
+        pthread_mutex_unlock(&s->lock);
+        if (why[0]) {
+                proto_send_refused(c->channel, why, prepared ? c->seed : NULL);
+                error = channel_flush(c->channel);
+                return error ? error : -EAGAIN;
+        }
+        error = manifest_open(s->manifest_path, false, &c->manifest);
+        if (error)
+                return error;
+        c->features = hello.features;
+        c->id_map.by_name = hello.features & PROTO_FEATURE_ID_MAPPING;
+        manifest_begin(c->manifest);
+        exclude_read_primary_patterns(c->manifest, w.exclude);
+        error = manifest_commit(c->manifest);
+        if (error)
+                return error;
+        text_copy(c->exclude, sizeof(c->exclude), w.exclude);
+        proto_send_welcome(c->channel, &w);
+        manifest_begin(c->manifest);
+        manifest_content_for_each(c->manifest, CONTENT_MISSING, send_lost_version_record, c->channel);
+        (void)manifest_commit(c->manifest);
+        proto_send_ready(c->channel);
+        return channel_flush(c->channel);
+}
+
+static bool send_vanished_file_record(void *user, const struct content_record *k)
+{
+        proto_send_content_record(user, PROTO_VANISHED_CONTENT, k);
+        return true;
+}
+
+static bool send_rename(void *user, const struct rename_record *f)
+{
+        proto_send_rename(user, f);
+        return true;
+}
+
+static void record_replica_progress(struct connection *c, const struct proto_changes_request *a)
+{
+        struct connected_replica *r = c->replica;
+        struct best_replica_progress *best = &c->server->best;
+
+        if (a->after_version != r->attempted_version)
+                r->active_ms = clock_now_ms(CLOCK_BOOTTIME);
+        r->attempted_version = a->after_version;
+        r->position = a->position;
+        /* A new request shows that the replica has processed the last reply. */
+        r->resolved_version = c->resolved_version;
+        r->has_final_reply = c->sent_final_reply;
+        r->unfinished = a->unfinished;
+        r->last_request_ms = clock_now_ms(CLOCK_BOOTTIME);
+        for (int i = 0; i < VERSION_SAMPLES_MAX; i++) {
+                const struct version_sample *then = &c->server->samples[i];
+                if (then->version && then->version <= a->position && then->covers_until_ms > r->caught_up_ms)
+                        r->caught_up_ms = then->covers_until_ms;
+        }
+        if (a->position >= c->server->version &&
+            mirror_server_published_until(c->server, r->last_request_ms) > r->caught_up_ms)
+                r->caught_up_ms = mirror_server_published_until(c->server, r->last_request_ms);
+        if (!r->is_external && r->position > best->position)
+                best->position = r->position;
+        if (!r->is_external && r->caught_up_ms > best->caught_up_ms)
+                best->caught_up_ms = r->caught_up_ms;
+        if (a->position >= c->server->base_version && a->unfinished == 0)
+                mirror_server_record_caught_up(c->server, r->node);
+        pthread_cond_broadcast(&c->server->cond);
+}
+
+/* Sends a small file's content right after its metadata, which saves the replica a request. Nothing is sent
+ * if only the metadata has changed, because the replica then has the content already. If the file has changed
+ * again since the scan, the replica detects that by the hash. */
+static void send_inline_content(struct connection *c, const char *dir, const struct manifest_row *r)
+{
+        static _Thread_local uint8_t bytes[PROTO_INLINE_FILE_MAX];
+        struct proto_file_request g = {.size = r->item.size};
+
+        if (r->item.type != ITEM_FILE || r->content_version != r->stamp.version || r->item.size == 0 ||
+            r->item.size > sizeof(bytes) || r->item.size > c->inline_budget)
+                return;
+        text_copy(g.dir, sizeof(g.dir), dir);
+        text_copy(g.name, sizeof(g.name), r->name);
+        int fd = file_sender_open_file(c->tree, &c->snapshots, &g);
+        if (fd == -1)
+                return;
+        if (pread(fd, bytes, g.size, 0) == (ssize_t)g.size) {
+                proto_send_inline_content(c->channel, bytes, g.size);
+                c->inline_budget -= (uint32_t)g.size;
+        }
+        close(fd);
+}
+
+/* Sends the user and group names that the item needs. Returns the item, without its security attributes if
+ * this replica does not accept them. The caller must release `*ret_copy`. */
+static struct item adapt_item_to_replica(struct connection *c, const struct item *is, struct item *ret_copy)
+{
+        *ret_copy = (struct item){0};
+        if (c->features & PROTO_FEATURE_OWNER_NAMES)
+                id_map_send_item_names(&c->id_map, c->channel, is);
+        return !(c->features & PROTO_FEATURE_SECURITY_XATTRS) && attributes_strip_security(is, ret_copy) == 0
+                       ? *ret_copy
+                       : *is;
+}
+
+static bool send_manifest_entry(void *user, const char *dir, const struct manifest_row *r)
+{
+        struct connection *c = user;
+        struct manifest_row sent = *r;
+        struct item copy;
+
+        snapshot_reader_pin_announced(&c->snapshots, dir, r->name, r->item.hash);
+        sent.item = adapt_item_to_replica(c, &r->item, &copy);
+        proto_send_entry(c->channel, dir, &sent, scan_is_replacement(c->manifest, r));
+        item_destroy(&copy);
+        c->replica->active_ms = clock_now_ms(CLOCK_BOOTTIME);
+        send_inline_content(c, dir, r);
+        return true;
+}
+
+/* Sends the root directory's attributes if they have changed. The root has no name, and therefore no manifest
+ * entry. */
+static void send_root_attributes(struct connection *c, bool all)
+{
+        struct item is = {.type = ITEM_DIRECTORY};
+        struct stat st;
+
+        if (fstat(c->tree->root, &st) == -1 || tree_get_xattrs(c->tree->root, &is.extra, &is.extra_size) < 0)
+                return;
+        is.mode = st.st_mode & 07777;
+        is.uid = st.st_uid;
+        is.gid = st.st_gid;
+        if (!all && item_equal(&is, &c->root)) {
+                item_destroy(&is);
+                return;
+        }
+        item_destroy(&c->root);
+        c->root = is;
+        struct item copy, sent = adapt_item_to_replica(c, &is, &copy);
+        proto_send_root_attributes(c->channel, &sent);
+        item_destroy(&copy);
+}
+
+static int send_changes(struct connection *c, const struct proto_changes_request *a)
+{
+        struct mirror_server *s = c->server;
+        struct proto_changes_end told = {.full_listing = a->full_listing};
+
+        snapshot_reader_end_batch(&c->snapshots, a->unfinished == 0);
+        pthread_mutex_lock(&s->lock);
+        record_replica_progress(c, a);
+        uint32_t most = s->draining ? SHUTDOWN_POLL_MS : LONG_POLL_MAX_MS;
+        if (!a->full_listing && s->serving && s->version <= a->after_version &&
+            s->resolved_version == c->resolved_version && a->long_poll_ms > 0)
+                mirror_server_wait_ms(s, a->long_poll_ms < most ? a->long_poll_ms : most);
+        /* Read `resolved_version` before reading the manifest. The value stays valid, because a file that
+         * vanishes in between gets a later version. */
+        told.resolved_version = c->resolved_version = s->resolved_version;
+        int64_t now = clock_now_ms(CLOCK_BOOTTIME), age = now - mirror_server_published_until(s, now);
+        told.unpublished_ms = age < UINT32_MAX ? (uint32_t)age : UINT32_MAX;
+        text_copy(told.unpublished_reason, sizeof(told.unpublished_reason),
+                  age >= REPORT_REASON_AFTER_MS ? s->unpublished_reason : "");
+        c->sent_final_reply = s->draining;
+        bool open = s->serving;
+        pthread_mutex_unlock(&s->lock);
+        if (!open)
+                return -ESHUTDOWN;
+        manifest_begin(c->manifest);
+        told.version = manifest_get_number(c->manifest, "version");
+        /* Send the list of all files if the manifest no longer has all deletions that the replica has missed.
+         * Do the same if the replica is ahead, which happens when this machine was reverted to a snapshot. */
+        told.full_listing |= a->after_version < manifest_get_number(c->manifest, "pruned") ||
+                             a->after_version > told.version;
+        /* Send no file contents along with the list of all files, because the replica probably has most of
+         * them already. */
+        c->inline_budget = told.full_listing ? 0 : a->inline_budget;
+        if (c->features & PROTO_FEATURE_OWNER_NAMES)
+                id_map_send_changes(&c->id_map, c->channel, c->manifest);
+        if (told.full_listing)
+                manifest_for_each_row(c->manifest, send_manifest_entry, c);
+        else
+                manifest_for_each_change(
+                        c->manifest,
+                        (struct version_stamp){.timeline = c->timeline, .version = a->after_version},
+                        send_manifest_entry, c);
+        manifest_content_for_each(c->manifest, CONTENT_VANISHED, send_vanished_file_record, c->channel);
+        if (!c->external) {
+                struct version_stamp after = {.timeline = told.full_listing ? 0 : c->timeline,
+                                              .version = told.full_listing ? 0 : a->after_version};
+                manifest_for_each_rename(c->manifest, after, send_rename, c->channel);
+        }
+        if (c->features & PROTO_FEATURE_PREFETCH && s->rate == 0 && !c->sent_final_reply)
+                upload_offer_for_prefetch(c->channel, c->tree, c->manifest);
+        int error = manifest_commit(c->manifest);
+        if (told.full_listing)
+                manifest_release_memory(c->manifest);
+        if (error)
+                return error;
+        send_root_attributes(c, told.full_listing);
+        if (c->id_map.unresolved)
+                return -EAGAIN;
+        proto_send_changes_end(c->channel, &told);
+        return channel_flush(c->channel);
+}
+
+/* Returns true if the file is excluded. Excluded files are never announced, but a replica could guess their
+ * names. */
+static bool is_excluded(const struct connection *c, const struct proto_file_request *g)
+{
+        char path[ITEM_PATH_SIZE];
+
+        return c->exclude[0] &&
+               (!item_path_join(g->dir, g->name, path) || pattern_excludes(c->exclude, path, false));
+}
+
+static int serve_requests(struct connection *c)
+{
+        int error = perform_handshake(c);
+        struct file_sender sender = {.channel = c->channel,
+                                     .tree = c->tree,
+                                     .snapshots = &c->snapshots,
+                                     .seed = c->seed,
+                                     .allow_large_messages = c->features & PROTO_FEATURE_LARGE_MESSAGES &&
+                                                             gcm_is_accelerated(),
+                                     .active_ms = &c->replica->active_ms};
+
+        while (!error) {
+                struct proto_changes_request a;
+                struct proto_file_request g;
+                struct reader r;
+                uint8_t tag;
+                error = channel_next_message(c->channel, &tag, &r);
+                if (error)
+                        break;
+                if (tag == PROTO_GET_CHANGES) {
+                        proto_decode_changes_request(&r, &a);
+                        error = r.failed ? -EBADMSG : send_changes(c, &a);
+                } else if (tag == PROTO_GET_FILE || tag == PROTO_GET_BLOCK_HASHES ||
+                           tag == PROTO_GET_CHUNK_LIST || tag == PROTO_GET_RANGE) {
+                        proto_decode_file_request(&r, &g);
+                        if (!r.failed && is_excluded(c, &g))
+                                proto_send_file_end(c->channel, false);
+                        else if (!r.failed)
+                                file_sender_handle_request(&sender, tag, &g);
+                        /* Flush only when no further request is waiting, so that the replies go out
+                         * together. */
+                        error = r.failed                               ? -EBADMSG
+                                : channel_wait_readable(c->channel, 0) ? 0
+                                                                       : channel_flush(c->channel);
+                }
+        }
+        return error;
+}
+
+void mirror_server_handle_connection(struct mirror_server *s, int fd)
+{
+        struct connection c = {.server = s, .snapshots.snapshots = s->snapshots};
+        size_t who = 0;
+
+        c.channel = channel_server_handshake(fd, s->config.secret, 1 + s->config.receiver_count, &who);
+        c.external = who > 0 ? &s->config.receivers[who - 1] : NULL;
+        int place = c.channel ? acquire_replica_slot(s, c.channel) : -1;
+        if (place != -1) {
+                c.replica = &s->replicas[place];
+                channel_set_rate_limit(c.channel, &s->rate);
+                (void)serve_requests(&c);
+                snapshot_reader_end_batch(&c.snapshots, false);
+                manifest_close(c.manifest);
+                id_map_clear(&c.id_map);
+                item_destroy(&c.root);
+                release_replica_slot(s, place);
+        }
+        channel_close(c.channel);
+}
