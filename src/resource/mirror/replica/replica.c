@@ -1,8 +1,7 @@
-/* The main loop of the replica role: connects to the primary, requests its changes, and applies them to the
- * local tree. */
+/* The main loop of the replica role: requests the primary's changes, and applies them to the local tree.
+ * connect.c establishes the connection. */
 #include "resource/mirror/replica/replica.h"
 
-#include "base/net/vrf.h"
 #include "base/text.h"
 #include "resource/mirror/apply/symlink_order.h"
 #include "resource/mirror/integrity/repair.h"
@@ -10,14 +9,10 @@
 #include "resource/mirror/trash/deletions.h"
 
 #include <errno.h>
-#include <fcntl.h>
-#include <poll.h>
 #include <string.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
-#define CONNECT_TIMEOUT_MS 2000 /* connect timeout, in ms */
-#define LONG_POLL_MS       500  /* ms for which the primary may delay its reply to wait for changes */
+#define LONG_POLL_MS 500 /* ms for which the primary may delay its reply to wait for changes */
 /* The long-poll time while applied changes have not been flushed to disk. It is short so that the flush is
  * not delayed much, but lets a batch that follows soon share the flush. */
 #define UNFLUSHED_LONG_POLL_MS 50
@@ -25,9 +20,6 @@
 #define RECONNECT_DELAY_MS     300       /* ms between connection attempts */
 #define DISK_FULL_RETRY_MS     3000      /* ms before a retry when the disk is full */
 #define ROLE_COMMAND_WAIT_MS   1000      /* ms to wait for haven-core to name a primary */
-/* ms after which a replica outside the cluster accepts a primary with older files than its own (mirror rule
- * M10) */
-#define STALE_PRIMARY_WAIT_MS 60000
 /* While any change is unapplied, the replica keeps the files that it has replaced, in case they were only
  * renamed. It keeps them at most this many ms, because some changes can never be applied. */
 #define KEEP_REPLACED_FILES_MAX_MS 60000
@@ -64,185 +56,7 @@ static int receive_content(void *user, const struct queued_change *w, int fd)
         return replica_receive_file(user, w, fd, error);
 }
 
-/* --- One connection to the primary --- */
-
-static int connect_to_primary(const struct mirror *m, const struct ip *owner)
-{
-        struct sockaddr_storage address;
-        socklen_t size = ip_to_sockaddr(owner, m->port, &address);
-        int fd = socket(address.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0), error = 0;
-        socklen_t n = sizeof(error);
-
-        if (fd == -1)
-                return -errno;
-        if (vrf_bind(fd, vrf_for_destination(owner, &m->local_ip)) == -1 ||
-            (connect(fd, (struct sockaddr *)&address, size) == -1 && errno != EINPROGRESS))
-                error = errno;
-        struct pollfd p = {.fd = fd, .events = POLLOUT};
-        for (int waited = 0; !error && poll(&p, 1, 50) != 1; waited += 50)
-                if (waited >= CONNECT_TIMEOUT_MS || atomic_load(&m->stop))
-                        error = ETIMEDOUT;
-        if (!error)
-                getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &n);
-        if (error) {
-                close(fd);
-                return -error;
-        }
-        fcntl(fd, F_SETFL, 0);
-        return fd;
-}
-
-static int receive_lost_version_list(struct mirror_replica *f)
-{
-        struct manifest *m = f->mirror->manifest;
-        struct content_record c;
-        struct reader r;
-        uint8_t tag;
-        int error;
-
-        manifest_begin(m);
-        manifest_content_prune(m, CONTENT_MISSING_ON_PRIMARY, INT64_MAX);
-        while ((error = channel_next_message(f->channel, &tag, &r)) == 0 && tag != PROTO_READY) {
-                if (tag != PROTO_MISSING_CONTENT)
-                        continue;
-                proto_decode_content_record(&r, &c);
-                if (!r.failed)
-                        manifest_content_add(m, CONTENT_MISSING_ON_PRIMARY, &c);
-        }
-        int failed = manifest_commit(m);
-        return error ? error : failed;
-}
-
-/* Switches to the primary's timeline if it has changed. From then on, that timeline's history decides which
- * local files the primary knows, and which must be quarantined when they are replaced (mirror rules M10,
- * M18). */
-static int switch_timeline(struct mirror_replica *f, const struct proto_welcome *w)
-{
-        struct applier *c = &f->applier;
-
-        if (w->timeline == c->timeline)
-                return 0;
-        uint64_t seen = manifest_get_number(f->mirror->manifest, "seen");
-        bool again = w->timeline == seen;
-        c->timeline = w->timeline;
-        c->base_version = w->base_version;
-        c->primary_history = w->history;
-        f->oldest_target = f->newest_target = (struct lag_target){0};
-        /* Restart the KEEP_REPLACED_FILES_MAX_MS timer for the new timeline. */
-        f->all_applied_ms = mirror_now_ms();
-        apply_switch_timeline(c, again, w->continued_timeline && w->continued_timeline == seen);
-        manifest_begin(f->mirror->manifest);
-        manifest_set_number(f->mirror->manifest, "seen", w->timeline);
-        /* Another node is the primary now, so forget the timeline that this node last began as primary. */
-        manifest_set_number(f->mirror->manifest, "opened", 0);
-        atomic_store(&f->mirror->last_primary_timeline, 0);
-        int error = manifest_commit(f->mirror->manifest);
-        return error ? error : manifest_sync(f->mirror->manifest);
-}
-
-/* Refuses a primary whose timeline is older than this replica's (mirror rule M10). A receiver, which is not a
- * cluster node, makes an exception: its previous primary may never return, and no node begins a new timeline
- * for a receiver's sake. After STALE_PRIMARY_WAIT_MS ms, the receiver therefore starts over and treats all
- * its files as local changes. */
-static int check_stale_primary(struct mirror_replica *f, bool older)
-{
-        struct mirror *m = f->mirror;
-        int64_t now = mirror_now_ms();
-
-        if (!older || m->node_count == 0) {
-                f->stale_primary_since_ms = 0;
-                return older ? -EBADMSG : 0;
-        }
-        f->stale_primary_since_ms = f->stale_primary_since_ms ? f->stale_primary_since_ms : now;
-        mirror_set_status_text(
-                m,
-                "replication is paused, because the primary has older files than this replica. After one minute, this replica will copy the primary's files and move its own newer files to quarantine (see 'haven files')");
-        if (now - f->stale_primary_since_ms < STALE_PRIMARY_WAIT_MS)
-                return -EHOSTDOWN;
-        f->applier.local_history = (struct timelines){0};
-        f->applier.timeline = 0;
-        manifest_begin(m->manifest);
-        manifest_set_timelines(m->manifest, "mine", &f->applier.local_history);
-        manifest_set_number(m->manifest, "seen", 0);
-        return manifest_commit(m->manifest);
-}
-
-/* A primary that is still scanning refuses the connection, but includes its hash seed in the refusal. Adopts
- * that seed, so that this replica can scan its own files meanwhile. A new seed resets the manifest, so only a
- * replica that has no replication position yet adopts it. */
-static void adopt_hash_seed_from_refusal(struct mirror_replica *f, struct reader *r)
-{
-        const uint8_t *seed =
-                reader_remaining(r) >= HASH_SEED_SIZE ? reader_get_bytes(r, HASH_SEED_SIZE) : NULL;
-
-        if (seed && !r->failed && !timelines_newest(&f->applier.local_history).timeline)
-                (void)mirror_init_hash_seed(f->mirror, seed);
-}
-
-/* Performs the handshake. Returns 0 or a negative errno: -EAGAIN if the primary is not ready or the replica
- * must scan first, and -EHOSTDOWN if a replica outside the cluster should try another node. */
-static int perform_handshake(struct mirror_replica *f)
-{
-        struct mirror *m = f->mirror;
-        struct proto_hello hello;
-        struct proto_welcome w;
-        char why[256];
-        struct reader r;
-        uint8_t tag;
-
-        text_copy(hello.node, sizeof(hello.node), m->node);
-        text_copy(hello.epoch, sizeof(hello.epoch), m->epoch);
-        hello.newest_timeline = manifest_get_number(m->manifest, "seen");
-        hello.features = replica_feature_flags(m);
-        proto_send_hello(f->channel, &hello);
-        int error = channel_flush(f->channel);
-        error = error ? error : channel_next_message(f->channel, &tag, &r);
-        if (error)
-                return error;
-        if (tag == PROTO_REFUSED) {
-                proto_decode_text(&r, why, sizeof(why));
-                adopt_hash_seed_from_refusal(f, &r);
-                if (m->node_count == 0) {
-                        mirror_set_status_text(m, "the primary %s", why);
-                        return -EAGAIN;
-                }
-                if (f->node_index + 1 == m->node_count)
-                        mirror_set_status_text(m, "waiting for a node to become the primary");
-                return -EHOSTDOWN;
-        }
-        if (tag != PROTO_WELCOME)
-                return -EBADMSG;
-        proto_decode_welcome(&r, &w);
-        if (r.failed)
-                return -EBADMSG;
-        error = check_stale_primary(f, w.timeline < hello.newest_timeline);
-        if (error)
-                return error;
-        bool looked = m->fully_scanned;
-        if (!mirror_init_hash_seed(m, w.seed))
-                return -ENOMEM;
-        if (looked &&
-            !m->fully_scanned) { /* The hash seed has changed, so the whole tree must be scanned again. */
-                f->applier.local_history = (struct timelines){0};
-                f->applier.timeline = 0;
-        }
-        error = receive_lost_version_list(f);
-        error = error ? error : replica_apply_excludes(f, w.exclude);
-        if (error || !m->fully_scanned)
-                return error ? error : -EAGAIN;
-        f->supports_chunks = w.supports_chunks;
-        error = switch_timeline(f, &w);
-        /* Discard the unapplied entries of the previous connection. The primary sends them again, starting
-         * from this replica's position. */
-        struct version_stamp newest = timelines_newest(&f->applier.local_history);
-        f->received_version = newest.timeline == w.timeline ? newest.version : 0;
-        f->needs_full_listing |= f->received_version == 0 || history_is_manifest_rebuilt(m);
-        manifest_begin(m->manifest);
-        change_queue_clear(m->manifest);
-        id_map_begin(&f->id_map, m->manifest, m->options.owners == MIRROR_OWNERS_NAME);
-        int failed = manifest_commit(m->manifest);
-        return error ? error : failed;
-}
+/* --- Replicating from the primary --- */
 
 /* Updates the replica's status for haven-core. */
 static void update_status(struct mirror_replica *f)
@@ -552,33 +366,6 @@ int replica_pull_changes(struct mirror_replica *f)
         return error;
 }
 
-int replica_connect_primary(struct mirror_replica *f, int fd)
-{
-        mirror_register_replica_socket(f->mirror, fd);
-        f->channel = channel_client_handshake(fd, f->mirror->secret, f->mirror->id);
-        if (!f->channel) {
-                int error = -errno;
-                mirror_register_replica_socket(f->mirror, -1);
-                return error;
-        }
-        int error = perform_handshake(f);
-        if (error)
-                replica_disconnect_primary(f);
-        else
-                atomic_store(&f->mirror->connected, true);
-        return error;
-}
-
-void replica_disconnect_primary(struct mirror_replica *f)
-{
-        if (atomic_exchange(&f->mirror->connected, false))
-                mirror_wake_main_thread(f->mirror);
-        mirror_register_replica_socket(f->mirror, -1);
-        prefetch_discard(&f->prefetch);
-        channel_close(f->channel);
-        f->channel = NULL;
-}
-
 void replica_role_init(struct mirror_replica *f, struct mirror *m)
 {
         *f = (struct mirror_replica){.mirror = m,
@@ -634,7 +421,7 @@ static int connect_and_replicate(struct mirror_replica *f)
         if (m->hash && !replica_scan_tree(f))
                 return -EAGAIN;
         const struct ip *owner = m->node_count > 0 ? &m->nodes[f->node_index] : &m->primary_ip;
-        int fd = owner->family ? connect_to_primary(m, owner) : -EAGAIN;
+        int fd = owner->family ? replica_open_primary_socket(m, owner) : -EAGAIN;
         int error = fd < 0 ? fd : replica_connect_primary(f, fd);
         /* A replica outside the cluster does not know which node is the primary, so it tries the next one. */
         if (error && error != -EAGAIN && m->node_count > 0)

@@ -130,7 +130,7 @@ REMOVALS = [
      " ||\n            !mirror_server_all_caught_up_once(l->mirror->server)", "", "anew what_is_lacked_is_forgotten_when_nobody_has_it"),
     ("M9", "deletions in a directory that has been renamed away are published", "primary/primary.c",
      "        if (!tree_is_available(&l->mirror->tree))\n                return false;\n", "", "program a_deploy_replaces_the_directory"),
-    ("M10", "a replica returns to an older timeline", ["replica/replica.c", "primary/connection.c"],
+    ("M10", "a replica returns to an older timeline", ["replica/connect.c", "primary/connection.c"],
      ["check_stale_primary(f, w.timeline < hello.newest_timeline)", "        else if (!c->external && hello.newest_timeline > s->timeline)\n"],
      ["check_stale_primary(f, false)", "        else if (false)\n"], "copies an_older_timeline_is_not_followed"),
     ("M11", "a replica applies changes without scanning its own files first", "replica/local_scan.c",
