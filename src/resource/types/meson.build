@@ -15,7 +15,7 @@ resource_types = {
   'process': ['process.c'],
   'realserver': ['realserver.c'],
   'script': ['script.c'],
-  'service': ['service.c', 'systemd_bus.c', 'systemd_unit.c', 'unit_command.c'],
+  'service': ['readiness.c', 'service.c', 'systemd_bus.c', 'systemd_unit.c', 'unit_command.c'],
 }
 
 resource_settings_sources = []
