@@ -12,10 +12,10 @@ sim_sources = files(
   'world/migration.c', 'world/network.c', 'world/replica_invariants.c', 'world/supervisor.c', 'world/timeline.c', 'world/witness.c',
   'world/world.c')
 
-# The brain as it is, and as fast as it goes: hours of virtual time are looked for. Sanitizers look at the ways through the code,
-# and their build has the brain's libraries already.
+# The simulator runs hours of virtual time, so the unmodified cluster state machine is recompiled with full optimization. A
+# sanitizer build needs only code coverage, and links the existing libraries instead.
 plain = get_option('b_sanitize') == 'none'
-# The simulated clocks are doubles. They must round alike on all architectures, or a timer fires early again and again.
+# The simulated clocks are doubles. They must round identically on all architectures, or a timer repeatedly fires early.
 rounding = ['-ffp-contract=off'] + (host_machine.cpu_family() == 'x86' ? ['-msse2', '-mfpmath=sse'] : [])
 if plain
   fast = cc.get_id() == 'gcc' ? ['-O3', '-flto=auto', '-fno-stack-protector', '-fno-stack-clash-protection'] : ['-O2']
@@ -24,14 +24,16 @@ if plain
 else
   haven_sim = executable('haven-sim', sim_sources, include_directories: inc, dependencies: [disk_format, sodium], c_args: optimize_sanitized + rounding)
 endif
-# meson has malloc fill what it gives and takes, which would be most of what a world costs; sanitizers look better
+# By default, meson makes malloc fill allocated and freed memory, which would dominate the run time. The sanitizers detect memory
+# errors more reliably.
 calm = ['MALLOC_PERTURB_=0']
-# sanitizers look at the ways through the code, and one seed goes them: that a fault meets every phase of a heartbeat is the plain
-# build's business
+# A sanitizer build runs fewer seeds, because one seed covers a scenario's code paths. The plain build runs all seeds, so that each
+# fault occurs in every phase of the heartbeat interval.
 test('sim-scenarios', haven_sim, args: ['--scenario', 'all', '--every', plain ? '1' : '25'], suite: 'sim', timeout: 1800, env: calm)
 
-# All sizes, all arbiters: enough for a slip. Each removal of a rule that only they show is caught within 529 of them, or has its
-# own run in sim-rules; what is rare is found by `make nightly`. With sanitizers each takes many times as long.
+# Random schedules for all cluster sizes and arbiters, with enough seeds to catch simple regressions. If only random schedules
+# detect the removal of a safety rule, they do so within 529 seeds, or the removal has its own run in sim-rules. `make nightly`
+# finds rare failures. Sanitizer builds are many times slower, and run fewer seeds.
 schedules = {
   'random': ['--seeds', plain ? '1:2000' : '1:40', '--arbiter', 'all'],
   'random-data': ['--seeds', plain ? '1:1000' : '1:40', '--arbiter', 'all', '--data'],
@@ -56,7 +58,7 @@ foreach name, arguments : schedules
   test('sim-' + name, haven_sim, args: [arguments, '--jobs', '2'], suite: 'sim', timeout: 1800, env: calm)
 endforeach
 
-# each rule taken out of the brain: what catches that; it builds each for itself
+# Removes each safety rule from the cluster state machine in turn, and checks that a test fails. Each removal is built separately.
 if plain
   test('sim-rules', find_program('../tests/rules/run'), args: '--removals-only', suite: ['sim', 'full'], timeout: 1800, env: calm)
 endif
