@@ -11,7 +11,7 @@ struct timeline_position {
 };
 
 struct timeline_tree {
-        struct event_timeline *timeline;
+        struct timeline *timeline;
         uint32_t count, capacity;
 };
 
