@@ -268,7 +268,7 @@ static void truncation_never_lengthens_an_error(void **state)
 
                 config_error(&tree, (struct config_location){0}, "%*s", length, "");
                 assert_in_range(strlen(tree.errors[0].text), 590, length);
-                config_tree_free(&tree);
+                config_tree_destroy(&tree);
         }
 }
 
