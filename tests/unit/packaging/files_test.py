@@ -52,7 +52,8 @@ def test_the_spec_has_the_version_and_the_libraries_of_the_build():
 
 
 def default_port(section, name="port"):
-    table = (ROOT / ("src/resource/types/mirror/settings.c" if section == "mirror" else "src/config/schema/schema.c")).read_text(encoding="utf-8")
+    path = "src/resource/types/mirror/settings.c" if section == "mirror" else "src/config/schema/schema.c"
+    table = (ROOT / path).read_text(encoding="utf-8")
     return int(re.search(r'\{"%s", "%s",[^}]*?\.default_value = "(\d+)"' % (section, name), table)[1])
 
 
