@@ -64,6 +64,8 @@ static bool run_systemctl(char *const *argv, char ret_output[static PROPERTY_SIZ
                                 .errors = true,
                                 .output = ret_output,
                                 .size = PROPERTY_SIZE};
+
+        ret_output[0] = '\0';
         int error = child_run(&run);
 
         if (run.used > 0 && ret_output[run.used - 1] == '\n')
