@@ -72,6 +72,15 @@ ETCD = 'arbiter etcd { endpoint = {"http://joe:@etcd@@127.0.0.1:7100"} }'
 # GlusterFS requires three nodes, so this is only one of the invalid configurations.
 GLUSTER = 'group g { nodes = alpha  gluster pictures { mount = /srv/a  brick = /srv/b  options = "acl,password=@gluster@%s" } }' % (
     "x" * 256)
+# This group is only printed, because starting it requires a provider.
+CLOUD = """group cloud { nodes = {alpha}
+    address 10.0.0.50/24 { provider = script  provider-command = "/bin/true --token @providercommand@" }
+}"""
+# A provider's URLs must not contain a login, so this is another invalid configuration.
+CLOUD_URLS = """group cloud { nodes = {alpha}
+    address 10.0.0.51/24 { provider = aws-private  provider-url = "https://joe:@providerurl@@127.0.0.1:7100"
+                           provider-metadata-url = "http://joe:@metadata@@127.0.0.1:7100" }
+}"""
 SECRET_FILES = "postgresql", "mysql", "fence", "mail", "token"
 PROGRAMS = {
     "quote": 'echo "quoted: $DB_PASSWORD $DSN $*"; exit 2',
@@ -146,7 +155,7 @@ def test_every_setting_that_accepts_text_is_planted_or_public():
     rows += [("", name) for name in re.findall(r'HOOK_SETTING\(section, "([a-z-]+)"', tables)]
     assert ("check radius", "secret") in rows and ("", "on-up") in rows, "the format of the tables has changed"
     planted = r'\b%s = (\{?"[^"]*@[a-z3]+@|@[a-z3]+@|DIR/[a-z]+\.secret)'
-    text = GROUPS + EXTRA + ETCD + GLUSTER
+    text = GROUPS + EXTRA + ETCD + GLUSTER + CLOUD + CLOUD_URLS
     assert not [(section, name) for section, name in rows if name not in PUBLIC and not re.search(
         r"(?s)\b%s\b[^{]*\{((?!\b%s ).)*?%s" % (section, section.split(" ")[0] or "$", planted % name), text)]
 
@@ -165,7 +174,7 @@ def test_an_error_in_a_line_does_not_quote_its_secret(tmp_path):
         'sip { uri = "zip:joe:@sip@@host"')]
     mistakes += ['alert webhook { url = "htps://chat.example.org/hooks/@path@" }',
                  'alert webhook { url = https://host/  proxy = "gopher://joe:@proxy@@host" }', ETCD.replace("http", "htp"),
-                 'alert mail { to = a@example.org  server = "smtp://joe:@server@@host" }', GLUSTER]
+                 'alert mail { to = a@example.org  server = "smtp://joe:@server@@host" }', GLUSTER, CLOUD_URLS]
     outputs = {}
     for number, mistake in enumerate(mistakes):
         path = tmp_path / ("%d.conf" % number)
@@ -175,6 +184,13 @@ def test_an_error_in_a_line_does_not_quote_its_secret(tmp_path):
             outputs["%d %s" % (number, options)] = text = done.stdout + done.stderr
             assert re.search(r"\.conf:\d", text), mistake
     assert not leaks(outputs), "\n".join(leaks(outputs))
+
+
+def test_the_printed_configuration_masks_the_secrets_of_cloud_providers(tmp_path):
+    path = tmp_path / "haven.conf"
+    path.write_text("cluster lab { }\nnode alpha { address = 10.0.0.1 }\n" + plant(CLOUD) + "\n")
+    done = subprocess.run([haven_program(), "check", "--print", path], capture_output=True, text=True, check=False)
+    assert "***" in done.stdout and MARK not in done.stdout + done.stderr, done
 
 
 def start(lab, cluster):
