@@ -69,7 +69,7 @@ def test_on_change_runs_on_replicas_and_receivers(lab, cluster):
     conf = s.c.machine("alpha").run("env", "HAVEN_CONFIG=" + s.c.config_path("alpha"), haven_program(),
                                     "files", "--receiver", "web3").stdout
     web3.run("sh", "-ec", "mkdir /mnt/www; umask 077; cat >/mnt/mirror.conf", input=conf)
-    web3.start("receiver", os.path.join(os.path.dirname(haven_program()), "../mirror/haven-mirror"), "-c", "/mnt/mirror.conf",
+    web3.start("receiver", os.path.join(os.path.dirname(haven_program()), "haven-mirror"), "-c", "/mnt/mirror.conf",
                "--state-dir", "/mnt/state")
     machines = {"alpha": s.c.machine("alpha"), "beta": s.c.machine("beta"), "web3": web3}
 
