@@ -347,7 +347,7 @@ REMOVALS = [
     ("what waits for those who are off fills the buffer of the living", 32, "sim/world/network.c",
      "return w->send_backlog[from][to][link].packets;",
      "uint32_t all = 0;\n"
-     "        for (uint8_t i = 0; i < WORLD_NODES; i++)\n"
+     "        for (uint8_t i = 0; i < WORLD_NODES_MAX; i++)\n"
      "                all += w->send_backlog[from][i][link].packets;\n"
      "        return all;", "seventeen-nodes-and-eight-stay-off"),
     ("a lower core is heard, and the transport lets it in", 13, [H, "sim/world/network.c"],
