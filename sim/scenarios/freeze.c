@@ -144,16 +144,28 @@ static void test_switch_returns_before_timeout(struct scenario_context *s)
 
 /* The node with the frozen group returns just as the failover target finishes starting the group. Either node
  * may keep the group, but the group must not be started a second time. */
-static void test_owner_returns_as_start_finishes(struct scenario_context *s)
+static void return_as_start_finishes(struct scenario_context *s, span length)
 {
-        span length = span_us(5000000 + (int64_t)s->seed * 1500);
-
         disturbance_run(s->w, DISTURB_CARRIER, 1U << 1, length);
         scenario_run_for(s, span_s(10));
         scenario_expect(s, world_start_count(s->w, 1) == 1, "started %u times", world_start_count(s->w, 1));
         scenario_expect(s, world_time_without_service(s->w, 1).us < 5500000,
                         "the outage was longer than a failover");
         scenario_expect(s, !world_is_frozen(s->w, 1, 1), "still frozen");
+}
+
+static void test_owner_returns_as_start_finishes(struct scenario_context *s)
+{
+        return_as_start_finishes(s, span_us(5000000 + (int64_t)s->seed * 1500));
+}
+
+/* The failover target's reports are delayed. For several seeds, the leader therefore orders a handback after
+ * the target has begun to serve clients. */
+static void test_handback_reaches_target_late(struct scenario_context *s)
+{
+        world_set_link_delay(s->w, 2, 0, span_ms(40));
+        world_set_link_delay(s->w, 2, 1, span_ms(40));
+        return_as_start_finishes(s, span_ms(5000 + (int64_t)s->seed * 6));
 }
 
 /* The frozen group's node returns after a second node has served clients, and while a third is starting the
@@ -464,6 +476,10 @@ const struct scenario scenarios_freeze[] = {
          "a successor that has begun to serve keeps the group",
          {.nodes = 3, WITH_SLOW_START},
          test_owner_returns_as_start_finishes},
+        {"freeze-race-slow-link",
+         "a successor keeps the group if the handback arrives after its start",
+         {.nodes = 3, WITH_SLOW_START},
+         test_handback_reaches_target_late},
         {"freeze-outdated",
          "a group does not resume after another node has served it",
          {.nodes = 3, WITH_SLOW_START},

@@ -187,6 +187,11 @@ const struct scenario scenarios_ownership[] = {
          "it listens before it believes in a silence",
          {.nodes = 2},
          test_standby_node_hangs},
+        /* Rule 47 does not apply beside an earlier release, so only discounting the pause protects it. */
+        {"standby-pause-earlier-release",
+         "a paused standby takes over nothing from a node of an earlier release",
+         {.nodes = 2, .old_release = 1},
+         test_standby_node_hangs},
         {"comes-and-goes-waits-longer-each-time",
          "moves are bounded",
          {.nodes = 3},
