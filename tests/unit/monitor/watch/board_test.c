@@ -303,6 +303,7 @@ static void a_node_that_lost_its_state_gets_its_own_records_back(void **state)
         talk_all(node, 2, 0, 5);
         alert_state_free(node[0]);
         node[0] = alert_state_new(100, 8000);
+        put(node[0], "mail", "ok"); /* A node contacts its peers only once it has a record. */
         talk_all(node, 2, 0, 5);
         assert_string_equal(get(node[0], "web", text), "silenced");
         assert_true(quiet(node, 2));
