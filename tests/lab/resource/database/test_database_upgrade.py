@@ -1,0 +1,50 @@
+"""A whole cluster of an earlier release is upgraded node by node while clients write to its database."""
+import glob
+import os
+
+import pytest
+
+from databases_haven import ENGINES, GROUP, DatabaseStorm, missing
+from test_upgrade import epochs, install, programs, release, restart
+
+EARLIER = os.environ.get("HAVEN_EARLIER_BUILD")
+pytestmark = [pytest.mark.memory,
+              pytest.mark.skipif(not EARLIER, reason="HAVEN_EARLIER_BUILD does not name the build of an earlier release")]
+
+
+def install_earlier_release(node):
+    node.program = os.path.join(node.machine.directory, "bin", "havend")
+    os.makedirs(os.path.dirname(node.program))
+    for name in programs():
+        for path in glob.glob(os.path.join(EARLIER, "src", "*", name)):
+            install(node, name, path)
+
+
+@pytest.mark.parametrize("engine", list(ENGINES))
+def test_a_rolling_upgrade_keeps_the_primary_and_every_write(lab, engine):
+    if missing(engine):
+        pytest.skip(missing(engine))
+    site = DatabaseStorm(lab, engine, seed=1)
+    c = site.cluster
+    for node in c.nodes.values():
+        install_earlier_release(node)
+    try:
+        site.start()
+        site.wait_whole()
+        primary = c[c.owner(GROUP)]
+        before = epochs(c), site.server(primary)
+        for node in sorted(c.nodes.values(), key=lambda n: n is primary):
+            for name in programs():
+                install(node, name, release(name))
+            restart(c, node)
+            site.writer.main.wait_commit(timeout=60)
+            site.wait_whole()
+        assert (epochs(c), site.server(primary)) == before, "the primary was neither moved nor restarted"
+        rows = site.check()
+
+        c.power_cut(primary.name)
+        site.writer.main.wait_commit(timeout=60)
+        assert site.check() > rows > 0
+    except BaseException:
+        print(site.story())
+        raise
