@@ -3,6 +3,7 @@ import json
 import os
 import re
 import socket
+import subprocess
 
 from lab import wait_for
 from lab.haven import CALM, group_text, haven_program
@@ -101,3 +102,10 @@ def test_a_node_with_another_key(cluster):
     run("cp", c.key_path, other)
     c["beta"].haven("reload")
     c.wait_status(lambda s: all((n["state"], n["code"]) == ("online", "") for n in s["nodes"]), "both nodes online")
+
+
+def test_a_comparison_with_the_running_system_rejects_an_unknown_node(tmp_path):
+    path = tmp_path / "haven.conf"
+    path.write_text("cluster lab { }\nnode alpha { address = 10.0.0.1 }\n")
+    done = subprocess.run([haven_program(), "check", "--against-running", "-n", "delta", path], capture_output=True, text=True, check=False)
+    assert done.returncode == 1 and "has no node 'delta'" in done.stderr, done

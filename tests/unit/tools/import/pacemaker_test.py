@@ -224,6 +224,13 @@ def test_templates_and_patterns(crm: Importer) -> None:
     assert "agent = heartbeat:Dummy state = /own fake = 1 start-timeout = 7s stop-timeout = 9s" in done.section("group vm1")
 
 
+def test_a_pattern_with_a_back_reference_is_reported(crm: Importer) -> None:
+    for pattern, reported in ("(v)(m)m", False), (r"(v)(m)\1", True), (r"(v)(m)\2", True):
+        done = crm('<cib><node uname="a"/><node uname="b"/><primitive id="vmm" class="systemd" type="x"/>'
+                   '<rsc_location id="l" rsc-pattern="%s" node="a" score="-INFINITY"/></cib>' % pattern)
+        assert ("unsupported pattern" in done.report) == reported, done.report
+
+
 def test_references_and_location_sets(crm: Importer) -> None:
     resource = '<primitive id="%s" class="ocf" provider="heartbeat" type="Dummy">%s</primitive>'
     rule = '<rule id="r" score="-INFINITY"><expression attribute="#uname" operation="eq" value="a"/></rule>'
