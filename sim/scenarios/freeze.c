@@ -168,6 +168,31 @@ static void test_handback_reaches_target_late(struct scenario_context *s)
         return_as_start_finishes(s, span_ms(5000 + (int64_t)s->seed * 6));
 }
 
+/* The links of a node lose their carrier one after the other. The group begins to move over the remaining
+ * link, and the seed selects how far the move gets. If the node is the leader, its successor must cancel a
+ * move that it did not decide. */
+static void test_links_fail_in_turn(struct scenario_context *s)
+{
+        static const int lengths[] = {300, 1200, 3000};
+        span lead = span_ms(2 * (int64_t)s->seed);
+
+        for (size_t i = 0; i < 3; i++) {
+                uint8_t node = world_leader(s->w) % 2;
+
+                scenario_run_for_fraction_of(s, span_ms(100));
+                world_reset_stats(s->w);
+                world_set_prerequisite_missing(s->w, node, node, true);
+                scenario_run_for(s, lead);
+                disturbance_run(s->w, DISTURB_CABLES, 1U << node, span_ms(lengths[i]));
+                scenario_run_for(s, span_s(10));
+                span outage = world_time_without_service(s->w, node);
+                scenario_expect(s,
+                                outage.us <= lead.us + span_ms(lengths[i]).us + DISTURBANCE_OUTAGE_MARGIN.us,
+                                "a carrier loss of %d ms cost %d ms", lengths[i], (int)span_to_ms(outage));
+                scenario_expect_holder(s, node, node);
+        }
+}
+
 /* The frozen group's node returns after a second node has served clients, and while a third is starting the
  * group. The frozen processes are outdated and must not be resumed. */
 static void test_no_resume_after_successor_served(struct scenario_context *s)
@@ -480,6 +505,18 @@ const struct scenario scenarios_freeze[] = {
          "a successor keeps the group if the handback arrives after its start",
          {.nodes = 3, WITH_SLOW_START},
          test_handback_reaches_target_late},
+        {"freeze-links-in-turn",
+         "a new leader cancels a move that its predecessor began",
+         {.nodes = 2, .arbiter = &arbiter_ping, WITH_SLOW_START},
+         test_links_fail_in_turn},
+        {"freeze-links-in-turn-witness",
+         "likewise with a witness",
+         {.nodes = 2, .arbiter = &arbiter_witness, WITH_SLOW_START},
+         test_links_fail_in_turn},
+        {"freeze-links-in-turn-three-nodes",
+         "likewise with three nodes",
+         {.nodes = 3, WITH_SLOW_START},
+         test_links_fail_in_turn},
         {"freeze-outdated",
          "a group does not resume after another node has served it",
          {.nodes = 3, WITH_SLOW_START},

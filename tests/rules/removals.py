@@ -506,6 +506,8 @@ REMOVALS = [
      "if (!is_data_unchanged(a) && (", "if (false && (", None),
     ("new leader: an earlier term's failover is forgotten", 42, "src/cluster/consensus/leader.c",
      ",\n                                                            .handback = freeze_inherited_handback(c, g)", "", "freeze-new-leader"),
+    ("new leader: the order of a switchover's epochs is not remembered", 42, "src/cluster/freeze/freeze.c",
+     "freeze_record_successor(c, g, a, a->from_epoch);", ";", "freeze-links-in-turn"),
     ("new leader: the frozen owner ignores the reports", 42, "src/cluster/freeze/handback.c",
      "&& reports_rule_out_interim_owner(c, g, a)", "&& false", "freeze-new-leader"),
     ("new leader: the frozen owner ignores sealed epochs", 42, "src/cluster/freeze/handback.c",

@@ -118,6 +118,10 @@ void freeze_track_group(struct cluster *c, uint8_t g, const struct assignment *a
 {
         struct group_ownership *t = &c->ownership[g];
 
+        /* Any node may become the leader while the target is starting the group. By then the assignment no
+         * longer names the source, so remember the order of the two epochs now (rule 42). */
+        if (a && a->from != NODE_NONE && a->owner != NODE_NONE && epoch_compare(a->from_epoch, a->epoch) < 0)
+                freeze_record_successor(c, g, a, a->from_epoch);
         /* Remember the network loss for as long as the group is moving away, because a move that was caused
          * by the loss can begin and end after the network is back. */
         bool moves = a && is_self(c, a->from) && instant_before(c->now, t->freezing.disconnected_until);

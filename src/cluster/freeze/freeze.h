@@ -83,7 +83,7 @@ void freeze_handle_event(struct cluster *c, uint8_t g, const struct cluster_even
  * `former`. */
 void freeze_record_successor(struct cluster *c, uint8_t g, const struct assignment *a, struct epoch former);
 /* Returns the group's handback state for a newly elected leader. What this node recorded in an earlier term
- * as the leader is kept only if the group's assignment has not changed since. */
+ * is kept only if the group's assignment has not changed since. */
 struct handback_state freeze_inherited_handback(const struct cluster *c, uint8_t g);
 /* Returns whether the source of a move has frozen the group and cannot resume it, so the target may start. */
 bool freeze_source_is_frozen(const struct cluster *c, uint8_t g, const struct assignment *a);

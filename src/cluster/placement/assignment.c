@@ -147,6 +147,11 @@ static bool resolve_split_brain(struct cluster *c, uint8_t g, const struct assig
                          * freeze_try_return_to_old_owner() decides whether the group returns there (rule
                          * 42). */
                         continue;
+                if (cluster_group_report(c, d.node, g).state == OWNERSHIP_STOPPING &&
+                    c->settings->group[g].freeze_timeout.us && freeze_is_supported(c))
+                        /* The former owner has given up the frozen group. Returning the group to it would
+                         * only cancel the start on the newer owner. */
+                        continue;
                 if (eligibility_of_node(c, g, d.node) != ELIGIBILITY_OK &&
                     eligibility_of_node(c, g, d.node) != ELIGIBILITY_MAINTENANCE)
                         /* The former owner runs the group but is not eligible, so the newer owner keeps
