@@ -134,8 +134,8 @@ enum freeze_phase {
         FREEZE_NONE,
         FREEZE_PENDING, /* the group is being frozen, and may still be active */
         FREEZE_DONE,    /* the virtual IPs are removed, and the processes are frozen */
-        /* Reported by the target of a canceled failover. It has given up its epoch without serving clients,
-         * so the frozen former owner may resume. */
+        /* Reported by the target of a failover that has given up its epoch without serving clients, so
+         * the frozen former owner may resume. */
         FREEZE_SUCCESSOR_YIELDED,
         FREEZE_PHASE_COUNT
 };

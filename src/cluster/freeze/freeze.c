@@ -127,9 +127,11 @@ void freeze_track_group(struct cluster *c, uint8_t g, const struct assignment *a
         bool moves = a && is_self(c, a->from) && instant_before(c->now, t->freezing.disconnected_until);
         if (t->state == OWNERSHIP_STARTED && (moves || group_lacks_network(c, g)))
                 t->freezing.disconnected_until = instant_add(c->now, span_multiply(c->timing.dead, 2));
+        bool idle = t->state == OWNERSHIP_NONE ||
+                    (t->state == OWNERSHIP_STOPPING && !epoch_is_none(t->freezing.unserved));
         if (t->state == OWNERSHIP_STARTED)
                 t->freezing.unserved = (struct epoch){0};
-        else if (t->state == OWNERSHIP_NONE && a && is_self(c, a->owner) && a->owner_boot == c->self.boot &&
+        else if (idle && a && is_self(c, a->owner) && a->owner_boot == c->self.boot &&
                  epoch_compare(a->epoch, t->sealed) > 0)
                 t->freezing.unserved = a->epoch;
 }
@@ -137,6 +139,17 @@ void freeze_track_group(struct cluster *c, uint8_t g, const struct assignment *a
 static bool has_never_served(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
         return epoch_equal(c->ownership[g].freezing.unserved, a->from_epoch);
+}
+
+/* Returns whether this node has given up taking over the group before it served it, for example because its
+ * lease expired. A failed start does not count, because the leader must first record the failure. */
+static bool has_abandoned_takeover(const struct cluster *c, uint8_t g, const struct assignment *a)
+{
+        const struct group_ownership *t = &c->ownership[g];
+
+        return is_self(c, a->owner) && freeze_allows_handback(c, g) && !t->start_failed && !t->refused &&
+               t->state != OWNERSHIP_STOP_FAILED && epoch_equal(t->freezing.unserved, a->epoch) &&
+               epoch_equal(t->sealed, a->epoch);
 }
 
 enum freeze_phase freeze_reported_phase(const struct cluster *c, uint8_t g)
@@ -150,7 +163,7 @@ enum freeze_phase freeze_reported_phase(const struct cluster *c, uint8_t g)
         const struct assignment *a = group_assignment(c, g);
         bool yields = a && freeze_is_handback(a) && is_self(c, a->from) && has_never_served(c, g, a) &&
                       epoch_equal(c->ownership[g].sealed, a->from_epoch);
-        return yields ? FREEZE_SUCCESSOR_YIELDED : FREEZE_NONE;
+        return yields || (a && has_abandoned_takeover(c, g, a)) ? FREEZE_SUCCESSOR_YIELDED : FREEZE_NONE;
 }
 
 bool freeze_refuses_handback(const struct cluster *c, uint8_t g, const struct assignment *a)

@@ -85,6 +85,9 @@ void freeze_record_successor(struct cluster *c, uint8_t g, const struct assignme
 /* Returns the group's handback state for a newly elected leader. What this node recorded in an earlier term
  * is kept only if the group's assignment has not changed since. */
 struct handback_state freeze_inherited_handback(const struct cluster *c, uint8_t g);
+/* Returns whether the owner reports that it has ended its epoch without serving the group. `a` must have an
+ * owner. */
+bool freeze_owner_has_yielded(const struct cluster *c, uint8_t g, const struct assignment *a);
 /* Returns whether the source of a move has frozen the group and cannot resume it, so the target may start. */
 bool freeze_source_is_frozen(const struct cluster *c, uint8_t g, const struct assignment *a);
 /* Returns whether the leader cannot decide yet whether to return the group to the node `frozen`, where it is

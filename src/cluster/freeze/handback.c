@@ -96,12 +96,23 @@ static bool find_directly_preceding_owner(const struct cluster *c, uint8_t g, co
         return false;
 }
 
+bool freeze_owner_has_yielded(const struct cluster *c, uint8_t g, const struct assignment *a)
+{
+        struct group_report h = cluster_group_report(c, a->owner, g);
+
+        return h.freeze == FREEZE_SUCCESSOR_YIELDED && epoch_equal(h.sealed, a->epoch);
+}
+
 /* Returns whether the present owner, if there is one, has not finished its start. */
 static bool can_cancel_new_owner_start(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
         if (a->owner == NODE_NONE)
                 return true;
+        if (report_is_current(c, a->owner) && freeze_owner_has_yielded(c, g, a))
+                return true;
         struct group_report h = cluster_group_report(c, a->owner, g);
+        if (park_is_reported(&h))
+                return false; /* A parked group resumes as quickly as a frozen one. */
         return report_is_current(c, a->owner) && h.state <= OWNERSHIP_STARTING && !freeze_is_reported(&h) &&
                epoch_compare(h.sealed, a->epoch) < 0;
 }

@@ -68,8 +68,8 @@ void leader_assign_group(struct cluster *c, uint8_t g, uint8_t node, enum placem
         char first[CLUSTER_TEXT_SIZE];
         struct assignment *a = edit_group_assignment(c, g);
         struct epoch previous = a->epoch;
-        bool is_first_successor =
-                a->owner == NODE_NONE && epoch_equal(c->tracking[g].handback.successor, previous);
+        bool is_first_successor = (a->owner == NODE_NONE || freeze_owner_has_yielded(c, g, a)) &&
+                                  epoch_equal(c->tracking[g].handback.successor, previous);
 
         a->owner = node;
         a->owner_boot = node == NODE_NONE ? 0 : cluster_node_boot_count(c, node);
