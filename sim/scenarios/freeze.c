@@ -178,19 +178,34 @@ static void test_links_fail_in_turn(struct scenario_context *s)
 
         for (size_t i = 0; i < 3; i++) {
                 uint8_t node = world_leader(s->w) % 2;
+                int length = lengths[(s->seed + i) % 3]; /* Only the first loss does not count as flapping. */
 
                 scenario_run_for_fraction_of(s, span_ms(100));
                 world_reset_stats(s->w);
                 world_set_prerequisite_missing(s->w, node, node, true);
                 scenario_run_for(s, lead);
-                disturbance_run(s->w, DISTURB_CABLES, 1U << node, span_ms(lengths[i]));
+                disturbance_run(s->w, DISTURB_CABLES, 1U << node, span_ms(length));
                 scenario_run_for(s, span_s(10));
                 span outage = world_time_without_service(s->w, node);
-                scenario_expect(s,
-                                outage.us <= lead.us + span_ms(lengths[i]).us + DISTURBANCE_OUTAGE_MARGIN.us,
-                                "a carrier loss of %d ms cost %d ms", lengths[i], (int)span_to_ms(outage));
+                scenario_expect(s, outage.us <= lead.us + span_ms(length).us + DISTURBANCE_OUTAGE_MARGIN.us,
+                                "a carrier loss of %d ms cost %d ms", length, (int)span_to_ms(outage));
                 scenario_expect_holder(s, node, node);
         }
+}
+
+/* The successor loses its lease during the start, and begins again under a new epoch. */
+static void test_successor_starts_twice(struct scenario_context *s)
+{
+        struct epoch epoch = world_group_epoch(s->w, 1, 1);
+
+        world_set_prerequisite_missing(s->w, 1, 1, true);
+        scenario_run_for(s, span_s(1));
+        disturbance_run(s->w, DISTURB_BLACKOUT, 1U << 1, span_s(1));
+        scenario_run_for(s, span_s(1));
+        world_set_prerequisite_missing(s->w, 1, 1, false);
+        scenario_run_for(s, span_s(10));
+        scenario_expect_holder(s, 1, 1);
+        scenario_expect(s, epoch_equal(world_group_epoch(s->w, 1, 1), epoch), "group1 was restarted");
 }
 
 /* The frozen group's node returns after a second node has served clients, and while a third is starting the
@@ -521,10 +536,10 @@ const struct scenario scenarios_freeze[] = {
          "a group returns although its successor lost the lease during the start",
          {.nodes = 2, .arbiter = &arbiter_majority, WITH_SLOW_START},
          test_links_fail_in_turn},
-        {"freeze-links-in-turn-short-lease",
+        {"freeze-second-epoch",
          "a group returns although its successor began the start again under a new epoch",
-         {.nodes = 3, .heartbeat = {20000}, .dead = {100000}, WITH_SLOW_START},
-         test_links_fail_in_turn},
+         {.nodes = 2, .arbiter = &arbiter_majority, WITH_SLOW_START},
+         test_successor_starts_twice},
         {"freeze-outdated",
          "a group does not resume after another node has served it",
          {.nodes = 3, WITH_SLOW_START},

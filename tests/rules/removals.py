@@ -511,7 +511,7 @@ REMOVALS = [
     ("freeze: a successor that lost its lease prevents the handback", 42, "src/cluster/freeze/handback.c",
      "report_is_current(c, a->owner) && freeze_owner_has_yielded(c, g, a)", "false", "freeze-links-in-turn-no-quorum"),
     ("freeze: a successor's second epoch prevents the handback", 42, "src/cluster/placement/assignment.c",
-     " || freeze_owner_has_yielded(c, g, a)", "", "freeze-links-in-turn-short-lease"),
+     " || freeze_owner_has_yielded(c, g, a)", "", "freeze-second-epoch"),
     ("new leader: the frozen owner ignores the reports", 42, "src/cluster/freeze/handback.c",
      "&& reports_rule_out_interim_owner(c, g, a)", "&& false", "freeze-new-leader"),
     ("new leader: the frozen owner ignores sealed epochs", 42, "src/cluster/freeze/handback.c",
