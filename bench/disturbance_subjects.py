@@ -92,6 +92,9 @@ class Product:
         """Returns the seconds that the client lost between the two instants, and the number of restarts."""
         raise NotImplementedError
 
+    def check_data(self) -> None:
+        """Raises AssertionError if an acknowledged write is missing. Called after measure()."""
+
     def log(self) -> str:
         logs = sorted(Path(self.lab.directory).glob("*/*.log"))
         return "".join("--- %s/%s\n%s\n" % (path.parent.name, path.name, path.read_text(errors="replace")[-8000:]) for path in logs)
@@ -136,15 +139,22 @@ class SlowService(Product):
 class Haven(SlowService):
     name = title = "haven"
     is_haven = True
+    settings = ""
 
     @classmethod
     def missing(cls) -> Optional[str]:
         return haven.Haven.missing()
 
     def start_product(self) -> None:
-        process = 'process app { command = "%s"  ready-after = %ds }' % (self.service, STARTUP)
+        process = 'process app { command = "%s"  ready-after = %ds  %s }' % (self.service, STARTUP, self.settings)
         group = group_text("web", ["alpha", "beta"], self.address, first=process)
         Cluster(self.lab, timing={}, service=None, watch=False, groups=[group]).start()
+
+
+class ResumableHaven(Haven):
+    """The process needs no fencing token, so a failback resumes it. A `service` behaves like this by default."""
+    name, title = "haven-resumable", "haven, `resumable`"
+    settings = "resumable = yes"
 
 
 class Keepalived(SlowService):
@@ -199,13 +209,15 @@ class PostgreSQL(Product):
         return self.writer.longest(now() - quiet) < 1
 
     def measure(self, start: float, end: float) -> tuple[float, int]:
-        """A restart is a change of the server process that acknowledges commits. Fails if an acknowledged row is missing."""
+        """A restart is a change of the server process that acknowledges commits."""
         self.writer.stop()
-        databases.check([self.writer])
         acks = self.writer.acks()
         times = [start] + sorted(ack.arrived for ack in acks if start < ack.arrived < end) + [end]
         gaps = (later - earlier for earlier, later in zip(times, times[1:]))
         return sum(gap for gap in gaps if gap > COMMIT_GAP), len({ack.server for ack in acks}) - 1
+
+    def check_data(self) -> None:
+        databases.check([self.writer])
 
 
 class TunedHavenPair(databases_subjects.Haven):
@@ -235,4 +247,5 @@ class Patroni(PostgreSQL):
         self.pair = databases_subjects.Patroni(lab)
 
 
-ALL: dict[str, type[Product]] = {kind.name: kind for kind in (Haven, Keepalived, Pacemaker, SingleServer, HavenPostgreSQL, Patroni)}
+ALL: dict[str, type[Product]] = {
+    kind.name: kind for kind in (Haven, ResumableHaven, Keepalived, Pacemaker, SingleServer, HavenPostgreSQL, Patroni)}

@@ -79,11 +79,12 @@ class Trial:
     settled: bool = False
     load: float = 0  # the machine's load average at the end
     error: str = ""
+    data_loss: str = ""  # of another product; for haven, that is an error
 
     def __str__(self) -> str:
         result = "FAILED: " + self.error if self.error else "lost %.2f s, %d restarts, lasted %.2f s%s" % (
             self.lost, self.restarts, self.lasted, "" if self.settled else ", NOT SETTLED")
-        return "%-16s %-13s %4g s: %s" % (self.product, self.disturbance, self.length, result)
+        return "%-16s %-13s %4g s: %s" % (self.product, self.disturbance, self.length, result) + (self.data_loss and ", " + self.data_loss)
 
 
 @contextlib.contextmanager
@@ -124,6 +125,12 @@ def observe(product: Product, trial: Trial) -> None:
     trial.settled = product.is_settled(QUIET - 1)
     trial.load = os.getloadavg()[0]
     trial.lost, trial.restarts = product.measure(start, now() - 0.3)  # The outcome of later requests is still open.
+    try:
+        product.check_data()
+    except AssertionError as error:
+        if product.is_haven or "rows are missing" not in str(error):
+            raise
+        trial.data_loss = str(error).partition(":")[0]
 
 
 def run_trial(job: tuple[Trial, Optional[str]]) -> Trial:
@@ -149,17 +156,18 @@ def result_text(trials: list[Trial]) -> str:
     if lost is None:
         return "failed"
     restarts = statistics.median_high(trial.restarts for trial in trials)
-    return "%.1f%s%s" % (lost, " (%d)" % restarts if restarts else "", "" if all(trial.settled for trial in trials) else ", not settled")
+    return "%.1f%s%s%s" % (lost, " (%d)" % restarts if restarts else "", "" if all(trial.settled for trial in trials) else ", not settled",
+                           ", lost rows" if any(trial.data_loss for trial in trials) else "")
 
 
-def verdict(cell: dict[type[Product], list[Trial]]) -> str:
-    """Compares haven with the best of the other products."""
-    own = [median_lost(trials) for kind, trials in cell.items() if kind.is_haven]
+def verdict(cell: dict[type[Product], list[Trial]], haven: type[Product]) -> str:
+    """Compares one configuration of haven with the best of the other products."""
+    own = median_lost(cell[haven])
     others = [median_lost(trials) for kind, trials in cell.items() if not kind.is_haven]
     known = [lost for lost in others if lost is not None]
-    if not own or own[0] is None or not known:
+    if own is None or not known:
         return "unknown"
-    excess = own[0] - min(known)
+    excess = own - min(known)
     if excess > BOUND:
         return "**no**, +%.2f s" % excess
     return "yes" if len(known) == len(others) else "unknown"
@@ -172,7 +180,8 @@ def table(family: str, kinds: list[type[Product]], trials: list[Trial], a: argpa
         for length in a.lengths:
             cell = {kind: [t for t in trials if (t.product, t.disturbance, t.length) == (kind.name, name, length)] for kind in kinds}
             results = " | ".join(map(result_text, cell.values()))
-            lines.append("| %s, %g s | %s | %s |" % (DISTURBANCES[name].title, length, results, verdict(cell)))
+            verdicts = " / ".join(verdict(cell, kind) for kind in kinds if kind.is_haven) or "unknown"
+            lines.append("| %s, %g s | %s | %s |" % (DISTURBANCES[name].title, length, results, verdicts))
     return "\n".join(lines)
 
 
@@ -215,7 +224,7 @@ def main(a: argparse.Namespace) -> int:
         print(table(family, [kind for kind in kinds if kind.family == family], trials, a), end="\n\n")
     done = [trial for trial in trials if not trial.error]
     for trial in trials:
-        if trial.error:
+        if trial.error or trial.data_loss:
             print(trial)
     if done:
         loads = [trial.load for trial in done]
