@@ -20,7 +20,8 @@ NOT_EMULATED = {
     "fanotify": ["mirror-program", "mirror-random", "mirror-random-damage", "mirror-random-writers", "mirror-screen"],
     "loop devices": ["mount", "mount-busy"],
     "clone(2) with the flags that the core uses":
-        ["alert-desk", "child", "fence-agent", "monitor-checker", "monitor-commands", "monitor-kinds", "monitor-still", "resource-process"],
+        ["alert-desk", "child", "child-supervised", "fence-agent", "monitor-checker", "monitor-commands", "monitor-kinds", "monitor-still",
+         "resource-process"],
 }
 
 
