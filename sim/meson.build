@@ -47,6 +47,8 @@ schedules = {
   'random-freeze': ['--seeds', plain ? '1:1000' : '1:20', '--freeze', '--arbiter', 'all'],
   # A replica loses its data and joins again, while the primary never stops waiting for it (K1).
   'rejoin': ['--seeds', '268889:268889', '--freeze', '--replicas', '--arbiter', 'all', '--nodes', '2:3'],
+  # During a handback, the leader loads a configuration in which the group cannot be frozen (rule 42).
+  'handback-reload': ['--seeds', '20487:20487', '--freeze', '--arbiter', 'all', '--nodes', '2:3'],
   'jitter': ['--seeds', plain ? '1:100' : '1:8', '--arbiter', 'all', '--nodes', '2:4', '--jitter'],
 }
 # Disturbances that rarely occur in random schedules, and that must not restart a group or outlast the bound.

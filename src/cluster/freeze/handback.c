@@ -36,13 +36,17 @@ bool freeze_source_is_frozen(const struct cluster *c, uint8_t g, const struct as
 
 bool freeze_handback_is_unconfirmed(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
-        if (!c->settings->group[g].freeze_timeout.us || !freeze_is_handback(a))
+        if (!freeze_is_handback(a))
                 return false;
         struct group_report owner = cluster_group_report(c, a->owner, g),
                             successor = cluster_group_report(c, a->from, g);
         if (successor.freeze == FREEZE_SUCCESSOR_YIELDED && epoch_equal(successor.sealed, a->from_epoch))
                 return false;
-        return !report_is_current(c, a->owner) || freeze_is_reported(&owner);
+        /* The leader's `freeze-timeout` proves nothing, because the owner may have another configuration.
+         * Only with a weak arbiter does a group also return without having been frozen (rule 25). */
+        bool may_be_frozen =
+                c->settings->group[g].freeze_timeout.us || arbiter_active_type(c) != CLUSTER_ARBITER_WEAK;
+        return freeze_is_reported(&owner) || (may_be_frozen && !report_is_current(c, a->owner));
 }
 
 struct handback_state freeze_inherited_handback(const struct cluster *c, uint8_t g)
