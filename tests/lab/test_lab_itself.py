@@ -341,3 +341,12 @@ def test_a_server_has_an_ordinary_day(servers):
     assert alpha.sh("cat /var/note").stdout == "x\n"
     assert writes()
     c.wait_node("alpha", "online")
+
+
+def test_the_gateway_stays_reachable_when_a_port_is_added(lab):
+    alpha, beta = lab.add_node("alpha"), lab.add_node("beta")
+    for machine in alpha, beta:
+        machine.run("ping", "-c1", "-W3", lab.gateway())
+    lab.batch(lab.room, ["link add name low address 02:00:00:00:00:01 type veth peer name far", "link set low master front"])
+    for machine in alpha, beta:
+        machine.run("ping", "-c1", "-W3", lab.gateway())

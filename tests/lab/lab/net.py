@@ -65,7 +65,8 @@ class Lab:
         run("ip", "netns", "add", self.room)
         self.rtnl = Rtnl("/run/netns/" + self.room)
         self.batch(self.room, ["link set lo up"] + [line for i, net in enumerate(self.networks) for line in (
-            "link add name %s type bridge forward_delay 0 stp_state 0 mcast_snooping 0" % net,
+            # Without an address of its own, a bridge takes that of its lowest port, which changes when a machine is added.
+            "link add name %s address 02:77:00:00:%02x:fe type bridge forward_delay 0 stp_state 0 mcast_snooping 0" % (net, i),
             "link set %s up" % net,
             "addr add %s.254/24 dev %s" % (self.prefixes[i], net),
             "addr add fd77:%d::254/64 dev %s nodad" % (i, net))])
