@@ -64,3 +64,26 @@ def test_disks_are_enlarged_and_replaced(lab):
     restart_havend(replica)
     pair.wait_in_step(owner)
     wait_for(lambda: "data-connection-refused" not in pair.haven(owner, "health --json", check=False).stdout, 60, pair.story, 1)
+
+
+# The kernel shows the role Primary before `drbdadm primary` has made the device writable. This delays the command's exit.
+SLOW_PROMOTION = """cp /usr/sbin/drbdadm /run/drbdadm.real; cat >/run/drbdadm <<'END'
+#!/bin/sh
+[ "$3" = primary ] || exec /run/drbdadm.real "$@"
+/run/drbdadm.real "$@" || exit
+sleep 8
+grep -c /guest-data /proc/mounts >/run/mounted-early
+exit 0
+END
+chmod +x /run/drbdadm; mount --bind /run/drbdadm /usr/sbin/drbdadm"""
+
+
+def test_the_file_system_is_mounted_only_after_the_promotion_has_finished(lab):
+    pair = Pair(lab)
+    pair.wait_on("alpha")
+    pair.wait_in_step("alpha")
+    beta = pair.guests["beta"]
+    beta.run(SLOW_PROMOTION)
+    pair.haven("alpha", "standby alpha")
+    pair.wait_on("beta")
+    assert wait_for(lambda: beta.run("cat /run/mounted-early", check=False).stdout, 60, pair.story, 0.5) == "0\n"

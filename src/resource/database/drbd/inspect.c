@@ -166,11 +166,22 @@ static void handle_disk_failure(struct data_context *d, const struct drbd_engine
         data_end_primary_epoch(d);
 }
 
+/* Returns true while `drbdadm primary` runs. The kernel shows the new role before it makes the device
+ * writable, so the group must not mount the device until the command has exited. A promotion that the cluster
+ * no longer wants does not count, because the device must then be reported as primary until it is demoted. */
+static bool is_being_promoted(const struct data_context *d)
+{
+        return d->promoting && has_valid_primary_epoch(d) && data_job_is_running(d) &&
+               strcmp(d->job.name, "primary") == 0;
+}
+
 static void report_device_state(struct data_context *d, const struct drbd_engine *m)
 {
+        bool starting = m->needs_mkfs || is_being_promoted(d);
+
         d->observed.role = !m->state.exists    ? DATA_ROLE_DOWN
                            : !m->state.primary ? DATA_ROLE_REPLICA
-                           : m->needs_mkfs     ? DATA_ROLE_STARTING
+                           : starting          ? DATA_ROLE_STARTING
                                                : DATA_ROLE_PRIMARY;
         d->observed.data = classify_local_data(d, m);
         if (d->observed.data == DATA_REPLICA_STALE && m->state.disk == DRBD_DISK_DETACHED)
