@@ -97,6 +97,17 @@ bool resource_cgroup_contains(const char *path, pid_t pid)
         return path[0] && for_each_process(path, matches_pid, &pid);
 }
 
+static bool is_valid_pid(pid_t pid, void *user)
+{
+        (void)user;
+        return pid > 0;
+}
+
+bool resource_cgroup_has_members(const char *path)
+{
+        return path[0] && for_each_process(path, is_valid_pid, NULL);
+}
+
 static bool kill_pid(pid_t pid, void *user)
 {
         (void)user;

@@ -26,6 +26,9 @@ int resource_cgroup_create(const char *path);
 void resource_cgroup_remove(const char *path);
 /* Returns true if the process is a direct member of the cgroup. */
 bool resource_cgroup_contains(const char *path, pid_t pid);
+/* Returns true if any process is a direct member of the cgroup. Unlike liveness_cgroup_is_populated(), this
+ * does not count a process that has just been reaped and that the kernel has yet to remove. */
+bool resource_cgroup_has_members(const char *path);
 /* Sends SIGKILL to all processes in the cgroup and its descendants. Returns 0 or a negative errno. */
 int resource_cgroup_kill(const char *path);
 /* Freezes or thaws all processes in the cgroup. A process that is inside the kernel is frozen before it

@@ -531,6 +531,8 @@ static void kill_leftover_processes(struct process_resource *p)
                 finish_stop(p);
                 return;
         }
+        /* The cgroup can remain populated for a moment after a clean exit. That is not reported as a kill. */
+        bool leftovers = resource_cgroup_has_members(p->cgroup);
         p->phase = PHASE_POST_STOP_CLEANUP;
         kill_all_processes(p);
         p->cgroup_waiter =
@@ -542,7 +544,7 @@ static void kill_leftover_processes(struct process_resource *p)
                         p->cgroup);
         else if (!p->killed)
                 resource_set_timeout(&p->r, SIGKILL_EXIT_TIMEOUT);
-        p->killed = true;
+        p->killed |= leftovers;
 }
 
 static void on_guard_exit(void *user, int status)
