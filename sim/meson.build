@@ -34,17 +34,32 @@ test('sim-scenarios', haven_sim, args: ['--scenario', 'all', '--every', plain ? 
 # Random schedules for all cluster sizes and arbiters, with enough seeds to catch simple regressions. If only random schedules
 # detect the removal of a safety rule, they do so within 529 seeds, or the removal has its own run in sim-rules. `make nightly`
 # finds rare failures. Sanitizer builds are many times slower, and run fewer seeds.
+# Each entry has the number of seeds for a plain build, the number for a sanitizer build, and the arguments.
+random = {
+  'random': [2000, 40, ['--arbiter', 'all']],
+  'random-data': [1000, 40, ['--arbiter', 'all', '--data']],
+  'random-fence': [2000, 40, ['--arbiter', 'fence', '--nodes', '2']],
+  'random-copies': [1000, 40, ['--copies', '--arbiter', 'fence', '--nodes', '2']],
+  'random-replicas': [300, 20, ['--replicas', '--nodes', '3']],
+  'random-dependents': [300, 20, ['--dependents', '--arbiter', 'all']],
+  'random-maintenance': [300, 20, ['--maintenance', '--arbiter', 'all']],
+  'random-migration': [300, 20, ['--migration', '--arbiter', 'all']],
+  'random-detach': [300, 20, ['--detach', '--arbiter', 'all']],
+  'random-freeze': [1000, 20, ['--freeze', '--arbiter', 'all']],
+}
+# `make test` runs at most this many seeds of each entry, and `make test-full` also runs the rest.
+quick_seeds = plain ? 550 : 12
+foreach name, entry : random
+  seeds = entry[plain ? 0 : 1]
+  test('sim-' + name, haven_sim, args: ['--seeds', '1:@0@'.format(seeds < quick_seeds ? seeds : quick_seeds), entry[2], '--jobs', '2'],
+       suite: 'sim', timeout: 1800, env: calm)
+  if seeds > quick_seeds
+    test('sim-' + name + '-rest', haven_sim, args: ['--seeds', '@0@:@1@'.format(quick_seeds + 1, seeds), entry[2], '--jobs', '2'],
+         suite: ['sim', 'full'], timeout: 1800, env: calm)
+  endif
+endforeach
+
 schedules = {
-  'random': ['--seeds', plain ? '1:2000' : '1:40', '--arbiter', 'all'],
-  'random-data': ['--seeds', plain ? '1:1000' : '1:40', '--arbiter', 'all', '--data'],
-  'random-fence': ['--seeds', plain ? '1:2000' : '1:40', '--arbiter', 'fence', '--nodes', '2'],
-  'random-copies': ['--seeds', plain ? '1:1000' : '1:40', '--copies', '--arbiter', 'fence', '--nodes', '2'],
-  'random-replicas': ['--seeds', plain ? '1:300' : '1:20', '--replicas', '--nodes', '3'],
-  'random-dependents': ['--seeds', plain ? '1:300' : '1:20', '--dependents', '--arbiter', 'all'],
-  'random-maintenance': ['--seeds', plain ? '1:300' : '1:20', '--maintenance', '--arbiter', 'all'],
-  'random-migration': ['--seeds', plain ? '1:300' : '1:20', '--migration', '--arbiter', 'all'],
-  'random-detach': ['--seeds', plain ? '1:300' : '1:20', '--detach', '--arbiter', 'all'],
-  'random-freeze': ['--seeds', plain ? '1:1000' : '1:20', '--freeze', '--arbiter', 'all'],
   # A replica loses its data and joins again, while the primary never stops waiting for it (K1).
   'rejoin': ['--seeds', '268889:268889', '--freeze', '--replicas', '--arbiter', 'all', '--nodes', '2:3'],
   # During a handback, the leader loads a configuration in which the group cannot be frozen (rule 42).
