@@ -18,7 +18,8 @@ static void expect_no_writes(struct scenario_context *s, span length)
         uint32_t before = world_acked_write_count(s->w, 0);
 
         scenario_run_for(s, length);
-        scenario_expect(s, world_acked_write_count(s->w, 0) == before, "writes were acknowledged");
+        scenario_expect(s, world_acked_write_count(s->w, 0) == before,
+                        "writes were acknowledged without a synchronous replica");
 }
 
 static void expect_failover_blocked(struct scenario_context *s, const char *reason)
@@ -155,18 +156,23 @@ static void test_strict_mode_is_reloaded(struct scenario_context *s)
 }
 
 const struct scenario scenarios_replica_modes[] = {
-        {"replicas-asynchronous-one-fails", "K9: commits do not wait for it",
+        {"replicas-asynchronous-one-fails",
+         "K9: writes do not wait for an asynchronous replica that is unreachable",
          THREE_NODE_CONFIG(.asynchronous = 4), test_async_replica_fails},
-        {"replicas-asynchronous-one-is-promoted", "K10: only by an operator",
+        {"replicas-asynchronous-one-is-promoted", "K10: only an operator can promote an asynchronous replica",
          THREE_NODE_CONFIG(.asynchronous = 4), test_async_replica_is_promoted},
-        {"replicas-synchronous-one-is-promoted", "K10: only by an operator, although it has all writes",
+        {"replicas-synchronous-one-is-promoted",
+         "K10: only an operator can promote a replica excluded from failover, even if up to date",
          THREE_NODE_CONFIG(.never_promoted = 4), test_operator_overrides_never_promote},
-        {"replicas-failover-skips-one", "K10: the next node in the list takes over",
+        {"replicas-failover-skips-one",
+         "K10: a failover skips a replica that is configured never to be promoted",
          THREE_NODE_CONFIG(.never_promoted = 2), test_failover_skips_never_promoted},
-        {"replicas-reload", "K9, K10: a primary that becomes asynchronous stays until it is moved",
+        {"replicas-reload",
+         "K9, K10: a primary reconfigured as asynchronous remains the primary until it is moved",
          THREE_NODE_CONFIG(.asynchronous = 4), test_reload_changes_replica_mode},
-        {"replicas-strict", "K11: through a replica's failure, a restart of the core and a failover",
+        {"replicas-strict",
+         "K11: strict mode blocks unreplicated writes, even after a haven-core restart or failover",
          THREE_NODE_CONFIG(.asynchronous = 4, .strict = true), test_strict_mode_blocks_writes},
-        {"replicas-strict-reload", "K11: turned off and on while there is no replica",
+        {"replicas-strict-reload", "K11: a reload turns strict mode off and on while no replica is connected",
          THREE_NODE_CONFIG(.strict = true), test_strict_mode_is_reloaded},
         {0}};

@@ -133,16 +133,17 @@ static void test_only_up_to_date_node_is_off(struct scenario_context *s)
         scenario_run_for(s, span_s(3));
         scenario_expect_holder(s, 0, NODE_NONE);
         uint8_t leader = world_leader(s->w);
-        scenario_expect(s, leader != NODE_NONE, "nobody leads");
+        scenario_expect(s, leader != NODE_NONE, "the cluster has no leader");
         if (leader == NODE_NONE)
                 return;
         enum group_state state = cluster_group_state(world_node_cluster(s->w, leader), 0,
                                                      (instant){INT64_MAX / 2}, text, sizeof(text));
-        scenario_expect(s, state == GROUP_BLOCKED, "it is %s", cluster_group_state_name(state));
+        scenario_expect(s, state == GROUP_BLOCKED, "the state of group0 is %s, expected blocked",
+                        cluster_group_state_name(state));
         scenario_expect(s,
                         strstr(text, "waiting for alpha") && strstr(text, "haven move group0") &&
                                 strstr(text, "--accept-loss"),
-                        "said: %s", text);
+                        "unexpected status of group0: %s", text);
         if (s->seed % 2) { /* the primary returns, and no write is lost */
                 world_power_on(s->w, 0);
                 scenario_run_for(s, span_s(3));
@@ -159,7 +160,7 @@ static void test_only_up_to_date_node_is_off(struct scenario_context *s)
         world_power_on(s->w, 0);
         scenario_run_for(s, span_s(3));
         scenario_expect_holder(s, 0, 2);
-        scenario_expect(s, scenario_sync_set(s) & 1, "who came back does not follow");
+        scenario_expect(s, scenario_sync_set(s) & 1, "the former primary did not rejoin the synchronous set");
 }
 
 /* Tests replication rule K3. The fence arbiter does not store the replicated state, so a node that returns
@@ -179,7 +180,7 @@ static void test_stale_replica_returns_alone(struct scenario_context *s)
         world_issue_command(s->w, first,
                             (struct cluster_command){.type = COMMAND_CONFIRM_OFF, .id = 1, .node = last});
         scenario_run_for(s, span_s(3));
-        scenario_expect(s, world_leader(s->w) == first, "it does not lead");
+        scenario_expect(s, world_leader(s->w) == first, "the only running node is not the leader");
         scenario_expect_holder(s, 0, NODE_NONE);
         world_power_on(s->w, last);
         scenario_run_for(s, span_s(8));
@@ -209,7 +210,7 @@ static void test_stale_replica_after_shutdown(struct scenario_context *s)
         scenario_run_for(s, span_s(3));
         scenario_expect_holder(s, 0, NODE_NONE);
         uint8_t leader = world_leader(s->w);
-        scenario_expect(s, leader != NODE_NONE, "nobody leads");
+        scenario_expect(s, leader != NODE_NONE, "the cluster has no leader");
         if (leader == NODE_NONE)
                 return;
         cluster_group_state(world_node_cluster(s->w, leader), 0, (instant){INT64_MAX / 2}, text,
@@ -217,7 +218,7 @@ static void test_stale_replica_after_shutdown(struct scenario_context *s)
         scenario_expect(s,
                         strstr(text, "an operator must choose") &&
                                 strstr(text, "haven move group0 alpha --accept-loss"),
-                        "said: %s", text);
+                        "unexpected status of group0: %s", text);
         /* alpha has all writes, so none is lost */
         scenario_issue_command(s, COMMAND_ACCEPT_LOSS, 0, 0, SPAN_ZERO);
         scenario_run_for(s, span_s(8));
@@ -240,7 +241,7 @@ static void test_sync_set_removal_not_saved(struct scenario_context *s)
         world_set_disk_fault(s->w, 1, SPAN_ZERO, false);
         world_kill_core(s->w, 1, span_ms(5));
         scenario_run_for(s, span_s(10)); /* node 1 fences its peer */
-        scenario_expect(s, world_leader(s->w) == 1, "it does not lead");
+        scenario_expect(s, world_leader(s->w) == 1, "the only running node is not the leader");
         scenario_expect_holder(s, 0, NODE_NONE);
 }
 
@@ -298,7 +299,7 @@ static void test_new_primary_fails_at_once(struct scenario_context *s)
         world_power_off(s->w, 1);
         world_power_on(s->w, 0);
         scenario_run_for(s, span_s(4));
-        scenario_expect(s, world_group_holder(s->w, 0) != NODE_NONE, "nobody has it");
+        scenario_expect(s, world_group_holder(s->w, 0) != NODE_NONE, "no node runs group0");
         scenario_expect_writes(s, span_ms(100));
 }
 
@@ -311,15 +312,16 @@ static void test_database_crashes(struct scenario_context *s)
         scenario_run_for_fraction_of(s, span_ms(200));
         world_crash_database(s->w, 0);
         scenario_expect(s, measure_write_stall(s, span_s(2)).us <= span_ms(150).us,
-                        "no write for long after a crash");
+                        "writes stalled for too long after the database crashed");
         scenario_expect_holder(s, 0, 1);
-        scenario_expect(s, epoch_compare(world_group_epoch(s->w, 1, 0), was) > 0, "the epoch goes on");
+        scenario_expect(s, epoch_compare(world_group_epoch(s->w, 1, 0), was) > 0,
+                        "the new primary did not start in a new epoch");
         uint8_t leader = world_leader(s->w);
         scenario_expect(s,
                         document_find_group_const(cluster_document(world_node_cluster(s->w, leader)),
                                                   world_group_id(0))
                                         ->failed == 0,
-                        "somebody is blamed");
+                        "the database crash was recorded as a failure of group0");
         scenario_run_for(s, span_s(40));
         scenario_expect_holder(s, 0, 0); /* failback */
         scenario_expect_sync_set(s, 7);
@@ -334,12 +336,13 @@ static void test_crash_without_sync_replica(struct scenario_context *s)
         scenario_run_for(s, span_s(2));
         world_crash_database(s->w, 0);
         scenario_expect(s, measure_write_stall(s, span_s(2)).us <= span_ms(250).us,
-                        "no write for long after a crash");
+                        "writes stalled for too long after the database crashed");
         for (int i = 0; i < 8; i++) {
                 world_crash_database(s->w, 0);
                 scenario_run_for(s, span_ms(400));
         }
-        scenario_expect(s, world_group_epoch(s->w, 0, 0).n >> 6 < 40, "an epoch for each crash");
+        scenario_expect(s, world_group_epoch(s->w, 0, 0).n >> 6 < 40,
+                        "repeated crashes started too many new epochs");
         scenario_run_for(s, span_s(6));
         scenario_expect_holder(s, 0, 0);
         scenario_expect_writes(s, span_ms(100));
@@ -409,7 +412,7 @@ static void test_restored_state_names_old_primary(struct scenario_context *s)
         scenario_expect_writes(s, span_ms(100));
         scenario_run_for_fraction_of(s, span_ms(300));
         world_power_off(s->w, 2);
-        scenario_expect(s, world_restore_state(s->w, 2), "no copy of its state");
+        scenario_expect(s, world_restore_state(s->w, 2), "the state file of node 2 has no backup to restore");
         world_cut_links_between(s->w, 1, 2, true);
         world_power_on(s->w, 2);
         scenario_run_for(s, span_s(1));
@@ -423,7 +426,7 @@ static void test_restored_state_names_old_primary(struct scenario_context *s)
 static void expect_both_databases_writable(struct scenario_context *s, uint64_t current)
 {
         for (uint8_t g = 0; g < 2; g++) {
-                scenario_expect(s, world_group_holder(s->w, g) != NODE_NONE, "nobody has group%u", g);
+                scenario_expect(s, world_group_holder(s->w, g) != NODE_NONE, "no node runs group%u", g);
                 scenario_expect_group_sync_set(s, g, current);
                 scenario_expect_group_writes(s, g, span_ms(100));
         }
@@ -508,11 +511,11 @@ static void test_release_precedes_demotion(struct scenario_context *s)
                 scenario_expect(s,
                                 !cluster_holds_group(cluster, world_group_id(0)) ||
                                         cluster_replication_instructions(cluster, 0).upstream == NODE_NONE,
-                                "it is to follow another while it holds the group");
+                                "node 0 was instructed to become a replica before it released group0");
         }
         scenario_expect_holder(s, 0, 1);
         scenario_expect(s, cluster_replication_instructions(cluster, 0).upstream == 1,
-                        "it does not follow the new owner");
+                        "node 0 was not instructed to replicate from the new primary");
 }
 
 /* Tests a node that returns with the first haven release, which does not support replicated data. The node
@@ -530,7 +533,8 @@ static void test_node_returns_with_old_release(struct scenario_context *s)
         scenario_expect_writes(s, span_ms(100));
         world_power_off(s->w, 0);
         scenario_run_for(s, span_s(3));
-        scenario_expect(s, world_group_holder(s->w, 0) != 2, "it took what it does not know");
+        scenario_expect(s, world_group_holder(s->w, 0) != 2,
+                        "node 2 took over group0 although its release does not support replication");
 }
 
 /* Tests a rolling upgrade from the first haven release, where each upgraded node has a configuration with a
@@ -548,8 +552,8 @@ static void test_rolling_upgrade(struct scenario_context *s)
                 if (i == 0) {
                         cluster_group_state(world_node_cluster(s->w, first), 0, (instant){INT64_MAX / 2},
                                             text, sizeof(text));
-                        scenario_expect(s, strstr(text, "waiting until all nodes are upgraded"), "said: %s",
-                                        text);
+                        scenario_expect(s, strstr(text, "waiting until all nodes are upgraded"),
+                                        "unexpected status of group0: %s", text);
                 }
         }
         scenario_expect_holder(s, 0, 0);
@@ -559,76 +563,98 @@ static void test_rolling_upgrade(struct scenario_context *s)
 }
 
 const struct scenario scenarios_replication[] = {
-        REPLICATION_SCENARIO("copies-owner-dies",
-                             "another current copy takes over, and nothing acknowledged is lost",
-                             test_primary_fails),
-        REPLICATION_SCENARIO("copies-owner-dies-while-one-joins", "K1: a copy counts once it has all",
-                             test_primary_fails_during_join),
+        REPLICATION_SCENARIO(
+                "copies-owner-dies",
+                "when the primary fails, a synchronous replica takes over with all acknowledged writes",
+                test_primary_fails),
+        REPLICATION_SCENARIO(
+                "copies-owner-dies-while-one-joins",
+                "K1: no acknowledged write is lost if the primary fails while a replica catches up",
+                test_primary_fails_during_join),
         {"copies-one-joins-again-and-again",
-         "K1: what counts was seen under the very order to wait",
+         "K1: no acknowledged write is lost if a replica reconnects while becoming synchronous",
          {.nodes = 2, .replicated = 1, .arbiter = &arbiter_witness, .slow_databases = true},
          test_replica_rejoins_repeatedly},
-        REPLICATION_SCENARIO("copies-one-falls-silent",
-                             "K2: writes go on without it, after `dead` and one commit",
-                             test_replica_stops_responding),
+        REPLICATION_SCENARIO(
+                "copies-one-falls-silent",
+                "K2: writes continue without an unresponsive replica after about one failure timeout",
+                test_replica_stops_responding),
         REPLICATION_SCENARIO("copies-owner-is-cut-off",
-                             "K2: it acknowledges nothing that its successor lacks",
+                             "K2: an isolated primary acknowledges no write that the new primary lacks",
                              test_primary_is_isolated),
-        REPLICATION_SCENARIO("copies-only-current-one-is-off",
-                             "K3: blocked, until it is back or a person accepts the loss",
-                             test_only_up_to_date_node_is_off),
-        {"copies-older-one-comes-back-alone", "K3: it does not know what the other wrote without it",
-         PAIR_WITH_FENCING, test_stale_replica_returns_alone},
-        {"copies-cut-off-as-it-asks", "K2: a fence arbiter stands in for who is off, and for nobody else",
-         PAIR_WITH_FENCING, test_isolated_in_sync_set_change},
-        {"copies-older-one-comes-back-after-a-leave", "K3: a person decides whose data counts",
+        REPLICATION_SCENARIO(
+                "copies-only-current-one-is-off",
+                "K3: a group is blocked until its only up-to-date node returns or data loss is accepted",
+                test_only_up_to_date_node_is_off),
+        {"copies-older-one-comes-back-alone",
+         "K3: a node with outdated data that boots alone does not become the primary", PAIR_WITH_FENCING,
+         test_stale_replica_returns_alone},
+        {"copies-cut-off-as-it-asks",
+         "K2: an isolated primary cannot drop its synchronous replica before fencing it", PAIR_WITH_FENCING,
+         test_isolated_in_sync_set_change},
+        {"copies-older-one-comes-back-after-a-leave",
+         "K3: an operator must choose the primary if it is unknown which node has the newest data",
          PAIR_WITH_FENCING, test_stale_replica_after_shutdown},
         {"copies-missed-while-it-could-not-write",
-         "K3: its next core knows that it may have missed something", PAIR_WITH_FENCING,
-         test_sync_set_removal_not_saved},
-        {"copies-core-dies-while-alone", "K3: its copy stays current", PAIR_WITH_FENCING,
-         test_core_dies_while_peer_is_off},
+         "K3: a replica that could not save its removal from the synchronous set is not promoted",
+         PAIR_WITH_FENCING, test_sync_set_removal_not_saved},
+        {"copies-core-dies-while-alone",
+         "K3: a primary whose peer is off still counts as up to date after a haven-core restart",
+         PAIR_WITH_FENCING, test_core_dies_while_peer_is_off},
         REPLICATION_SCENARIO("copies-no-loss-without-need",
-                             "K3: none is accepted while a current copy serves",
+                             "K3: --accept-loss has no effect while the group runs on up-to-date data",
                              test_needless_accept_loss_ignored),
-        REPLICATION_SCENARIO("copies-successor-dies-at-once", "K4: its first writes have copies",
-                             test_new_primary_fails_at_once),
-        REPLICATION_SCENARIO("copies-engine-crashes", "K5: another copy goes on in a new epoch",
+        REPLICATION_SCENARIO(
+                "copies-successor-dies-at-once",
+                "K4: no acknowledged write is lost if the new primary fails right after a failover",
+                test_new_primary_fails_at_once),
+        REPLICATION_SCENARIO("copies-engine-crashes",
+                             "K5: when the primary database crashes, a replica takes over in a new epoch",
                              test_database_crashes),
-        REPLICATION_SCENARIO("copies-engine-crashes-alone", "K5: it goes on in its place, after a pause",
+        REPLICATION_SCENARIO("copies-engine-crashes-alone",
+                             "K5: a crashed primary without a synchronous replica restarts on the same node",
                              test_crash_without_sync_replica),
-        REPLICATION_SCENARIO("copies-core-dies-while-it-asks", "K6: requests go on from the ledger",
-                             test_core_dies_in_sync_set_change),
-        REPLICATION_SCENARIO("copies-takes-back-what-only-it-has", "K8: a former owner follows again",
-                             test_unacked_writes_are_discarded),
-        REPLICATION_SCENARIO("copies-follower-forgets-the-takeover",
-                             "K8: what was confirmed is not taken back", test_replica_forgets_failover),
-        REPLICATION_SCENARIO("copies-restored-beside-a-former-owner",
-                             "K8: what was confirmed is not taken back",
-                             test_restored_state_names_old_primary),
+        REPLICATION_SCENARIO(
+                "copies-core-dies-while-it-asks",
+                "K6: haven-core restarts during synchronous set changes lose no acknowledged write",
+                test_core_dies_in_sync_set_change),
+        REPLICATION_SCENARIO(
+                "copies-takes-back-what-only-it-has",
+                "K8: a former primary discards its unacknowledged writes and becomes synchronous again",
+                test_unacked_writes_are_discarded),
+        REPLICATION_SCENARIO(
+                "copies-follower-forgets-the-takeover",
+                "K8: a replica that loses power before recording a failover keeps acknowledged writes",
+                test_replica_forgets_failover),
+        REPLICATION_SCENARIO(
+                "copies-restored-beside-a-former-owner",
+                "K8: a replica whose restored state file names the old primary keeps acknowledged writes",
+                test_restored_state_names_old_primary),
         {"copies-roles-are-crossed",
-         "two databases on a pair, each led by another node: one is switched off, then both",
+         "two databases with primaries on different nodes recover when one or both nodes lose power",
          {.nodes = 2, .replicated = 2, .arbiter = &arbiter_witness},
          test_one_primary_on_each_node},
         REPLICATION_SCENARIO("copies-moved-and-back",
-                             "a move stalls writes for a moment, whoever dies meanwhile",
+                             "a switchover stalls writes only briefly, and writes resume if its target fails",
                              test_switchover_and_back),
         {"copies-target-declines",
-         "a database and the group that runs with it stay where they are",
+         "a database and its colocated group keep running when the target declines a switchover",
          {.nodes = 3,
           .replicated = 1,
           .groups = 2,
           .constraints = CONSTRAINT_SAME_NODE,
           .arbiter = &arbiter_witness},
          test_target_declines_switchover},
-        REPLICATION_SCENARIO("copies-former-owner-lets-go-first",
-                             "a move: nobody writes to an engine that follows",
-                             test_release_precedes_demotion),
+        REPLICATION_SCENARIO(
+                "copies-former-owner-lets-go-first",
+                "in a switchover, the old primary releases the group before it becomes a replica",
+                test_release_precedes_demotion),
         {"copies-upgraded-node-by-node",
-         "a database starts once every node knows of copies",
+         "in a rolling upgrade, a database starts only when all nodes support replication",
          {.nodes = 3, .replicated = 1, .old_release = 7, .arbiter = &arbiter_witness},
          test_rolling_upgrade},
-        REPLICATION_SCENARIO("copies-earlier-release-comes-back",
-                             "it does not know of copies, and takes none",
-                             test_node_returns_with_old_release),
+        REPLICATION_SCENARIO(
+                "copies-earlier-release-comes-back",
+                "a node whose older release does not support replication does not take over a database",
+                test_node_returns_with_old_release),
         {0}};

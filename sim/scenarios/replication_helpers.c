@@ -37,7 +37,7 @@ void scenario_expect_group_sync_set(struct scenario_context *s, uint8_t group, u
 {
         uint64_t are = scenario_group_sync_set(s, group);
 
-        scenario_expect(s, are == nodes, "current of group%u are %llx, not %llx", group,
+        scenario_expect(s, are == nodes, "the synchronous set of group%u is 0x%llx, expected 0x%llx", group,
                         (unsigned long long)are, (unsigned long long)nodes);
 }
 

@@ -59,7 +59,7 @@ static void test_slow_groups_survive_disturbance(struct scenario_context *s)
                         "a pause has restarted a group");
         expect_failure_timeout(s, 2000);
         scenario_expect(s, disturb_and_count_starts(s, DISTURB_BLACKOUT, pick_nodes_by_seed(s), 1200) == 0,
-                        "a blackout has restarted a group");
+                        "a network outage has restarted a group");
 }
 
 static void test_slow_groups_still_fail_over(struct scenario_context *s)
@@ -76,13 +76,13 @@ static void test_repeated_gaps_raise_timeout(struct scenario_context *s)
 
         scenario_run_for(s, span_s(10));
         scenario_expect(s, disturb_and_count_starts(s, kind, pick_nodes_by_seed(s), 3000) > 0,
-                        "the first disturbance was tolerated");
+                        "the first disturbance restarted no group, although it exceeded the failure timeout");
         expect_failure_timeout(s, 2000);
         disturb_and_count_starts(s, kind, pick_nodes_by_seed(s), 3000);
         expect_failure_timeout(s, 5000);
         scenario_expect_logged(s, world_drain_log(s->w), "from 2 s to 5 s: group group");
         scenario_expect(s, cluster_timeout_floor(world_node_cluster(s->w, 0)).gap.us > 2900000,
-                        "the gap is not the cause");
+                        "the minimum failure timeout is not attributed to the 3 s heartbeat gap");
         scenario_expect(s, disturb_and_count_starts(s, kind, pick_nodes_by_seed(s), 3000) == 0,
                         "the third disturbance restarted a group");
 }
@@ -108,7 +108,7 @@ static void test_failover_stays_fast(struct scenario_context *s)
         for (int i = 0; i < 2; i++) {
                 disturb_and_count_starts(s, DISTURB_PAUSE, 1U << 1, 1200);
                 scenario_expect(s, cluster_timeout_floor(world_node_cluster(s->w, 0)).dead.us == 0,
-                                "there is a limit");
+                                "restart times or pauses have raised the minimum failure timeout");
         }
         expect_failure_timeout(s, 170);
         expect_failover_within(s, span_ms(195));
@@ -139,7 +139,8 @@ static void test_repeated_pauses_are_reported(struct scenario_context *s)
                 /* Pass INSTANT_LONG_AGO as the current time, so that no recorded pause counts as expired. */
                 span longest = cluster_repeated_pause(world_node_cluster(s->w, 1), INSTANT_LONG_AGO);
                 scenario_expect(s, i < PAUSES_REPEAT_THRESHOLD ? longest.us == 0 : longest.us > 1400000,
-                                "after %d pauses, %d ms are reported", i, (int)span_to_ms(longest));
+                                "after %d pauses, the longest repeated pause is wrongly reported as %d ms", i,
+                                (int)span_to_ms(longest));
         }
         scenario_expect(s, cluster_repeated_pause(world_node_cluster(s->w, 0), INSTANT_LONG_AGO).us == 0,
                         "a node that was never paused reports pauses");
@@ -172,11 +173,11 @@ static void test_old_release_keeps_timeout_low(struct scenario_context *s)
 
 const struct scenario scenarios_restart_cost[] = {
         {"slow-restart-in-a-pair",
-         "the tuned timeout outlasts a disturbance of 1.2 s",
+         "slow-starting groups on two nodes survive a 1.2 s pause or network outage",
          {.nodes = 2, WITH_TUNING, WITH_SLOW_START},
          test_slow_groups_survive_disturbance},
         {"slow-restart-with-a-witness",
-         "the same for groups with exclusive data",
+         "slow-starting groups with exclusive data survive a 1.2 s pause or network outage",
          {.nodes = 2,
           .arbiter = &arbiter_witness,
           .exclusive_data = true,
@@ -185,23 +186,23 @@ const struct scenario scenarios_restart_cost[] = {
           WITH_SLOW_START},
          test_slow_groups_survive_disturbance},
         {"slow-restart-with-three-nodes",
-         "the same with a majority",
+         "slow-starting groups on three nodes survive a 1.2 s pause or network outage",
          {.nodes = 3, WITH_TUNING, WITH_SLOW_START},
          test_slow_groups_survive_disturbance},
         {"slow-restart-and-a-power-cut",
-         "the failover waits for less than half the restart time",
+         "after a power loss, failover begins in less than half the group's restart time",
          {.nodes = 3, WITH_TUNING, WITH_SLOW_START},
          test_slow_groups_still_fail_over},
         {"slow-restart-and-repeated-gaps",
-         "after two disturbances of 3 s, the third restarts nothing",
+         "two heartbeat gaps of 3 s raise the failure timeout, so that a third restarts no group",
          {.nodes = 3, WITH_TUNING, WITH_SLOW_START, .collect_log = true},
          test_repeated_gaps_raise_timeout},
         {"slow-restart-and-long-gaps",
-         "the timeout does not rise for gaps that exceed the restart time",
+         "reboots and pauses longer than the restart time do not raise the failure timeout",
          {.nodes = 3, WITH_TUNING, WITH_SLOW_START},
          test_long_gaps_and_reboots_ignored},
         {"slow-restart-of-frozen-groups",
-         "neither the restart time nor pauses delay a failover",
+         "slow restarts and pauses do not delay the failover of groups that can be frozen",
          {.nodes = 3, WITH_TUNING, WITH_SLOW_START, WITH_FREEZING},
          test_failover_stays_fast},
         {"slow-restart-of-frozen-groups-and-reboots",
@@ -209,11 +210,11 @@ const struct scenario scenarios_restart_cost[] = {
          {.nodes = 3, WITH_TUNING, WITH_SLOW_START, WITH_FREEZING, .collect_log = true},
          test_reboots_do_not_raise_timeout},
         {"cheap-restart-and-repeated-pauses",
-         "pauses do not delay a failover",
+         "repeated pauses do not delay the failover of groups that restart quickly",
          {.nodes = 3, WITH_TUNING, .start_min = {1500000}},
          test_failover_stays_fast},
         {"repeated-pauses-are-reported",
-         "from the third pause on, also with a fixed timing",
+         "a node reports repeated pauses from the third pause on, even without automatic tuning",
          {.nodes = 3, .queues_while_paused = true},
          test_repeated_pauses_are_reported},
         {"slow-restart-of-stopped-groups",
@@ -221,7 +222,7 @@ const struct scenario scenarios_restart_cost[] = {
          {.nodes = 2, WITH_TUNING, WITH_SLOW_START},
          test_timeout_falls_when_groups_stop},
         {"slow-restart-and-an-earlier-release",
-         "the timeout is tuned as that release tunes it, until the node is upgraded",
+         "restart times do not raise the failure timeout while a node runs an older release",
          {.nodes = 3, WITH_TUNING, WITH_SLOW_START},
          test_old_release_keeps_timeout_low},
         {0},

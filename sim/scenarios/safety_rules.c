@@ -7,7 +7,7 @@
  * the same term. */
 static void test_power_loss_before_vote_saved(struct scenario_context *s)
 {
-        scenario_expect(s, world_leader(s->w) == 0, "node 0 does not lead");
+        scenario_expect(s, world_leader(s->w) == 0, "node 0 is not the leader");
         world_set_disk_fault(s->w, 1, span_ms(400), false);
         world_isolate_node(s->w, 2, true);
         scenario_run_for_fraction_of(s, span_ms(200));
@@ -29,7 +29,7 @@ static void test_power_loss_before_vote_saved(struct scenario_context *s)
  * it must assume that it did so right before its start. */
 static void test_voter_reboots_and_votes(struct scenario_context *s)
 {
-        scenario_expect(s, world_leader(s->w) == 0, "node 0 does not lead");
+        scenario_expect(s, world_leader(s->w) == 0, "node 0 is not the leader");
         scenario_run_for_fraction_of(s, span_ms(100));
         world_cut_links_between(s->w, 0, 2, true);
         scenario_run_for(s, span_ms(260)); /* node 2 requests votes in vain, as node 1 hears the leader */
@@ -38,7 +38,8 @@ static void test_voter_reboots_and_votes(struct scenario_context *s)
         world_cut_links_between(s->w, 0, 1, true);
         world_power_on(s->w, 1);
         scenario_run_for(s, span_s(2));
-        scenario_expect(s, world_group_holder(s->w, 0) != 0, "cut off, it still holds group0");
+        scenario_expect(s, world_group_holder(s->w, 0) != 0,
+                        "node 0 still runs group0 although the node is isolated");
         world_isolate_node(s->w, 0, false);
         scenario_expect_settled_within(s, span_s(5));
 }
@@ -55,7 +56,7 @@ static void test_group_removed_from_config(struct scenario_context *s)
         world_configure_node(s->w, 1, 0, true);
         scenario_run_for(s, span_s(3));
         scenario_expect_settled_within(s, span_s(5));
-        scenario_expect(s, world_split_brain_time(s->w, 1).us == 0, "two held group1");
+        scenario_expect(s, world_split_brain_time(s->w, 1).us == 0, "group1 ran on two nodes at once");
 }
 
 /* Like test_group_removed_from_config(), but the group does not return to the node's configuration. The node
@@ -67,8 +68,9 @@ static void test_group_stays_unconfigured(struct scenario_context *s)
         world_kill_core(s->w, 1, span_ms(20));
         scenario_run_for(s, span_s(4));
         uint8_t holder = world_group_holder(s->w, 1);
-        scenario_expect(s, holder != NODE_NONE && holder != 1, "group1 is not held elsewhere");
-        scenario_expect(s, world_split_brain_time(s->w, 1).us == 0, "two held group1");
+        scenario_expect(s, holder != NODE_NONE && holder != 1,
+                        "group1 did not move from node 1 to another node");
+        scenario_expect(s, world_split_brain_time(s->w, 1).us == 0, "group1 ran on two nodes at once");
 }
 
 /* Restarts havend with a configuration that lacks the running group. havend cannot stop a group that it does
@@ -79,7 +81,7 @@ static void restart_with_group_unconfigured(struct scenario_context *s)
         world_configure_node(s->w, 1, 4, false);
         world_restart_haven(s->w, 1, span_ms(20));
         scenario_run_for(s, span_s(4));
-        scenario_expect(s, world_split_brain_time(s->w, 1).us == 0, "two held group1");
+        scenario_expect(s, world_split_brain_time(s->w, 1).us == 0, "group1 ran on two nodes at once");
 }
 
 static void test_group_readded_by_reload(struct scenario_context *s)
@@ -87,7 +89,7 @@ static void test_group_readded_by_reload(struct scenario_context *s)
         restart_with_group_unconfigured(s);
         world_configure_node(s->w, 1, 0, true);
         scenario_run_for(s, span_s(2));
-        scenario_expect(s, world_group_holder(s->w, 1) != 1, "group1 was not let go");
+        scenario_expect(s, world_group_holder(s->w, 1) != 1, "node 1 did not release group1");
         scenario_expect_settled_within(s, span_s(5));
 }
 
@@ -97,7 +99,7 @@ static void test_group_readded_by_core_restart(struct scenario_context *s)
         world_configure_node(s->w, 1, 0, false);
         world_kill_core(s->w, 1, span_ms(20));
         scenario_run_for(s, span_s(2));
-        scenario_expect(s, world_group_holder(s->w, 1) != 1, "group1 was not let go");
+        scenario_expect(s, world_group_holder(s->w, 1) != 1, "node 1 did not release group1");
         scenario_expect_settled_within(s, span_s(5));
 }
 
@@ -112,7 +114,8 @@ static void test_partition_after_data_release(struct scenario_context *s)
         scenario_run_for(s, span_us((int64_t)s->seed * 300));
         world_cut_links_between(s->w, 0, 1, true);
         scenario_run_for(s, span_s(4));
-        scenario_expect(s, world_split_brain_time(s->w, 0).us == 0, "both run the data of group0");
+        scenario_expect(s, world_split_brain_time(s->w, 0).us == 0,
+                        "group0, which has exclusive data, ran on both nodes at once");
         world_cut_links_between(s->w, 0, 1, false);
         scenario_expect_settled_within(s, span_s(5));
 }
@@ -131,40 +134,40 @@ static void test_standby_survives_leader_change(struct scenario_context *s)
         scenario_run_for(s, span_s(8));
         const struct cluster *cluster = world_node_cluster(s->w, 2);
         scenario_expect(s, !cluster_document(cluster)->member[2].standby,
-                        "its standby began anew with each leader");
+                        "node 2 is still in standby after its standby period should have ended");
 }
 
 const struct scenario scenarios_safety_rules[] = {
         {"vote-lost-with-its-disk",
-         "a vote that was told is on disk",
+         "a power loss before a vote is saved does not cause two leaders in one term",
          {.nodes = 3},
          test_power_loss_before_vote_saved},
         {"voter-reboots-and-votes-at-once",
-         "its start counts as an answer",
+         "a voter that has just rebooted assumes that the old leader's lease is still valid",
          {.nodes = 3, .groups = 3},
          test_voter_reboots_and_votes},
         {"reload-is-the-first-to-name-the-group",
-         "rule 13: a later boot has let go of a group when it has stopped it",
+         "rule 13: a node stops a leftover group when a reload adds it to the configuration",
          {.nodes = 3, .exclusive_data = true},
          test_group_readded_by_reload},
         {"next-core-is-the-first-to-name-the-group",
-         "rule 13: a later boot has let go of a group when it has stopped it",
+         "rule 13: a node stops a leftover group when haven-core restarts with it configured again",
          {.nodes = 3, .exclusive_data = true},
          test_group_readded_by_core_restart},
         {"group-vanishes-from-the-file",
-         "what cannot be named is let go of, not forgotten",
+         "removing a running group from its node's configuration and re-adding it is safe",
          {.nodes = 3},
          test_group_removed_from_config},
         {"group-stays-out-of-the-file",
-         "and others have it once it was let go of",
+         "a group removed from its owner's configuration stops and moves to another node",
          {.nodes = 3},
          test_group_stays_unconfigured},
         {"released-data-of-a-split-pair",
-         "what a weak vote committed alone is doubted",
+         "a partition as a group with exclusive data starts causes no split brain (weak arbiter)",
          {.nodes = 2, .exclusive_data = true},
          test_partition_after_data_release},
         {"standby-outlives-leaders",
-         "the time left goes on under the next leader",
+         "a leader change does not restart the timer of a time-limited standby",
          {.nodes = 3},
          test_standby_survives_leader_change},
         {0},

@@ -25,7 +25,7 @@ static void expect_settled_without_failure(struct scenario_context *s, uint8_t n
         if (node != NODE_NONE)
                 scenario_expect_holder(s, 0, node);
         scenario_expect(s, strstr(world_drain_log(s->w), "group-failed") == NULL,
-                        "long was taken for a failure");
+                        "a slow start or stop was logged as a group failure");
 }
 
 /* Moves the group back before the service has started on the target. */
@@ -51,9 +51,10 @@ static void test_stop_during_start(struct scenario_context *s)
         scenario_run_for(s, span_s(8));
         scenario_expect_holder(s, 0, NODE_NONE);
         scenario_expect(s, strstr(world_drain_log(s->w), "group-started group0") == NULL,
-                        "started after it was stopped");
+                        "group0 was logged as started after the stop command");
         for (uint8_t i = 0; i < 3; i++)
-                scenario_expect(s, !world_node_runs_group(s->w, i, 0), "node %u runs what was stopped", i);
+                scenario_expect(s, !world_node_runs_group(s->w, i, 0),
+                                "node %u still runs group0 after the stop command", i);
         scenario_issue_command(s, COMMAND_START, 0, NODE_NONE, SPAN_ZERO);
         expect_settled_without_failure(s, NODE_NONE);
 }
@@ -84,13 +85,25 @@ static void test_core_killed_during_start(struct scenario_context *s)
 }
 
 const struct scenario scenarios_slow_actions[] = {
-        {"moved-back-while-it-starts", "done once it answers", {.nodes = 3}, test_move_back_during_start},
-        {"stopped-while-it-starts", "it does not go on", {.nodes = 3}, test_stop_during_start},
-        {"lease-ends-while-it-starts-or-stops", "one owner", {.nodes = 3}, test_lease_expires_during_action},
+        {"moved-back-while-it-starts",
+         "a group that is moved back during a slow start returns without a recorded failure",
+         {.nodes = 3},
+         test_move_back_during_start},
+        {"stopped-while-it-starts",
+         "a group that is stopped during a slow start stays stopped",
+         {.nodes = 3},
+         test_stop_during_start},
+        {"lease-ends-while-it-starts-or-stops",
+         "lease expiry during a slow start or stop causes no split brain or recorded failure",
+         {.nodes = 3},
+         test_lease_expires_during_action},
         {"lease-ends-while-data-starts-or-stops",
-         "one owner",
+         "lease expiry during a slow start or stop causes no split brain on exclusive data",
          {.nodes = 3, .exclusive_data = true},
          test_lease_expires_during_action},
-        {"core-ends-while-it-starts", "the next goes on", {.nodes = 3}, test_core_killed_during_start},
+        {"core-ends-while-it-starts",
+         "the cluster recovers when haven-core is killed during the slow start of a group",
+         {.nodes = 3},
+         test_core_killed_during_start},
         {0},
 };

@@ -12,7 +12,8 @@
 static void expect_no_split_brain(struct scenario_context *s)
 {
         for (uint8_t g = 0; g < 2; g++)
-                scenario_expect(s, world_split_brain_time(s->w, g).us == 0, "two held group%u", g);
+                scenario_expect(s, world_split_brain_time(s->w, g).us == 0,
+                                "group%u ran on two nodes at once", g);
 }
 
 /* Checks the outcome of a partition: one node holds both groups, and its own group was never interrupted.
@@ -22,7 +23,7 @@ static uint8_t expect_one_side_holds_all(struct scenario_context *s)
         uint8_t side = world_group_holder(s->w, 0);
 
         expect_no_split_brain(s);
-        scenario_expect(s, side != NODE_NONE, "nobody holds group0");
+        scenario_expect(s, side != NODE_NONE, "no node runs group0");
         scenario_expect_holder(s, 1, side);
         if (side == NODE_NONE)
                 return side;
@@ -42,7 +43,7 @@ static void test_partition_both_reach_arbiter(struct scenario_context *s)
         scenario_expect_settled_within(s, span_s(5));
         expect_no_split_brain(s);
         scenario_expect(s, side == NODE_NONE || world_move_count(s->w, side) == 0,
-                        "what the winning side had moved");
+                        "the group of the node that won the arbiter's vote was moved");
         scenario_expect_logged(s, world_drain_log(s->w),
                                "the arbiter (quorum tiebreaker) votes for this node");
 }
@@ -57,7 +58,8 @@ static void test_partition_one_reaches_arbiter(struct scenario_context *s)
                 scenario_run_for(s, span_s(5));
         world_isolate_node(s->w, 0, true);
         scenario_run_for(s, span_s(3));
-        scenario_expect(s, expect_one_side_holds_all(s) == !blind, "the side that reaches nobody goes on");
+        scenario_expect(s, expect_one_side_holds_all(s) == !blind,
+                        "the node that reaches the arbiter does not run the groups");
 }
 
 static void test_power_cut(struct scenario_context *s)
@@ -67,9 +69,10 @@ static void test_power_cut(struct scenario_context *s)
         scenario_run_for_fraction_of(s, span_ms(100));
         world_power_off(s->w, dead);
         scenario_run_for(s, span_s(2));
-        scenario_expect(s, expect_one_side_holds_all(s) == !dead, "a dead node's group is not taken");
+        scenario_expect(s, expect_one_side_holds_all(s) == !dead,
+                        "the surviving node did not take over the failed node's group");
         scenario_expect(s, world_time_without_lease(s->w, !dead).us == 0,
-                        "the gate of the survivor's own group closed");
+                        "the lease for the surviving node's own group expired");
 }
 
 /* Tests rule 20. The loss of the arbiter alone changes nothing. If a node then fails too, no node may hold a
@@ -86,7 +89,7 @@ static void test_arbiter_loss_then_node_loss(struct scenario_context *s)
                 scenario_expect_max_outage(s, g, SPAN_ZERO);
                 scenario_expect(s,
                                 world_move_count(s->w, g) == 0 && world_time_without_lease(s->w, g).us == 0,
-                                "group%u noticed that the arbiter is gone", g);
+                                "group%u moved or lost its lease when only the arbiter was unreachable", g);
         }
         world_power_off(s->w, dead);
         scenario_run_for(s, span_s(2));
@@ -107,7 +110,7 @@ static void test_arbiter_lost_after_renewals(struct scenario_context *s)
         world_cut_links_between(s->w, 0, 1, true);
         scenario_run_for(s, span_s(2));
         uint8_t leader = world_leader(s->w);
-        scenario_expect(s, leader != NODE_NONE, "nobody leads by the arbiter");
+        scenario_expect(s, leader != NODE_NONE, "there is no leader although both nodes reach the arbiter");
         scenario_run_for_fraction_of(s, span_ms(150));
         if (leader == NODE_NONE)
                 return;
@@ -144,14 +147,14 @@ static void test_lone_node_gets_newest_state(struct scenario_context *s)
         scenario_expect(s,
                         version_equal(newest, cluster_document(world_node_cluster(s->w, 0))->version) &&
                                 newest.n > 1,
-                        "the arbiter does not keep the newest document");
+                        "the arbiter does not store the newest replicated state");
         world_power_off(s->w, 0);
         scenario_run_for(s, span_s(1));
         world_power_on(s->w, 1);
         scenario_run_for(s, span_s(4));
         scenario_expect(s,
                         version_compare(cluster_document(world_node_cluster(s->w, 1))->version, newest) > 0,
-                        "it leads without what the arbiter had");
+                        "the replicated state of node 1 did not advance past the arbiter's version");
         scenario_expect_holder(s, 1, 1);
         scenario_expect_holder(s, 0, NODE_NONE); /* the stop command is still in effect */
 }
@@ -163,7 +166,8 @@ static void run_until_feature_level_rises(struct scenario_context *s, uint8_t le
 
         for (int ms = 0; ms < 2000 && d->feature_level <= FEATURE_NEWEST; ms++)
                 scenario_run_for(s, span_ms(1));
-        scenario_expect(s, d->feature_level == FEATURE_NEWEST + 1, "the level does not rise");
+        scenario_expect(s, d->feature_level == FEATURE_NEWEST + 1,
+                        "the feature level did not rise after the upgrade");
 }
 
 /* Tests rules 7, 22 and 27. Both nodes are upgraded, and the feature level rises just as one node is cut off
@@ -177,7 +181,7 @@ static void test_old_release_is_not_elected(struct scenario_context *s)
         world_restart_with_release(s->w, leader, 1);
         scenario_run_for(s, span_s(1));
         scenario_run_for_fraction_of(s, span_ms(100));
-        scenario_expect(s, world_leader(s->w) == leader, "node 0 does not lead");
+        scenario_expect(s, world_leader(s->w) == leader, "node 0 is not the leader");
         world_set_link_delay(s->w, leader, other, span_ms(5));
         world_restart_with_release(s->w, other, 1);
         run_until_feature_level_rises(s, leader);
@@ -187,14 +191,14 @@ static void test_old_release_is_not_elected(struct scenario_context *s)
         scenario_expect(s,
                         version_equal(world_arbiter_stored_version(s->w),
                                       cluster_committed_version(world_node_cluster(s->w, leader))),
-                        "the arbiter does not keep the newest document");
+                        "the arbiter does not store the newest replicated state");
         world_restart_with_release(s->w, other, 0);
         scenario_run_for(s, span_s(1));
         world_power_off(s->w, leader);
         world_cut_arbiter_link(s->w, other, false);
         scenario_run_for(s, span_s(3));
         scenario_expect(s, world_leader(s->w) == NODE_NONE,
-                        "it leads by a document that is older than the committed one");
+                        "the downgraded node became the leader without the committed state");
         scenario_expect_logged(s, world_drain_log(s->w), "upgrade haven on this node");
         world_restart_with_release(s->w, other, 1);
         scenario_run_for(s, span_s(4));
@@ -273,24 +277,43 @@ static void test_arbiter_restored_from_backup(struct scenario_context *s)
         }
 /* clang-format off */
 #define COMMON_SCENARIOS(kind)                                                                                    \
-        SCENARIO(kind, "split-both-see-it", "what a side has it keeps", test_partition_both_reach_arbiter),                  \
-        SCENARIO(kind, "split-one-sees-it", "the side that reaches the arbiter goes on", test_partition_one_reaches_arbiter), \
-        SCENARIO(kind, "power-cut", "a dead node's groups, within dead", test_power_cut),                      \
-        SCENARIO(kind, "lost-then-a-node", "losing the arbiter alone changes nothing", test_arbiter_loss_then_node_loss),   \
-        SCENARIO(kind, "lost-after-renewals", "what was renewed last restarts D", test_arbiter_lost_after_renewals),   \
-        SCENARIO(kind, "alone-has-newest-document", "it hands that over", test_lone_node_gets_newest_state),              \
-        SCENARIO(kind, "older-release-stays-out", "who cannot read it cannot lead", test_old_release_is_not_elected)
+        SCENARIO(kind, "split-both-see-it",                                                                  \
+                 "if both sides of a partition reach the arbiter, exactly one side runs all groups",         \
+                 test_partition_both_reach_arbiter),                                                         \
+        SCENARIO(kind, "split-one-sees-it",                                                                  \
+                 "in a partition, the only node that reaches the arbiter runs all groups",                   \
+                 test_partition_one_reaches_arbiter),                                                        \
+        SCENARIO(kind, "power-cut",                                                                          \
+                 "the group of a node that loses power fails over within 600 ms",                            \
+                 test_power_cut),                                                                            \
+        SCENARIO(kind, "lost-then-a-node",                                                                   \
+                 "losing the arbiter affects no group, but losing a node as well stops all groups",          \
+                 test_arbiter_loss_then_node_loss),                                                          \
+        SCENARIO(kind, "lost-after-renewals",                                                                \
+                 "failover waits until the last lease renewed through the arbiter has expired",              \
+                 test_arbiter_lost_after_renewals),                                                          \
+        SCENARIO(kind, "alone-has-newest-document",                                                          \
+                 "a node that boots alone gets the newest replicated state from the arbiter",                \
+                 test_lone_node_gets_newest_state),                                                          \
+        SCENARIO(kind, "older-release-stays-out",                                                            \
+                 "a node whose older release cannot read the arbiter's state is not elected",                \
+                 test_old_release_is_not_elected)
 #define STATEFUL_ARBITER_SCENARIOS(kind)                                                                        \
         COMMON_SCENARIOS(kind),                                                                                   \
-        SCENARIO(kind, "loses-state", "no vote until readmitted", test_arbiter_loses_state),                           \
-        SCENARIO(kind, "with-older-state", "what it has told before gives it away", test_arbiter_restored_from_backup)
+        SCENARIO(kind, "loses-state",                                                                        \
+                 "an arbiter that has lost its state does not vote until it is readmitted",                  \
+                 test_arbiter_loses_state),                                                                  \
+        SCENARIO(kind, "with-older-state",                                                                   \
+                 "an arbiter restored from an old backup does not vote until it is readmitted",              \
+                 test_arbiter_restored_from_backup)
 /* clang-format on */
 
 const struct scenario scenarios_strong_arbiter[] = {
         STATEFUL_ARBITER_SCENARIOS(witness),
         STATEFUL_ARBITER_SCENARIOS(etcd),
         COMMON_SCENARIOS(disk),
-        {"slow-disk-lost-after-renewals", "renewals land between looks", PAIR_WITH_ARBITER(disk),
-         test_slow_disk_lost_after_renewals},
+        {"slow-disk-lost-after-renewals",
+         "a lease renewal between two reads of a slow arbiter disk causes no split brain",
+         PAIR_WITH_ARBITER(disk), test_slow_disk_lost_after_renewals},
         {0},
 };

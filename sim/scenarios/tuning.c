@@ -16,7 +16,7 @@ static void expect_failure_timeout(struct scenario_context *s, int64_t least_ms,
                 scenario_expect(s,
                                 node_failure_timeout(s, i).us >= least_ms * 1000 &&
                                         node_failure_timeout(s, i).us <= most_ms * 1000,
-                                "dead is %.0f ms for node %u, not %lld to %lld",
+                                "the failure timeout is %.0f ms on node %u, expected %lld to %lld ms",
                                 (double)node_failure_timeout(s, i).us / 1000, i, (long long)least_ms,
                                 (long long)most_ms);
 }
@@ -25,7 +25,7 @@ static void expect_nothing_moved(struct scenario_context *s)
 {
         for (uint8_t g = 0; g < 2; g++)
                 scenario_expect(s, !world_move_count(s->w, g) && !world_time_without_holder(s->w, g).us,
-                                "group%u moved, or stopped", g);
+                                "group%u moved or was interrupted", g);
 }
 
 /* Checks that the tuned failure timeout falls to its lower limit if there are no delays, and that a node
@@ -69,7 +69,8 @@ static void test_no_tuning_while_node_is_off(struct scenario_context *s)
         scenario_run_for(s, span_s(1));
         span before = node_failure_timeout(s, 0);
         scenario_run_for(s, span_s(5));
-        scenario_expect(s, node_failure_timeout(s, 0).us == before.us, "dead changes while a node is off");
+        scenario_expect(s, node_failure_timeout(s, 0).us == before.us,
+                        "the failure timeout changed while a node was off");
         world_power_on(s->w, 2);
         scenario_run_for(s, span_s(10));
         expect_failure_timeout(s, 60, before.us / 1000);
@@ -82,7 +83,7 @@ static void wait_until_tuned_to_low_rate(struct scenario_context *s)
         scenario_run_for(s, span_s(5));
         expect_failure_timeout(s, 170, 170);
         scenario_expect(s, cluster_timing(world_node_cluster(s->w, 0)).heartbeat.us == 100000,
-                        "the heartbeat is another");
+                        "the tuned heartbeat interval is not 100 ms");
         expect_nothing_moved(s);
         scenario_run_for_fraction_of(s, span_ms(110));
 }
@@ -142,11 +143,11 @@ static void test_tuned_with_old_release(struct scenario_context *s)
         scenario_expect_settled_within(s, span_s(5));
         expect_failure_timeout(s, 170, 170);
         scenario_expect(s, cluster_timing(world_node_cluster(s->w, 0)).heartbeat.us < 50000,
-                        "the heartbeat stays");
+                        "the heartbeat interval did not fall below 50 ms for the older release");
         world_use_current_release(s->w, 1);
         scenario_run_for(s, span_s(5));
         scenario_expect(s, cluster_timing(world_node_cluster(s->w, 1)).heartbeat.us == 100000,
-                        "the heartbeat stays short");
+                        "the heartbeat interval did not return to 100 ms after the upgrade");
 }
 
 /* Tests a single link that loses one packet in twenty. */
@@ -177,7 +178,8 @@ static void test_tuned_partition(struct scenario_context *s)
         else
                 world_cut_links_between(s->w, 0, 1, true);
         scenario_run_for(s, span_s(2));
-        scenario_expect(s, world_leader(s->w) == leader, "another leads");
+        scenario_expect(s, world_leader(s->w) == leader,
+                        "the leader lost its leadership when its peer became unreachable");
         scenario_expect_max_outage(s, g, SPAN_ZERO);
         scenario_expect_max_outage(s, !g, span_ms(250));
 }
@@ -258,7 +260,8 @@ static void test_tuned_long_round_trip(struct scenario_context *s)
         world_set_link_delay(s->w, 0, 1, span_ms(200));
         world_set_link_delay(s->w, 1, 0, span_ms(200));
         scenario_run_for(s, span_s(5));
-        scenario_expect(s, world_max_message_rate(s->w) < 130, "%u messages in a second",
+        scenario_expect(s, world_max_message_rate(s->w) < 130,
+                        "a node sent a peer %u messages per second, expected fewer than 130",
                         world_max_message_rate(s->w));
 }
 
@@ -279,7 +282,7 @@ static void test_default_timing_partition(struct scenario_context *s)
         for (int ms = 0; ms < 3000; ms += 10) {
                 scenario_run_for(s, span_ms(10));
                 scenario_expect(s, cluster_get_tuning_status(world_node_cluster(s->w, 0)).active,
-                                "a silence counts as a node that takes no part");
+                                "automatic tuning is inactive after a node was temporarily unreachable");
         }
 }
 
@@ -292,7 +295,7 @@ static void test_default_timing_after_upgrade(struct scenario_context *s)
         scenario_run_for(s, span_s(20));
         expect_failure_timeout(s, 500, 500);
         scenario_expect(s, !cluster_get_tuning_status(world_node_cluster(s->w, 0)).active,
-                        "it says that it chooses");
+                        "automatic tuning is reported as active in the upgraded cluster");
 }
 
 static void test_default_timing_old_release(struct scenario_context *s)
@@ -320,31 +323,31 @@ static void test_default_timing_old_release(struct scenario_context *s)
 
 const struct scenario scenarios_tuning[] = {
         {"no-times-and-a-new-cluster",
-         "it finds them, and goes on doing so after a node was away",
+         "a new cluster tunes its timing by default, and continues to do so after a partition",
          {.nodes = 3, WITH_DEFAULT_TUNING},
          test_default_timing_partition},
         {"no-times-and-a-cluster-of-an-earlier-release",
-         "it keeps those that it has",
+         "an upgraded cluster without timing settings keeps its fixed failure timeout",
          {.nodes = 2, .old_release = 3, WITH_DEFAULT_TUNING},
          test_default_timing_after_upgrade},
         {"no-times-and-a-node-of-an-earlier-release",
-         "while it is there, times are as it reads the file",
+         "without timing settings, the fixed defaults apply while a node runs an older release",
          {.nodes = 3, WITH_DEFAULT_TUNING},
          test_default_timing_old_release},
         {"cheap-heartbeats-over-a-long-way",
-         "nodes do not answer each other for ever",
+         "a round-trip time longer than the failure timeout causes no message storm",
          {.nodes = 2, .tuning_round = {50000}, .tuning_min_dead = {170000}, .queues_while_paused = true},
          test_tuned_long_round_trip},
         {"cheap-heartbeats-and-a-vote-is-lost",
-         "it is said again before leases end",
+         "with a 170 ms failure timeout, a lost vote is resent before the leases expire",
          {.nodes = 3, .tuning_round = {50000}, .tuning_min_dead = {170000}, .queues_while_paused = true},
          test_tuned_vote_is_lost},
         {"cheap-heartbeats-of-five",
-         "who answers first has a lease, too",
+         "with a 170 ms failure timeout, groups in a five-node cluster run without interruption",
          {.nodes = 5, .tuning_round = {50000}, .tuning_min_dead = {170000}, .queues_while_paused = true},
          test_tuned_large_cluster},
         {"cheap-heartbeats-beside-a-witness-and-nodes-apart",
-         "who leads goes on",
+         "with a 170 ms failure timeout, a leader that loses its peer gets the witness's vote in time",
          {.nodes = 2,
           .arbiter = &arbiter_witness,
           .tuning_round = {50000},
@@ -352,31 +355,31 @@ const struct scenario scenarios_tuning[] = {
           .queues_while_paused = true},
          test_tuned_partition},
         {"cheap-heartbeats-and-cores-restart",
-         "the next core has a lease in time",
+         "with a 170 ms failure timeout, restarts of haven-core interrupt no group",
          {.nodes = 2, .tuning_round = {50000}, .tuning_min_dead = {170000}, .queues_while_paused = true},
          test_tuned_cores_restart},
         {"cheap-heartbeats-some-repeated-and-the-leader-dies",
-         "nobody refuses whom the others elect",
+         "after heartbeat retransmissions, a new leader is still elected before the leases expire",
          {.nodes = 3, .tuning_round = {50000}, .tuning_min_dead = {170000}, .queues_while_paused = true},
          test_tuned_heartbeat_retransmit},
         {"cheap-heartbeats-and-the-owner-dies",
-         "missed after hardly more than one",
+         "with a 170 ms failure timeout and two nodes, failover takes at most 195 ms",
          {.nodes = 2, .tuning_round = {50000}, .tuning_min_dead = {170000}, .queues_while_paused = true},
          test_tuned_owner_fails},
         {"cheap-heartbeats-of-three-and-the-owner-dies",
-         "the same",
+         "with a 170 ms failure timeout and three nodes, failover takes at most 195 ms",
          {.nodes = 3, .tuning_round = {50000}, .tuning_min_dead = {170000}, .queues_while_paused = true},
          test_tuned_owner_fails},
         {"cheap-heartbeats-and-the-leader-dies",
-         "what others run goes on",
+         "with a 170 ms timeout and three nodes, a leader failure affects only the leader's groups",
          {.nodes = 3, .tuning_round = {50000}, .tuning_min_dead = {170000}, .queues_while_paused = true},
          test_tuned_leader_fails},
         {"cheap-heartbeats-of-a-pair-and-the-leader-dies",
-         "the same, with an arbiter",
+         "with a 170 ms timeout and two nodes, a leader failure affects only the leader's groups",
          {.nodes = 2, .tuning_round = {50000}, .tuning_min_dead = {170000}, .queues_while_paused = true},
          test_tuned_leader_fails},
         {"cheap-heartbeats-beside-a-witness-and-the-leader-dies",
-         "the same",
+         "with a 170 ms timeout and a witness, a leader failure affects only the leader's groups",
          {.nodes = 2,
           .arbiter = &arbiter_witness,
           .tuning_round = {50000},
@@ -384,15 +387,15 @@ const struct scenario scenarios_tuning[] = {
           .queues_while_paused = true},
          test_tuned_leader_fails},
         {"cheap-heartbeats-and-a-link-breaks",
-         "the other one suffices",
+         "with a 170 ms failure timeout, losing one of two links interrupts no group",
          {.nodes = 2, .tuning_round = {50000}, .tuning_min_dead = {170000}, .queues_while_paused = true},
          test_tuned_link_fails},
         {"cheap-heartbeats-and-an-earlier-release-comes-back",
-         "it has a vote again, and the heartbeats that it needs",
+         "the tuned heartbeat interval is shortened while a node runs an older release",
          {.nodes = 2, .tuning_round = {50000}, .tuning_min_dead = {170000}, .queues_while_paused = true},
          test_tuned_with_old_release},
         {"cheap-heartbeats-over-one-bad-link",
-         "what is lost is asked for again",
+         "with a 170 ms failure timeout, 5% packet loss on the only link interrupts no group",
          {.nodes = 2,
           .links = 1,
           .loss = 0.05,
@@ -401,19 +404,19 @@ const struct scenario scenarios_tuning[] = {
           .queues_while_paused = true},
          test_tuned_packet_loss},
         {"calm-makes-it-fast",
-         "as short as it may be, and taken over that soon",
+         "without delays, three nodes tune the failure timeout to 60 ms and fail over within 110 ms",
          {.nodes = 3, .tuning_round = {50000}, .tuning_min_dead = {60000}, .queues_while_paused = true},
          test_timeout_falls_without_delays},
         {"calm-makes-a-pair-fast",
-         "the same with an arbiter",
+         "without delays, two nodes tune the failure timeout to 60 ms and fail over within 110 ms",
          {.nodes = 2, .tuning_round = {50000}, .tuning_min_dead = {60000}, .queues_while_paused = true},
          test_timeout_falls_without_delays},
         {"what-comes-late-makes-it-slower-in-time",
-         "before it would be a death",
+         "as delays grow, tuning raises the failure timeout before they cause a failover",
          {.nodes = 2, .tuning_round = {50000}, .tuning_min_dead = {60000}, .queues_while_paused = true},
          test_timeout_grows_with_delays},
         {"its-speed-stays-while-one-is-off",
-         "it does not know of it",
+         "tuning does not change the failure timeout while a node is off",
          {.nodes = 3, .tuning_round = {50000}, .tuning_min_dead = {60000}, .queues_while_paused = true},
          test_no_tuning_while_node_is_off},
         {0},

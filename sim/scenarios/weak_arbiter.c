@@ -32,7 +32,8 @@ static void test_split_brain_heals(struct scenario_context *s)
         scenario_run_for_fraction_of(s, span_ms(100));
         world_isolate_node(s->w, 0, true);
         scenario_run_for(s, span_s(3));
-        scenario_expect(s, world_tolerated_split_count(s->w) > 0, "no split came");
+        scenario_expect(s, world_tolerated_split_count(s->w) > 0,
+                        "the partition did not cause the expected split brain");
         world_isolate_node(s->w, 0, false);
         scenario_run_for(s, span_s(5));
         scenario_expect_settled_within(s, SPAN_ZERO);
@@ -40,10 +41,10 @@ static void test_split_brain_heals(struct scenario_context *s)
                 scenario_expect_holder(s, g, g);
                 scenario_expect_max_outage(s, g, SPAN_ZERO);
                 scenario_expect(s, epoch_equal(world_group_epoch(s->w, g, g), before[g]),
-                                "group%u was stopped on the node that had it before the split", g);
+                                "group%u was stopped on the node that owned it before the partition", g);
                 /* The partition lasts 3 s. Split brain begins after 0.5 s, and takes a moment to resolve. */
                 scenario_expect(s, world_split_brain_time(s->w, g).us < span_ms(2800).us,
-                                "group%u: two owners after the heal", g);
+                                "group%u still ran on two nodes after the partition ended", g);
         }
         const char *description = world_drain_log(s->w);
         scenario_expect_logged(s, description,
@@ -97,7 +98,7 @@ static void test_partition_heals_as_core_starts(struct scenario_context *s)
         for (uint8_t g = 0; g < 2; g++) {
                 scenario_expect_holder(s, g, g);
                 scenario_expect(s, epoch_equal(world_group_epoch(s->w, g, g), before[g]),
-                                "group%u was stopped on the node that had it before the split", g);
+                                "group%u was stopped on the node that owned it before the partition", g);
         }
 }
 
@@ -174,7 +175,8 @@ static void test_address_probe_blocks_failover(struct scenario_context *s)
         for (uint8_t g = 0; g < 2; g++) {
                 scenario_expect_holder(s, g, g);
                 scenario_expect_max_outage(s, g, SPAN_ZERO);
-                scenario_expect(s, world_split_brain_time(s->w, g).us == 0, "two held group%u", g);
+                scenario_expect(s, world_split_brain_time(s->w, g).us == 0,
+                                "group%u ran on two nodes at once", g);
                 scenario_expect(s, epoch_equal(world_group_epoch(s->w, g, g), before[g]),
                                 "group%u was stopped", g);
         }
@@ -206,14 +208,14 @@ static void test_one_way_link(struct scenario_context *s)
         scenario_run_for(s, span_s(3));
         for (uint8_t g = 0; g < 2; g++)
                 scenario_expect(s, world_split_brain_time(s->w, g).us == 0,
-                                "two held group%u over a one-way link", g);
+                                "group%u ran on two nodes during the one-way link failure", g);
         scenario_expect_settled_within(s, SPAN_ZERO);
         world_isolate_node(s->w, 0, false);
         scenario_run_for(s, span_s(5));
         scenario_expect_settled_within(s, SPAN_ZERO);
         for (uint8_t g = 0; g < 2; g++)
-                scenario_expect(s, world_split_brain_time(s->w, g).us == 0, "two held group%u when it healed",
-                                g);
+                scenario_expect(s, world_split_brain_time(s->w, g).us == 0,
+                                "group%u ran on two nodes after the links were restored", g);
 }
 
 /* Pauses one node for longer than `dead`, and then the other for slightly less. The nodes do not hear each
@@ -229,7 +231,7 @@ static void test_consecutive_pauses(struct scenario_context *s)
         scenario_expect_settled_within(s, span_s(5));
         for (uint8_t g = 0; g < 2; g++)
                 scenario_expect(s, world_split_brain_time(s->w, g).us < span_ms(300).us,
-                                "two held group%u for long", g);
+                                "group%u ran on two nodes for 300 ms or more", g);
 }
 
 static void test_one_of_two_links_fails(struct scenario_context *s)
@@ -239,7 +241,8 @@ static void test_one_of_two_links_fails(struct scenario_context *s)
         scenario_run_for(s, span_s(3));
         for (uint8_t g = 0; g < 2; g++) {
                 scenario_expect_max_outage(s, g, SPAN_ZERO);
-                scenario_expect(s, world_move_count(s->w, g) == 0, "group%u moved for one lost link", g);
+                scenario_expect(s, world_move_count(s->w, g) == 0,
+                                "group%u moved although only one of two links failed", g);
         }
         scenario_expect_logged(s, world_drain_log(s->w),
                                "alpha link beta: heartbeat link 1 of 2 is late: no heartbeat for ");
@@ -254,7 +257,7 @@ static void test_core_killed(struct scenario_context *s)
         scenario_run_for(s, span_s(2));
         for (uint8_t g = 0; g < 2; g++) {
                 scenario_expect_max_outage(s, g, SPAN_ZERO);
-                scenario_expect(s, world_time_without_lease(s->w, g).us == 0, "the gate of group%u closed",
+                scenario_expect(s, world_time_without_lease(s->w, g).us == 0, "the lease for group%u expired",
                                 g);
         }
 }
@@ -270,9 +273,11 @@ static void test_both_nodes_reboot(struct scenario_context *s)
         scenario_expect_settled_within(s, span_s(3));
         scenario_run_for(s, span_s(6));
         for (uint8_t g = 0; g < 2; g++)
-                scenario_expect(s, world_split_brain_time(s->w, g).us == 0, "two held group%u", g);
+                scenario_expect(s, world_split_brain_time(s->w, g).us == 0,
+                                "group%u ran on two nodes at once", g);
         scenario_expect_holder(s, 0, 0);
-        scenario_expect(s, world_tolerated_split_count(s->w) == 0, "two owners");
+        scenario_expect(s, world_tolerated_split_count(s->w) == 0,
+                        "a group ran on two nodes at once after the reboot");
 }
 
 static void test_node_starts_alone(struct scenario_context *s)
@@ -312,68 +317,71 @@ static void test_node_loses_state(struct scenario_context *s)
 
 const struct scenario scenarios_weak_arbiter[] = {
         {"power-cut-with-weak-arbiter-takes-within-dead",
-         "half a second from power cut to service",
+         "with a weak arbiter, the group of a node that loses power fails over within 550 ms",
          {.nodes = 2},
          test_power_cut},
         {"split-heals-owner-from-before-keeps",
-         "mutual groups, both run both, each keeps its own",
+         "after split brain, each group stays on its original owner without interruption",
          {.nodes = 2},
          test_split_brain_heals},
         {"split-heals-again-and-again",
-         "and a healed split is forgotten",
+         "each group stays on its original owner through three successive split brains",
          {.nodes = 2},
          test_split_brain_heals_repeatedly},
         {"split-heals-under-a-new-leader",
-         "mending does not wait for a commit that waits for it",
+         "a leader that is elected after a partition has ended resolves the split brain",
          {.nodes = 2},
          test_partition_heals_with_new_leader},
         {"split-heals-as-a-core-starts",
-         "a document that is not committed is mended, too",
+         "groups stay on their original owners if a partition ends while haven-core restarts",
          {.nodes = 2},
          test_partition_heals_as_core_starts},
         {"split-heals-and-the-newer-leaves",
-         "the newer document is handed over",
+         "a node that shuts down after a partition passes its newer replicated state to its peer",
          {.nodes = 2},
          test_partition_heals_during_shutdown},
         {"halves-heal-without-the-newer-owner",
-         "who holds it still keeps it",
+         "the original owner keeps a group if the second owner fails as the partition ends",
          {.nodes = 4},
          test_halves_rejoin_without_new_owner},
         {"halves-stop-with-arbiter-majority",
-         "and three of four nodes run the groups",
+         "with the majority arbiter, two of four nodes cannot run groups, but three can",
          {.nodes = 4, .arbiter = &arbiter_majority},
          test_halves_stop_without_tiebreaker},
         {"probe-refused-in-a-split",
-         "the address answers: not taken",
+         "in a partition, a node does not take over a group whose virtual IP still responds",
          {.nodes = 2},
          test_address_probe_blocks_failover},
         {"refused-then-gone",
-         "asked again, and taken once it no longer answers",
+         "a failover blocked by a responding virtual IP proceeds when the address stops responding",
          {.nodes = 2},
          test_holder_fails_after_probe},
         {"one-way-link-of-a-pair-makes-no-two-owners",
-         "who is heard is alive",
+         "a one-way link failure between two nodes causes no split brain",
          {.nodes = 2},
          test_one_way_link},
         {"one-stands-still-after-the-other",
-         "a split in time ends by itself",
+         "consecutive pauses of both nodes cause less than 300 ms of split brain",
          {.nodes = 2},
          test_consecutive_pauses},
         {"one-link-of-two-lost-moves-nothing",
-         "every link must be silent",
+         "the loss of one of two heartbeat links is logged and causes no failover",
          {.nodes = 2},
          test_one_of_two_links_fails},
         {"core-killed-in-a-pair-no-gate-closes",
-         "the service does not notice",
+         "killing haven-core on each of two nodes in turn causes no outage or lease expiry",
          {.nodes = 2},
          test_core_killed},
-        {"both-nodes-restart", "one after the other, in either order", {.nodes = 2}, test_both_nodes_reboot},
+        {"both-nodes-restart",
+         "two nodes that boot in either order after a power loss recover without split brain",
+         {.nodes = 2},
+         test_both_nodes_reboot},
         {"starting-alone-waits-start-wait",
-         "the network may be what is late",
+         "a node that boots alone starts groups only after `start-wait` has elapsed",
          {.nodes = 2},
          test_node_starts_alone},
         {"node-without-state-is-readmitted",
-         "by the one that leads without it",
+         "the leader readmits a node that has lost its state file",
          {.nodes = 2},
          test_node_loses_state},
         {0},

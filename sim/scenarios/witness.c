@@ -12,14 +12,15 @@ static void expect_one_side_holds_all(struct scenario_context *s)
 {
         uint8_t side = world_group_holder(s->w, 0);
 
-        scenario_expect(s, side != NODE_NONE, "nobody holds group0");
+        scenario_expect(s, side != NODE_NONE, "no node runs group0");
         scenario_expect_holder(s, 1, side);
         if (side == NODE_NONE)
                 return;
         scenario_expect_max_outage(s, side, SPAN_ZERO);
         scenario_expect_max_outage(s, !side, FAILOVER_TIME_MAX);
         for (uint8_t g = 0; g < 2; g++)
-                scenario_expect(s, world_split_brain_time(s->w, g).us == 0, "two held group%u", g);
+                scenario_expect(s, world_split_brain_time(s->w, g).us == 0,
+                                "group%u ran on two nodes at once", g);
 }
 
 static void test_witness_restart_in_partition(struct scenario_context *s)
@@ -50,7 +51,8 @@ static void test_stale_request_cannot_readmit(struct scenario_context *s)
                 if (cluster_leader(cluster) != next ||
                     cluster_committed_version(cluster).term != cluster_term(cluster))
                         scenario_run_for(s, span_ms(1));
-        scenario_expect(s, cluster_leader(cluster) == next, "the witness did not vote for the other");
+        scenario_expect(s, cluster_leader(cluster) == next,
+                        "the witness did not elect the old leader's peer");
         world_change_arbiter_state(s->w, ARBITER_STATE_DELETE);
         world_witness_delay_requests(s->w, old, span_ms(400 + 4 * (int64_t)s->seed));
         scenario_run_for(s, span_ms(610));
@@ -79,7 +81,7 @@ static void test_one_vote_per_term(struct scenario_context *s)
                 world_power_on(s->w, i);
         scenario_run_for(s, span_s(3));
         uint8_t side = world_group_holder(s->w, 0);
-        scenario_expect(s, side != NODE_NONE, "nobody holds group0");
+        scenario_expect(s, side != NODE_NONE, "no node runs group0");
         scenario_expect_holder(s, 1, side);
 }
 
@@ -95,7 +97,8 @@ static void test_no_renewal_for_older_term(struct scenario_context *s)
         world_cut_links_between(s->w, 0, 1, true);
         scenario_run_for(s, span_s(3));
         for (uint8_t g = 0; g < 2; g++) {
-                scenario_expect(s, world_split_brain_time(s->w, g).us == 0, "two held group%u", g);
+                scenario_expect(s, world_split_brain_time(s->w, g).us == 0,
+                                "group%u ran on two nodes at once", g);
                 scenario_expect_holder(s, g, next);
         }
         world_witness_delay_requests(s->w, old, SPAN_ZERO);
@@ -131,32 +134,33 @@ static void test_four_nodes_split_in_half(struct scenario_context *s)
         for (uint8_t g = 0; g < 2; g++)
                 scenario_expect_max_outage(s, g,
                                            SPAN_ZERO); /* the leader's half continues without interruption */
-        scenario_expect(s, world_leader(s->w) < 2, "the leader's half does not lead");
+        scenario_expect(s, world_leader(s->w) < 2,
+                        "neither node 0 nor node 1 is the leader after the partition");
 }
 
 const struct scenario scenarios_witness[] = {
         {"witness-restarted-in-a-split",
-         "its restart is not noticed",
+         "a witness restart during a partition does not interrupt the groups",
          {.nodes = 2, .arbiter = &arbiter_witness},
          test_witness_restart_in_partition},
         {"witness-asked-before-it-forgot",
-         "a question that was long on its way readmits nobody",
+         "a delayed request from a former leader cannot readmit a witness that lost its state",
          {.nodes = 2, .arbiter = &arbiter_witness},
          test_stale_request_cannot_readmit},
         {"witness-voted-already",
-         "one vote in a term",
+         "the witness votes for only one candidate per term",
          {.nodes = 2, .arbiter = &arbiter_witness},
          test_one_vote_per_term},
         {"witness-renews-no-older-term",
-         "a leader that was replaced leads no more",
+         "the witness does not renew the lease of a leader from an older term",
          {.nodes = 2, .arbiter = &arbiter_witness},
          test_no_renewal_for_older_term},
         {"witness-slow",
-         "late answers are answers",
+         "failover and lease renewal work when the witness has a slow disk",
          {.nodes = 2, .arbiter = &arbiter_witness},
          test_slow_witness_disk},
         {"witness-four-nodes-split",
-         "two of four and the witness go on",
+         "when four nodes split in half, the leader's half keeps its quorum through the witness",
          {.nodes = 4, .arbiter = &arbiter_witness},
          test_four_nodes_split_in_half},
         {0},
