@@ -26,7 +26,7 @@ static void set_up_uncommitted_failover(struct scenario_context *s)
 {
         instant lease = node_shared_state(s, 0)->lease_end;
 
-        scenario_expect(s, world_leader(s->w) == 0, "node 0 does not lead");
+        scenario_expect(s, world_leader(s->w) == 0, "node 0 is not the leader");
         for (int i = 0; i < 200 && node_shared_state(s, 0)->lease_end.us == lease.us; i++)
                 scenario_run_for(s, span_ms(1)); /* wait until a heartbeat has just been acknowledged */
         for (uint8_t i = 1; i < 3; i++) {
@@ -70,7 +70,7 @@ static void test_uncommitted_failover_inherited(struct scenario_context *s)
  * lease. */
 static void test_uncommitted_move_from_lost_node(struct scenario_context *s)
 {
-        scenario_expect(s, world_leader(s->w) == 0, "node 0 does not lead");
+        scenario_expect(s, world_leader(s->w) == 0, "node 0 is not the leader");
         scenario_expect_holder(s, 1, 1);
         scenario_run_for_fraction_of(s, span_ms(100));
         world_set_service_faults(s->w, 0, (struct service_faults){.start_delay = span_s(2)});
@@ -80,7 +80,7 @@ static void test_uncommitted_move_from_lost_node(struct scenario_context *s)
         scenario_run_for(s, span_ms(150));
         world_cut_links_between(s->w, 0, 2, true);
         scenario_run_for(s, span_s(3));
-        scenario_expect(s, world_split_brain_time(s->w, 1).us == 0, "two held group1");
+        scenario_expect(s, world_split_brain_time(s->w, 1).us == 0, "split brain: group1 ran on two nodes");
 }
 
 /* Tests rule 10. Node 1 receives the assignment of group1, but has no lease to start it. The node is then cut
@@ -88,7 +88,7 @@ static void test_uncommitted_move_from_lost_node(struct scenario_context *s)
  * replicated state is lost. The node must reject that lease, or it would start the group. */
 static void test_lease_grant_without_new_state(struct scenario_context *s)
 {
-        scenario_expect(s, world_leader(s->w) == 0, "node 0 does not lead");
+        scenario_expect(s, world_leader(s->w) == 0, "node 0 is not the leader");
         scenario_issue_command(s, COMMAND_STOP, 1, NODE_NONE, SPAN_ZERO);
         scenario_run_for_fraction_of(s, span_s(1));
         /* Node 1 still receives the leader's heartbeats, but the lease in each one expires before it
@@ -148,7 +148,7 @@ static void test_release_before_commit(struct scenario_context *s)
  * would then create versions of the replicated state that compare as older than those of node 2. */
 static void test_own_vote_lost_in_reboot(struct scenario_context *s)
 {
-        scenario_expect(s, world_leader(s->w) == 0, "node 0 does not lead");
+        scenario_expect(s, world_leader(s->w) == 0, "node 0 is not the leader");
         world_cut_links_between(s->w, 0, 2, true);
         world_set_disk_fault(s->w, 2, span_s(20), false);
         scenario_run_for(s, span_ms(200));
@@ -175,7 +175,7 @@ static void test_own_vote_lost_in_reboot(struct scenario_context *s)
  * wins. */
 static void test_two_candidates_in_one_term(struct scenario_context *s)
 {
-        scenario_expect(s, world_leader(s->w) == 0, "node 0 does not lead");
+        scenario_expect(s, world_leader(s->w) == 0, "node 0 is not the leader");
         world_cut_links_between(s->w, 1, 2, true);
         for (uint8_t voter = 3; voter < 5; voter++)
                 for (uint8_t candidate = 1; candidate < 3; candidate++)
@@ -194,7 +194,7 @@ static void test_two_candidates_in_one_term(struct scenario_context *s)
  * not count itself in that quorum until its own disk write has completed. */
 static void test_leader_loses_unsaved_version(struct scenario_context *s)
 {
-        scenario_expect(s, world_leader(s->w) == 0, "node 0 does not lead");
+        scenario_expect(s, world_leader(s->w) == 0, "node 0 is not the leader");
         world_isolate_node(s->w, 2, true);
         scenario_run_for(s, span_s(1));
         scenario_run_for_fraction_of(s, span_ms(100));
@@ -250,7 +250,7 @@ static void test_partition_heals_during_stop(struct scenario_context *s)
  * knows nothing of the decisions that node 1 took part in. */
 static void test_old_leader_cannot_readmit(struct scenario_context *s)
 {
-        scenario_expect(s, world_leader(s->w) == 0, "node 0 does not lead");
+        scenario_expect(s, world_leader(s->w) == 0, "node 0 is not the leader");
         world_cut_links_between(s->w, 0, 2, true);
         scenario_run_for(s, span_ms(400));
         scenario_run_for_fraction_of(s, span_ms(100));
@@ -281,7 +281,7 @@ static void test_old_leader_cannot_readmit(struct scenario_context *s)
  * state. */
 static void check_vote_from_restored_state(struct scenario_context *s, bool older)
 {
-        scenario_expect(s, world_leader(s->w) == 0, "node 0 does not lead");
+        scenario_expect(s, world_leader(s->w) == 0, "node 0 is not the leader");
         if (older)
                 world_back_up_state(s->w, 1);
         world_kill_core(s->w, 0, span_ms(20));
@@ -306,7 +306,8 @@ static void check_vote_from_restored_state(struct scenario_context *s, bool olde
         scenario_run_for(s, span_ms(5));
         world_power_on(s->w, 1);
         scenario_run_for(s, span_s(2));
-        scenario_expect(s, world_leader(s->w) == NODE_NONE, "elected by an old copy of a state");
+        scenario_expect(s, world_leader(s->w) == NODE_NONE,
+                        "a leader was elected with the vote of a node whose state file was restored");
         world_isolate_node(s->w, 0, false);
         scenario_run_for(s, span_s(3));
         scenario_expect_settled_within(s, span_s(5));
@@ -324,48 +325,51 @@ static void test_state_restored_from_older_term(struct scenario_context *s)
 
 const struct scenario scenarios_commits[] = {
         {"taken-but-not-committed-is-inherited",
-         "rule 1: what is found so in the document is waited for too",
+         "rule 1: a new leader commits an inherited failover only after earlier leases expire",
          {.nodes = 5},
          test_uncommitted_failover_inherited},
         {"move-from-the-silent-is-not-committed",
-         "rule 11: the old owner is waited for until the majority knows better",
+         "rule 11: a decision to stop waiting for the old owner takes effect only when committed",
          {.nodes = 3},
          test_uncommitted_move_from_lost_node},
         {"grant-without-its-document",
-         "rule 10: it may be about a group that was lost",
+         "rule 10: a node rejects a lease for a version of the replicated state that it lacks",
          {.nodes = 3},
          test_lease_grant_without_new_state},
         {"taken-and-told-before-it-is-committed",
-         "rule 10: the newest document decides who lets go",
+         "rule 10: a node releases a reassigned group without waiting for the commit",
          {.nodes = 5},
          test_release_before_commit},
-        {"two-ask-for-one-term", "rule 1: one vote in a term", {.nodes = 5}, test_two_candidates_in_one_term},
+        {"two-ask-for-one-term",
+         "rule 1: a node votes for only one candidate per term",
+         {.nodes = 5},
+         test_two_candidates_in_one_term},
         {"own-vote-is-forgotten",
-         "rule 1: a candidate's vote is on disk",
+         "rule 1: a candidate's own vote counts only after it is saved to disk",
          {.nodes = 3},
          test_own_vote_lost_in_reboot},
         {"leader-forgets-what-it-decided",
-         "rule 11: its own copy counts when it is on disk",
+         "rule 11: the leader counts toward a commit only after its own disk write completes",
          {.nodes = 3},
          test_leader_loses_unsaved_version},
         {"new-owner-does-not-hear-the-old",
-         "rule 11: nothing starts without the release",
+         "rule 11: a switchover waits until the new owner can reach the old owner",
          {.nodes = 3},
          test_new_owner_cannot_reach_old},
         {"split-heals-while-one-stops",
-         "rule 11: who says that it holds it is believed",
+         "rule 11: after a partition, the new owner waits until the old one has stopped the group",
          {.nodes = 2},
          test_partition_heals_during_stop},
         {"readmitted-by-the-leader-from-before",
-         "rule 6: only by one that has its lease without it",
+         "rule 6: a leader cannot readmit a voter that it needs for its own quorum",
          {.nodes = 3, .groups = 3},
          test_old_leader_cannot_readmit},
         {"old-copy-of-a-state-votes",
-         "rule 6: the document remembers its boots",
+         "rule 6: the vote of a node whose state file was restored from a backup does not count",
          {.nodes = 3},
          test_state_restored_from_same_term},
         {"old-copy-of-an-earlier-term-votes",
-         "rule 6: and whoever has the document counts no vote of it",
+         "rule 6: a vote based on a state file restored from an earlier term does not count",
          {.nodes = 3},
          test_state_restored_from_older_term},
         {0},

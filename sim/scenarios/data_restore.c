@@ -9,13 +9,14 @@ static void test_backup_is_restored(struct scenario_context *s)
         scenario_run_for(s, span_s(2));
         for (uint8_t i = 0; i < 3; i++)
                 world_power_off(s->w, i);
-        scenario_expect(s, world_restore_data(s->w, 1, s->seed % 5 == 0), "nothing to put back");
+        scenario_expect(s, world_restore_data(s->w, 1, s->seed % 5 == 0),
+                        "could not restore the node's data");
         scenario_run_for(s, span_s(1));
         world_power_on(s->w, 1);
         scenario_run_for_fraction_of(s, span_s(1));
         world_power_on(s->w, 2);
         scenario_run_for(s, span_s(13));
-        scenario_expect(s, world_group_holder(s->w, 0) != NODE_NONE, "nobody has it");
+        scenario_expect(s, world_group_holder(s->w, 0) != NODE_NONE, "group0 is not running on any node");
         scenario_expect_sync_set(s, 6);
         world_power_on(s->w, 0);
         scenario_run_for(s, span_s(20)); /* node 0 has many writes to catch up on */
@@ -40,7 +41,7 @@ static void rejoin_then_replace_data(struct scenario_context *s, uint8_t node, b
         world_set_disk_fault(s->w, node, span_ms(500), false);
         scenario_run_for(s, span_ms(15)); /* the other nodes commit the new synchronous set */
         world_power_off(s->w, node);
-        scenario_expect(s, world_restore_data(s->w, node, nothing), "nothing is replaced");
+        scenario_expect(s, world_restore_data(s->w, node, nothing), "could not replace the node's data");
         world_set_disk_fault(s->w, node, SPAN_ZERO, false);
 }
 
@@ -135,7 +136,8 @@ static void test_restore_with_stale_accept_loss(struct scenario_context *s)
         scenario_expect_sync_set(s, 7);
         for (uint8_t i = 0; i < 3; i++)
                 world_power_off(s->w, i);
-        scenario_expect(s, world_restore_data(s->w, 0, s->seed % 5 == 0), "nothing to put back");
+        scenario_expect(s, world_restore_data(s->w, 0, s->seed % 5 == 0),
+                        "could not restore the node's data");
         world_set_service_faults(s->w, 0, (struct service_faults){0});
         for (uint8_t i = 0; i < 3; i++)
                 world_set_disk_fault(s->w, i, i ? span_ms(150) : SPAN_ZERO, false);
@@ -162,7 +164,7 @@ static void test_restore_after_accept_loss(struct scenario_context *s)
         scenario_expect_sync_set(s, 5);
         scenario_run_for_fraction_of(s, span_ms(500));
         world_power_off(s->w, 0);
-        scenario_expect(s, world_restore_data(s->w, 0, false), "nothing to put back");
+        scenario_expect(s, world_restore_data(s->w, 0, false), "could not restore the node's data");
         scenario_run_for(s, span_ms(100));
         world_power_on(s->w, 0);
         scenario_run_for(s, span_s(3));
@@ -174,18 +176,23 @@ static void test_restore_after_accept_loss(struct scenario_context *s)
 }
 
 const struct scenario scenarios_data_restore[] = {
-        REPLICATION_SCENARIO("copies-backup-is-put-back", "K7: it is not current", test_backup_is_restored),
-        REPLICATION_SCENARIO("copies-replaced-as-it-joined",
-                             "K7: an old document does not make it a new copy",
-                             test_data_replaced_after_join),
+        REPLICATION_SCENARIO("copies-backup-is-put-back",
+                             "K7: data restored from a backup does not count as up to date",
+                             test_backup_is_restored),
+        REPLICATION_SCENARIO(
+                "copies-replaced-as-it-joined",
+                "K7: data replaced just after a replica became synchronous does not count as up to date",
+                test_data_replaced_after_join),
         {"copies-asked-out-in-vain",
-         "K7: what was only proposed does not make it a new copy",
+         "K7: an uncommitted removal from the synchronous set does not validate restored data",
          {.nodes = 5, .replicated = 1, .arbiter = &arbiter_witness},
          test_uncommitted_sync_set_removal},
-        REPLICATION_SCENARIO("copies-restored-beside-an-old-choice",
-                             "K7: what was chosen is not what was restored since",
-                             test_restore_with_stale_accept_loss),
-        REPLICATION_SCENARIO("copies-restored-after-the-choice",
-                             "K7: a choice is used up once another copy has joined",
-                             test_restore_after_accept_loss),
+        REPLICATION_SCENARIO(
+                "copies-restored-beside-an-old-choice",
+                "K7: an old acceptance of data loss in a state file does not apply to restored data",
+                test_restore_with_stale_accept_loss),
+        REPLICATION_SCENARIO(
+                "copies-restored-after-the-choice",
+                "K7: an operator's acceptance of data loss expires once a replica becomes synchronous",
+                test_restore_after_accept_loss),
         {0}};

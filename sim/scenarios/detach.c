@@ -24,7 +24,7 @@ static void expect_detach_refused(struct scenario_context *s, uint8_t node, span
         scenario_run_for(s, within);
         const struct cluster *cluster = world_node_cluster(s->w, node);
         scenario_expect(s, cluster && cluster_detach_progress(cluster)->state == DETACH_NONE,
-                        "node %u has not refused", node);
+                        "node %u did not refuse to detach", node);
         if (cluster)
                 scenario_expect_logged(s, cluster_detach_progress(cluster)->refusal, text);
 }
@@ -58,8 +58,9 @@ static void test_detach_each_node(struct scenario_context *s)
                 scenario_run_for(s, span_s(10));
                 enum group_state state = cluster_group_status(world_node_cluster(s->w, !node), node,
                                                               (instant){INT64_MAX / 2}, &r);
-                scenario_expect(s, state == GROUP_UNKNOWN && r.code == CODE_NODE_DETACHED, "group%u is %s",
-                                node, cluster_group_state_name(state));
+                scenario_expect(s, state == GROUP_UNKNOWN && r.code == CODE_NODE_DETACHED,
+                                "group%u is %s; expected unknown because its node is detached", node,
+                                cluster_group_state_name(state));
                 world_attach_node(s->w, node);
                 scenario_run_for(s, span_s(2));
         }
@@ -93,7 +94,7 @@ static void test_peer_restarts_alone(struct scenario_context *s)
         world_power_on(s->w, BETA);
         scenario_run_for(s, span_s(15));
         scenario_expect(s, !world_node_runs_group(s->w, BETA, 0) && world_is_detached(s->w, ALPHA),
-                        "beta has taken group0");
+                        "beta took over group0, or alpha is no longer detached");
         world_attach_node(s->w, ALPHA);
         scenario_run_for(s, span_s(3));
         scenario_expect_holder(s, 0, ALPHA);
@@ -128,7 +129,8 @@ static void test_detached_node_reboots(struct scenario_context *s)
 static void expect_failover_after_command(struct scenario_context *s, enum cluster_command_type kind)
 {
         scenario_run_for(s, span_s(10));
-        scenario_expect(s, !world_node_runs_group(s->w, BETA, 0), "beta has taken group0");
+        scenario_expect(s, !world_node_runs_group(s->w, BETA, 0),
+                        "beta took over group0 before the operator's command");
         scenario_issue_command(s, kind, 0, ALPHA, SPAN_ZERO);
         scenario_run_for(s, span_s(3));
         scenario_expect_holder(s, 0, BETA);
@@ -214,7 +216,8 @@ static void test_group_renamed_on_peer(struct scenario_context *s)
         scenario_expect(s, !world_node_runs_group(s->w, BETA, 0), "beta runs group0 under its new name");
         enum group_state state =
                 cluster_group_status(world_node_cluster(s->w, BETA), 0, (instant){INT64_MAX / 2}, &r);
-        scenario_expect(s, state == GROUP_BLOCKED && r.code == CODE_NODE_DETACHED, "the group is %s: %s",
+        scenario_expect(s, state == GROUP_BLOCKED && r.code == CODE_NODE_DETACHED,
+                        "group0 is %s (%s); expected blocked because its node is detached",
                         cluster_group_state_name(state), r.text);
         scenario_expect_logged(s, r.text, "missing from the configuration");
         world_attach_node(s->w, ALPHA);
@@ -285,91 +288,91 @@ static void test_no_detach_with_fence_arbiter(struct scenario_context *s)
 
 const struct scenario scenarios_detach[] = {
         {"detach",
-         "nothing stops, and failover works afterwards",
+         "detaching and reattaching a node interrupts no group, and failover works afterwards",
          {.nodes = 3, .groups = 3, .everywhere = true},
          test_failover_after_reattach},
         {"detach-weak-arbiter",
-         "nothing stops or is fenced",
+         "with a weak arbiter and fencing, detaching a node interrupts no group",
          {.nodes = 2, .exclusive_data = true, .fence = true},
          test_detach_each_node},
         {"detach-witness",
-         "the watchdog's time proves nothing",
+         "the groups of a detached node do not fail over when its watchdog timeout has passed",
          {.nodes = 2, .exclusive_data = true, .arbiter = &arbiter_witness, .watchdog = {2000000}},
          test_detach_each_node},
         {"detach-fence-arbiter",
-         "refused, because a new core on the peer would fence the node",
+         "a request to detach is refused if fencing is the arbiter",
          {.nodes = 2, .exclusive_data = true, .fence = true, .arbiter = &arbiter_fence},
          test_no_detach_with_fence_arbiter},
         {"detach-partition",
-         "the groups keep running without a quorum",
+         "a node that reattaches during a partition keeps its groups running without a quorum",
          {.nodes = 3, .exclusive_data = true, .fence = true},
          test_reattach_during_partition},
         {"detach-peer-restarts",
-         "a weak arbiter does not free the groups",
+         "with a weak arbiter, a rebooted peer does not take over the groups of a detached node",
          {.nodes = 2},
          test_peer_restarts_alone},
         {"detach-not-fenced",
-         "not even if it is heard one way",
+         "a reattaching node is not fenced if it can send messages but not receive them",
          {.nodes = 2, .exclusive_data = true, .fence = true},
          test_detached_node_is_not_fenced},
         {"detach-reboot",
-         "the groups start again when the node is back",
+         "the groups of a detached node that loses power stay stopped until the node has rebooted",
          {.nodes = 3},
          test_detached_node_reboots},
         {"detach-confirm-off",
-         "frees the groups",
+         "'haven confirm-off' lets the groups of a detached node fail over",
          {.nodes = 3, .exclusive_data = true},
          test_confirm_off_allows_failover},
         {"detach-fence",
-         "frees the groups",
+         "fencing a detached node by command lets its groups fail over",
          {.nodes = 3, .exclusive_data = true, .fence = true},
          test_manual_fence_allows_failover},
         {"detach-commands",
-         "take effect when the node is back",
+         "a standby command for a detached node takes effect only after the node reattaches",
          {.nodes = 3},
          test_commands_wait_for_reattach},
         {"detach-then-stop",
-         "an ordinary stop still moves the groups",
+         "a node's groups move if the node shuts down just after reattaching",
          {.nodes = 3},
          test_shutdown_after_reattach},
         {"detach-stop-returning",
-         "a stop before the first lease moves the groups too",
+         "a reattaching node's groups move if the node shuts down before it has a lease",
          {.nodes = 3},
          test_shutdown_during_reattach},
         {"detach-stop-returning-pair",
-         "likewise with a weak arbiter",
+         "with a weak arbiter, a node's groups move if the node shuts down while reattaching",
          {.nodes = 2},
          test_shutdown_during_reattach},
         {"detach-stop-isolated",
-         "the wait for the leader is limited",
+         "a reattaching node completes its shutdown even if it cannot reach the leader",
          {.nodes = 3},
          test_shutdown_in_isolated_reattach},
         {"detach-renamed",
-         "a group does not start again under another name",
+         "a detached node's group does not start on a peer on which the group was renamed",
          {.nodes = 2, .exclusive_data = true, .arbiter = &arbiter_witness},
          test_group_renamed_on_peer},
         {"detach-renamed-weak-arbiter",
-         "not even if fencing has recorded the new name",
+         "with a weak arbiter and fencing, a detached node's group does not start under a new name",
          {.nodes = 2, .exclusive_data = true, .fence = true},
          test_group_renamed_on_peer},
         {"detach-after",
-         "a group on the node counts as started for its dependents",
+         "a group can move while the group that it starts after runs on a detached node",
          {.nodes = 3, .constraints = CONSTRAINT_AFTER},
          test_dependent_group_can_move},
         {"detach-restart-with",
-         "likewise with restart-with",
+         "a group can move while its 'restart-with' dependency runs on a detached node",
          {.nodes = 3, .constraints = CONSTRAINT_AFTER | CONSTRAINT_RESTART},
          test_dependent_group_can_move},
         {"detach-refused",
-         "while a node is offline or runs an earlier release",
+         "a request to detach is refused while another node is offline or runs an earlier release",
          {.nodes = 3},
          test_detach_refusals},
         {"detach-unsaved",
-         "refused unless every node has saved the mark",
+         "a request to detach is refused unless every node has saved it to disk",
          {.nodes = 3},
          test_detach_needs_all_nodes_to_save},
         {"detach-without-arbiter",
-         "refused if the quorum depends on the node",
+         "a request to detach is refused if the cluster would lose its quorum",
          {.nodes = 2, .arbiter = &arbiter_witness},
          test_no_detach_without_arbiter},
         {0}};

@@ -11,7 +11,8 @@
 static void expect_no_split_brain(struct scenario_context *s)
 {
         for (uint8_t g = 0; g < 2; g++)
-                scenario_expect(s, world_split_brain_time(s->w, g).us == 0, "two held group%u", g);
+                scenario_expect(s, world_split_brain_time(s->w, g).us == 0,
+                                "split brain: group%u ran on two nodes", g);
 }
 
 /* Runs the simulation until the node begins to write a record of type `kind` to the arbiter disk. Returns
@@ -48,7 +49,7 @@ static uint8_t partition_and_elect_by_disk(struct scenario_context *s)
         world_isolate_node(s->w, 0, true);
         scenario_run_for(s, span_ms(1500));
         uint8_t leader = world_leader(s->w);
-        scenario_expect(s, leader < 2, "nobody leads by the disk");
+        scenario_expect(s, leader < 2, "no leader was elected with the arbiter disk's vote");
         return leader;
 }
 
@@ -62,13 +63,13 @@ static void test_renewal_between_read_and_ballot(struct scenario_context *s)
                 return;
         scenario_run_for_fraction_of(s, span_ms(100));
         scenario_expect(s, run_until_write_begins(s, leader, DISK_RENEWAL, span_s(1)),
-                        "the leader does not renew");
+                        "the leader did not write a lease renewal");
         world_disk_hold_writes(s->w, leader, true);
         world_disk_hold_writes(s->w, !leader, true);
         if (!world_disk_pending_write(s->w, leader)) /* the write has just completed, so wait for the next */
                 run_until_write_begins(s, leader, DISK_RENEWAL, span_s(1));
         bool met = run_until_write_begins(s, !leader, DISK_BALLOT, span_s(1));
-        scenario_expect(s, met, "the other does not write a ballot");
+        scenario_expect(s, met, "the leader's peer did not write a ballot");
         if (met && world_disk_pending_write(s->w, leader))
                 world_disk_complete_write(s->w, leader);
         world_disk_hold_writes(s->w, leader, false);
@@ -143,13 +144,13 @@ static void test_renewal_completes_late(struct scenario_context *s)
         while (world_disk_pending_write(s->w, leader)) /* let an earlier write finish */
                 world_run(s->w, TIME_STEP);
         scenario_expect(s, run_until_write_begins(s, leader, DISK_RENEWAL, span_s(1)),
-                        "the leader does not renew");
+                        "the leader did not write a lease renewal");
         const struct cluster_shared_state *shared =
                 cluster_get_shared_state(world_node_cluster(s->w, leader));
         instant before = shared->lease_end;
         for (int ms = 0; ms < 400 && shared->lease_end.us == before.us; ms++)
                 world_run(s->w, span_ms(1));
-        scenario_expect(s, shared->lease_end.us != before.us, "a slow renewal renews nothing");
+        scenario_expect(s, shared->lease_end.us != before.us, "the delayed renewal did not extend the lease");
         world_cut_arbiter_link(s->w, leader, true);
         scenario_run_for(s, span_s(3));
         scenario_expect_holder(s, leader, !leader);
@@ -171,7 +172,7 @@ static void test_ballot_overwrites_renewals(struct scenario_context *s)
         scenario_run_for(s, span_ms(280));
         world_kill_core(s->w, leader, span_ms(1));
         scenario_expect(s, run_until_write_begins(s, leader, DISK_BALLOT, span_s(1)),
-                        "the next core does not write a ballot");
+                        "the restarted haven-core did not write a ballot");
         while (world_disk_pending_write(s->w, leader))
                 world_run(s->w, TIME_STEP);
         world_cut_arbiter_link(s->w, leader, true);
@@ -190,9 +191,9 @@ static void test_late_write_of_previous_core(struct scenario_context *s)
         if (leader == NODE_NONE)
                 return;
         scenario_expect(s, run_until_write_begins(s, leader, DISK_RENEWAL, span_s(1)),
-                        "the leader does not renew");
+                        "the leader did not write a lease renewal");
         const struct disk_record *old = world_disk_pending_write(s->w, leader);
-        scenario_expect(s, old != NULL, "its write landed at once");
+        scenario_expect(s, old != NULL, "the leader has no pending write to the arbiter disk");
         if (!old)
                 return;
         world_disk_hold_writes(s->w, leader, true);
@@ -200,7 +201,8 @@ static void test_late_write_of_previous_core(struct scenario_context *s)
         world_kill_core(s->w, leader, span_ms(20));
         world_run(s->w, span_ms(400));
         const struct disk_record *now = world_disk_pending_write(s->w, leader);
-        scenario_expect(s, now && now->seq == seq, "the new core writes beside the write of the old one");
+        scenario_expect(s, now && now->seq == seq,
+                        "the restarted haven-core did not wait for its predecessor's pending write");
         clear_faults_and_expect_recovery(s);
 }
 
@@ -292,7 +294,7 @@ static void test_vote_after_long_lease(struct scenario_context *s)
 {
         world_cut_arbiter_link(s->w, 0, true); /* otherwise node 0 would win the election */
         uint8_t leader = partition_and_elect_by_disk(s);
-        scenario_expect(s, leader == 1, "beta does not lead by the disk");
+        scenario_expect(s, leader == 1, "beta was not elected with the arbiter disk's vote");
         scenario_run_for(s, span_s(5));
         scenario_expect_holder(s, 0, 1);
         world_cut_arbiter_link(s->w, 0, false); /* node 0 learns the term, and that there is a leader */
@@ -316,43 +318,43 @@ static void test_vote_after_long_lease(struct scenario_context *s)
 
 const struct scenario scenarios_disk_arbiter[] = {
         {"disk-renewal-lands-between-last-look-and-ballot",
-         "what changes restarts the wait",
+         "a lease renewal written just before a candidate's ballot restarts the candidate's wait",
          {.nodes = 2, .arbiter = &arbiter_disk},
          test_renewal_between_read_and_ballot},
         {"disk-two-ballots-of-one-term",
-         "neither wins; or the first has, whose term the disk refuses then: it stands again",
+         "the cluster recovers without split brain after both nodes write a ballot for one term",
          {.nodes = 2, .arbiter = &arbiter_disk},
          test_two_ballots_in_one_term},
         {"disk-late-old-write-over-new",
-         "a new core waits for the old one's write",
+         "a restarted haven-core waits for its predecessor's pending write to the arbiter disk",
          {.nodes = 2, .arbiter = &arbiter_disk},
          test_late_write_of_previous_core},
         {"disk-renewal-comes-back-late",
-         "it counts from before its write",
+         "a renewed lease is measured from the start of the write to the arbiter disk",
          {.nodes = 2, .arbiter = &arbiter_disk},
          test_renewal_completes_late},
         {"disk-ballot-over-unseen-renewals",
-         "whatever changed restarts the wait",
+         "a ballot that overwrites unread lease renewals restarts the other candidate's wait",
          {.nodes = 2, .arbiter = &arbiter_disk},
          test_ballot_overwrites_renewals},
         {"disk-leader-killed-in-a-split",
-         "a core back at once, then its machine dead",
+         "no split brain occurs if a partitioned leader restarts haven-core and then loses power",
          {.nodes = 2, .arbiter = &arbiter_disk},
          test_leader_killed_in_partition},
         {"disk-paths-fail-over-in-a-split",
-         "who leads by a slow disk goes on for as long as its promise lasts",
+         "a partitioned leader keeps its groups during disk outages shorter than the disk's lease",
          {.nodes = 2, .arbiter = &arbiter_disk, .arbiter_dead = {3000000}},
          test_slow_disk_in_partition},
         {"disk-slow-from-the-start",
-         "the survivor is elected, and keeps its lease, by operations that take most of a second",
+         "the surviving node takes over and keeps all groups although the arbiter disk is slow",
          {.nodes = 2, .arbiter = &arbiter_disk, .arbiter_dead = {3000000}},
          test_election_with_slow_disk},
         {"disk-long-promise-is-waited-for",
-         "what is taken by the disk is taken after D of the disk",
+         "a failover during a partition waits for the arbiter disk's longer failure timeout",
          {.nodes = 2, .arbiter = &arbiter_disk, .arbiter_dead = {3000000}},
          test_failover_awaits_disk_timeout},
         {"disk-long-lease-then-a-vote",
-         "what a node holds itself is never longer than its vote vouches for",
+         "a former leader does not rely on the disk's longer lease after voting for its peer",
          {.nodes = 2, .arbiter = &arbiter_disk, .arbiter_dead = {3000000}},
          test_vote_after_long_lease},
         {0},

@@ -28,12 +28,13 @@ static void test_leader_with_full_disk_yields(struct scenario_context *s)
         set_disk_full(s, leader, true);
         scenario_run_for_fraction_of(s, span_ms(100));
         scenario_run_for(s, span_s(3));
-        scenario_expect(s, world_leader(s->w) != leader && world_leader(s->w) != NODE_NONE, "node %d leads",
-                        world_leader(s->w));
+        scenario_expect(s, world_leader(s->w) != leader && world_leader(s->w) != NODE_NONE,
+                        "the leader is node %d; expected a node with free disk space", world_leader(s->w));
         scenario_expect_logged(s, world_drain_log(s->w), "cannot write its state: the disk is full");
         for (uint8_t g = 0; g < 2; g++)
                 scenario_expect_max_outage(s, g, SPAN_ZERO);
-        scenario_expect(s, world_move_count(s->w, 0) + world_move_count(s->w, 1) == 0, "something moved");
+        scenario_expect(s, world_move_count(s->w, 0) + world_move_count(s->w, 1) == 0,
+                        "a group moved to another node");
         (void)expect_switchover_works(s);
         set_disk_full(s, leader, false);
         scenario_run_for(s, span_s(3));
@@ -55,12 +56,12 @@ static void test_survivor_cannot_write(struct scenario_context *s)
         scenario_run_for(s, span_s(1));
         survival = cluster_quorum_status(world_node_cluster(s->w, leader), (instant){world_now(s->w).us});
         quorum_status_text(&survival, text, sizeof(text));
-        scenario_expect(s, strstr(text, "cannot write its state: the disk is full") != NULL, "survives: %s",
-                        text);
+        scenario_expect(s, strstr(text, "cannot write its state: the disk is full") != NULL,
+                        "the quorum status does not mention the full disk: %s", text);
         (void)expect_switchover_works(s);
         world_power_off(s->w, leader);
         scenario_run_for(s, span_s(5));
-        scenario_expect(s, world_leader(s->w) == NODE_NONE, "one leads that cannot write");
+        scenario_expect(s, world_leader(s->w) == NODE_NONE, "a node whose disk is full became the leader");
         set_disk_full(s, other, false);
         scenario_expect_settled_within(s, span_s(3));
 }
@@ -79,7 +80,8 @@ static void test_both_cannot_write(struct scenario_context *s)
                 scenario_expect_max_outage(s, g, SPAN_ZERO);
         set_disk_full(s, first, false);
         scenario_run_for(s, span_s(4));
-        scenario_expect(s, world_leader(s->w) == first, "node %d leads", world_leader(s->w));
+        scenario_expect(s, world_leader(s->w) == first,
+                        "the leader is node %d; expected the node whose disk was freed", world_leader(s->w));
         (void)expect_switchover_works(s);
         scenario_expect_max_outage(s, 1, SPAN_ZERO);
 }
@@ -100,7 +102,8 @@ static void test_disks_fill_and_are_freed(struct scenario_context *s)
         scenario_run_for(s, span_s(3));
         for (uint8_t g = 0; g < 2; g++)
                 scenario_expect_max_outage(s, g, SPAN_ZERO);
-        scenario_expect(s, world_move_count(s->w, 0) + world_move_count(s->w, 1) == 0, "something moved");
+        scenario_expect(s, world_move_count(s->w, 0) + world_move_count(s->w, 1) == 0,
+                        "a group moved to another node");
 }
 
 /* Restarts a node whose disk is full. Incrementing the boot counter needs no new disk blocks, so it succeeds
@@ -119,8 +122,8 @@ static void test_restart_with_full_disk(struct scenario_context *s)
         world_power_on(s->w, node);
         scenario_run_for(s, span_s(8));
         scenario_expect_settled_within(s, SPAN_ZERO);
-        scenario_expect(s, world_leader(s->w) == scenario_other_node(s, node), "node %d leads",
-                        world_leader(s->w));
+        scenario_expect(s, world_leader(s->w) == scenario_other_node(s, node),
+                        "the leader is node %d; expected the node that did not restart", world_leader(s->w));
         set_disk_full(s, node, false);
         scenario_run_for(s, span_s(3));
         world_power_off(s->w, scenario_other_node(s, node));
@@ -159,7 +162,7 @@ static void test_full_disk_with_one_way_link(struct scenario_context *s)
         scenario_run_for(s, span_s(5));
         for (uint8_t g = 0; g < 2; g++)
                 scenario_expect(s, world_split_brain_time(s->w, g).us == 0,
-                                "two held group%u over a one-way link", g);
+                                "split brain: group%u ran on two nodes during a one-way link failure", g);
         scenario_cut_one_way(s, other, full, false);
         scenario_expect_settled_within(s, span_s(5));
 }
@@ -179,9 +182,10 @@ static void test_node_returns_with_stale_state(struct scenario_context *s)
         scenario_run_for_fraction_of(s, span_s(1));
         world_power_on(s->w, other);
         scenario_run_for(s, span_s(6));
-        scenario_expect(s, world_leader(s->w) == other, "node %d leads", world_leader(s->w));
+        scenario_expect(s, world_leader(s->w) == other, "the leader is node %d; expected the returning node",
+                        world_leader(s->w));
         scenario_expect_holder(s, 1, NODE_NONE); /* the stop command is still in effect */
-        scenario_expect(s, world_group_holder(s->w, 0) != NODE_NONE, "group0 has no holder");
+        scenario_expect(s, world_group_holder(s->w, 0) != NODE_NONE, "group0 is not running on any node");
 }
 
 /* Fills the disk of the node that would be the first to request votes after the leader fails. The other nodes
@@ -193,7 +197,8 @@ static void test_first_candidate_cannot_write(struct scenario_context *s)
         set_disk_full(s, 0, true);
         scenario_run_for(s, span_s(3));
         leader = world_leader(s->w);
-        scenario_expect(s, leader != 0 && leader != NODE_NONE, "node %d leads", leader);
+        scenario_expect(s, leader != 0 && leader != NODE_NONE,
+                        "the leader is node %d; expected a node with free disk space", leader);
         scenario_move_group(s, 0, leader == 4 ? 3 : 4);
         scenario_run_for(s, span_s(2));
         scenario_run_for_fraction_of(s, span_ms(100));
@@ -204,45 +209,69 @@ static void test_first_candidate_cannot_write(struct scenario_context *s)
 }
 
 const struct scenario scenarios_disk_full[] = {
-        {"leader-cannot-write-of-two", "the other leads", {.nodes = 2}, test_leader_with_full_disk_yields},
-        {"leader-cannot-write-of-three", "the same", {.nodes = 3}, test_leader_with_full_disk_yields},
+        {"leader-cannot-write-of-two",
+         "with two nodes, a leader whose disk is full is replaced without an outage",
+         {.nodes = 2},
+         test_leader_with_full_disk_yields},
+        {"leader-cannot-write-of-three",
+         "with three nodes, a leader whose disk is full is replaced without an outage",
+         {.nodes = 3},
+         test_leader_with_full_disk_yields},
         {"leader-cannot-write-beside-a-witness",
-         "the same",
+         "with a witness, a leader whose disk is full is replaced without an outage",
          {.nodes = 2, .arbiter = &arbiter_witness},
          test_leader_with_full_disk_yields},
         {"leader-cannot-write-beside-a-disk",
-         "the same",
+         "with an arbiter disk, a leader whose local disk is full is replaced without an outage",
          {.nodes = 2, .arbiter = &arbiter_disk},
          test_leader_with_full_disk_yields},
         {"leader-cannot-write-beside-etcd",
-         "the same",
+         "with etcd, a leader whose disk is full is replaced without an outage",
          {.nodes = 2, .arbiter = &arbiter_etcd},
          test_leader_with_full_disk_yields},
         {"leader-cannot-write-beside-fence-devices",
-         "the same",
+         "with the fence arbiter, a leader whose disk is full is replaced without an outage",
          {.nodes = 2, .arbiter = &arbiter_fence, .fence = true},
          test_leader_with_full_disk_yields},
-        {"survivor-cannot-write", "takes over once there is room", {.nodes = 2}, test_survivor_cannot_write},
-        {"both-cannot-write", "what runs goes on", {.nodes = 2}, test_both_cannot_write},
-        {"disks-fill-and-are-freed", "at any time", {.nodes = 2}, test_disks_fill_and_are_freed},
-        {"disks-of-three-fill-and-are-freed", "the same", {.nodes = 3}, test_disks_fill_and_are_freed},
-        {"restarts-on-a-full-disk", "keeps its place", {.nodes = 2}, test_restart_with_full_disk},
+        {"survivor-cannot-write",
+         "a surviving node whose disk is full takes over as soon as it has disk space again",
+         {.nodes = 2},
+         test_survivor_cannot_write},
+        {"both-cannot-write",
+         "groups keep running while the disks of both nodes are full",
+         {.nodes = 2},
+         test_both_cannot_write},
+        {"disks-fill-and-are-freed",
+         "with two nodes, no group stops or moves when disks fill up and are freed at random",
+         {.nodes = 2},
+         test_disks_fill_and_are_freed},
+        {"disks-of-three-fill-and-are-freed",
+         "with three nodes, no group stops or moves when disks fill up and are freed at random",
+         {.nodes = 3},
+         test_disks_fill_and_are_freed},
+        {"restarts-on-a-full-disk",
+         "a node that restarts with a full disk can take over once it has disk space again",
+         {.nodes = 2},
+         test_restart_with_full_disk},
         {"cannot-write-beside-the-release-before",
-         "nothing stops",
+         "a full disk on the leader interrupts no group if one node runs an earlier release",
          {.nodes = 2},
          test_full_disk_with_old_release},
         {"cannot-write-and-the-other-is-behind",
-         "relieved once it has all",
+         "a returning node catches up before it replaces a leader whose disk is full",
          {.nodes = 2},
          test_node_returns_with_stale_state},
         {"cannot-write-and-the-word-is-lost",
-         "the same",
+         "despite packet loss, a node catches up before it replaces a leader whose disk is full",
          {.nodes = 2, .loss = 0.4},
          test_node_returns_with_stale_state},
         {"first-in-rank-cannot-write",
-         "those who can do not wait for it",
+         "a full disk on the first candidate does not block the election of another node",
          {.nodes = 5},
          test_first_candidate_cannot_write},
-        {"one-way-to-who-cannot-write", "no two owners", {.nodes = 2}, test_full_disk_with_one_way_link},
+        {"one-way-to-who-cannot-write",
+         "no split brain occurs if a full disk is freed on a node that can send but not receive",
+         {.nodes = 2},
+         test_full_disk_with_one_way_link},
         {0},
 };

@@ -26,16 +26,17 @@ static void test_reply_near_lease_end(struct scenario_context *s)
         scenario_run_for(s, span_ms(1500));
         scenario_run_for_fraction_of(s, span_ms(600)); /* by now the other node is requesting votes in vain */
         uint8_t leader = world_leader(s->w);
-        scenario_expect(s, leader != NODE_NONE, "nobody leads by etcd");
+        scenario_expect(s, leader != NODE_NONE, "no leader was elected with etcd's vote");
         if (leader == NODE_NONE)
                 return;
-        scenario_expect(s, run_until_lease_renewal(s, leader), "nothing renews its lease");
+        scenario_expect(s, run_until_lease_renewal(s, leader), "the leader's lease was not renewed");
         world_etcd_set_delay(s->w, leader, SPAN_ZERO, span_ms(160));
         (void)run_until_lease_renewal(s, leader); /* fails if the other node was faster */
         world_cut_arbiter_link(s->w, leader, true);
         scenario_run_for(s, span_s(3));
         for (uint8_t g = 0; g < 2; g++) {
-                scenario_expect(s, world_split_brain_time(s->w, g).us == 0, "two held group%u", g);
+                scenario_expect(s, world_split_brain_time(s->w, g).us == 0,
+                                "split brain: group%u ran on two nodes", g);
                 scenario_expect_holder(s, g, !leader);
         }
 }
@@ -54,7 +55,7 @@ static void test_concurrent_writes(struct scenario_context *s)
                 world_power_on(s->w, i);
         scenario_run_for(s, span_s(3));
         uint8_t side = world_group_holder(s->w, 0);
-        scenario_expect(s, side != NODE_NONE, "nobody holds group0");
+        scenario_expect(s, side != NODE_NONE, "group0 is not running on any node");
         scenario_expect_holder(s, 1, side);
 }
 
@@ -69,19 +70,20 @@ static void test_restore_repeats_revision(struct scenario_context *s)
         scenario_run_for(s, span_s(2));
         scenario_run_for_fraction_of(s, span_ms(100));
         leader = world_leader(s->w);
-        scenario_expect(s, leader != NODE_NONE && run_until_lease_renewal(s, leader), "nobody leads by etcd");
+        scenario_expect(s, leader != NODE_NONE && run_until_lease_renewal(s, leader),
+                        "no leader is renewing its lease through etcd");
         if (leader == NODE_NONE)
                 return;
         other = scenario_other_node(s, leader);
         world_change_arbiter_state(s->w, ARBITER_STATE_BACK_UP);
-        scenario_expect(s, run_until_lease_renewal(s, leader), "nothing renews its lease");
+        scenario_expect(s, run_until_lease_renewal(s, leader), "the leader's lease was not renewed");
         world_cut_arbiter_link(s->w, leader, true);
         world_cut_links_between(s->w, 0, 1, false);
         /* in normal operation, the follower reads the etcd key occasionally */
         scenario_run_for(s, span_s(5));
         world_cut_arbiter_link(s->w, leader, false);
         scenario_run_for(s, span_s(2));
-        scenario_expect(s, world_leader(s->w) == leader, "another leads");
+        scenario_expect(s, world_leader(s->w) == leader, "the leader changed");
         world_change_arbiter_state(s->w, ARBITER_STATE_RESTORE);
         world_cut_links_between(s->w, 0, 1, true);
         scenario_run_for(s, span_ms(100));
@@ -92,7 +94,8 @@ static void test_restore_repeats_revision(struct scenario_context *s)
         world_cut_arbiter_link(s->w, leader, true);
         scenario_run_for(s, span_s(3));
         for (uint8_t g = 0; g < 2; g++) {
-                scenario_expect(s, world_split_brain_time(s->w, g).us == 0, "two held group%u", g);
+                scenario_expect(s, world_split_brain_time(s->w, g).us == 0,
+                                "split brain: group%u ran on two nodes", g);
                 scenario_expect_holder(s, g, other);
         }
 }
@@ -105,7 +108,8 @@ static void test_read_only_lease_renewal(struct scenario_context *s)
         world_isolate_node(s->w, 0, true);
         scenario_run_for(s, span_s(5));
         uint8_t leader = world_leader(s->w), side = world_group_holder(s->w, 0);
-        scenario_expect(s, leader != NODE_NONE && side == leader, "nobody leads by etcd");
+        scenario_expect(s, leader != NODE_NONE && side == leader,
+                        "there is no leader, or the leader does not run group0");
         if (leader == NODE_NONE)
                 return;
         scenario_run_for(s, span_s(20));
@@ -114,26 +118,27 @@ static void test_read_only_lease_renewal(struct scenario_context *s)
         world_cut_arbiter_link(s->w, leader, true);
         scenario_run_for(s, span_s(5));
         for (uint8_t g = 0; g < 2; g++) {
-                scenario_expect(s, world_split_brain_time(s->w, g).us == 0, "two held group%u", g);
+                scenario_expect(s, world_split_brain_time(s->w, g).us == 0,
+                                "split brain: group%u ran on two nodes", g);
                 scenario_expect_holder(s, g, !leader);
         }
 }
 
 const struct scenario scenarios_etcd_arbiter[] = {
         {"etcd-answers-near-the-end-of-the-lease",
-         "it counts from before the request",
+         "a lease is measured from the sending of the request to etcd, not from the reply",
          {.nodes = 2, .arbiter = &arbiter_etcd},
          test_reply_near_lease_end},
         {"etcd-both-write",
-         "one of two swaps is done",
+         "only one node wins the election when both nodes write the etcd key concurrently",
          {.nodes = 2, .arbiter = &arbiter_etcd},
          test_concurrent_writes},
         {"etcd-backup-catches-up",
-         "a renewal that looks like one seen before is another",
+         "a lease renewal is detected even if a restored etcd repeats an earlier revision",
          {.nodes = 2, .arbiter = &arbiter_etcd},
          test_restore_repeats_revision},
         {"etcd-renews-quietly",
-         "who cannot see renewals wakes the holder first",
+         "a leader that renews its lease by reading etcd keeps its groups until it loses access",
          {.nodes = 2, .arbiter = &arbiter_etcd},
          test_read_only_lease_renewal},
         {0},

@@ -17,7 +17,8 @@ static void expect_failover_blocked(struct scenario_context *s, uint8_t by)
         const struct assignment *a = assignment_seen_by(s, by, 0);
 
         scenario_expect_holder(s, 0, NODE_NONE);
-        scenario_expect(s, a->unconfirmed_count == 1 && a->unconfirmed[0].node == 0, "node 0 owes nothing");
+        scenario_expect(s, a->unconfirmed_count == 1 && a->unconfirmed[0].node == 0,
+                        "node 0 is not recorded as the only node that might still run group0");
 }
 
 /* Checks that a group with exclusive data does not fail over, because the cluster cannot tell whether the
@@ -37,13 +38,14 @@ static void test_manual_confirm_off(struct scenario_context *s)
 {
         world_pause_machine(s->w, 0, span_s(100));
         scenario_run_for(s, span_s(10));
-        scenario_expect(s, world_group_holder(s->w, 0) == 0, "a frozen machine let go");
+        scenario_expect(s, world_group_holder(s->w, 0) == 0, "the hung node released group0");
         world_power_off(s->w, 0);
         scenario_run_for(s, span_s(1));
         expect_failover_blocked(s, 1);
         scenario_issue_command(s, COMMAND_CONFIRM_OFF, 0, 0, SPAN_ZERO);
         scenario_expect_settled_within(s, span_s(2));
-        scenario_expect(s, world_group_holder(s->w, 0) != 0, "a dead node holds it");
+        scenario_expect(s, world_group_holder(s->w, 0) != 0,
+                        "group0 is still running on the powered-off node");
 }
 
 /* Checks that `haven confirm-off` has no effect on a node that still sends heartbeats. */
@@ -53,24 +55,24 @@ static void test_confirm_off_of_live_node(struct scenario_context *s)
         scenario_run_for(s, span_s(2));
         scenario_expect_holder(s, 0, 0);
         scenario_expect(s, cluster_fence_state(world_node_cluster(s->w, 1), 0) == FENCE_NONE,
-                        "it is taken for off");
+                        "node 0 is recorded as fenced although it sends heartbeats");
 }
 
 static void test_hung_owner_is_fenced(struct scenario_context *s)
 {
         scenario_run_for_fraction_of(s, span_ms(200));
         world_pause_machine(s->w, 0, span_s(100));
-        scenario_expect(s, world_group_holder(s->w, 0) == 0, "a frozen machine let go");
+        scenario_expect(s, world_group_holder(s->w, 0) == 0, "the hung node released group0");
         scenario_run_for(s, span_ms(2800));
         scenario_expect(s, world_group_holder(s->w, 0) != NODE_NONE && world_group_holder(s->w, 0) != 0,
-                        "not started elsewhere 2.8 s after the owner froze");
-        scenario_expect(s, !world_is_powered(s->w, 0), "the frozen owner is up");
+                        "group0 did not fail over within 2.8 s after its owner hung");
+        scenario_expect(s, !world_is_powered(s->w, 0), "the hung owner was not powered off");
         scenario_expect(s, cluster_fence_state(world_node_cluster(s->w, 1), 0) == FENCE_OFF,
-                        "it is not on record as powered off");
+                        "node 0 is not recorded as powered off");
         world_power_on(s->w, 0);
         scenario_run_for(s, span_s(2));
         scenario_expect(s, cluster_fence_state(world_node_cluster(s->w, 1), 0) == FENCE_NONE,
-                        "back, and still taken for off");
+                        "node 0 is still recorded as fenced after its reboot");
 }
 
 /* Checks that a node that fails repeatedly is not fenced indefinitely. */
@@ -85,11 +87,12 @@ static void test_fence_limit(struct scenario_context *s)
                 world_power_on(s->w, 0);
                 scenario_run_for(s, span_s(4));
         }
-        scenario_expect(s, world_is_powered(s->w, 0), "powered off every time");
+        scenario_expect(s, world_is_powered(s->w, 0),
+                        "node 0 was fenced after every failure despite the limit");
         scenario_expect_logged(s, world_drain_log(s->w), "fencing was attempted 3 times");
         scenario_issue_command(s, COMMAND_FENCE, 0, 0, SPAN_ZERO);
         scenario_run_for(s, span_s(3));
-        scenario_expect(s, !world_is_powered(s->w, 0), "an operator's order is not obeyed");
+        scenario_expect(s, !world_is_powered(s->w, 0), "the fence command did not power off node 0");
 }
 
 /* Tests a command to fence the leader. The leader resigns, and its successor powers it off. */
@@ -117,10 +120,11 @@ static void test_watchdog_resets_hung_owner(struct scenario_context *s)
         scenario_run_for_fraction_of(s, span_ms(200));
         world_pause_machine(s->w, 0, span_s(100));
         scenario_run_for(s, span_ms(1900));
-        scenario_expect(s, world_group_holder(s->w, 0) == 0, "let go before its watchdog could");
+        scenario_expect(s, world_group_holder(s->w, 0) == 0,
+                        "group0 left its hung owner before the watchdog timeout");
         scenario_run_for(s, span_ms(1300));
         scenario_expect(s, world_group_holder(s->w, 0) != NODE_NONE && world_group_holder(s->w, 0) != 0,
-                        "started nowhere else");
+                        "group0 did not fail over after the watchdog reset");
         scenario_expect_settled_within(s, span_s(10));
 }
 
@@ -152,7 +156,7 @@ static void test_data_holder_wins_fence_race(struct scenario_context *s)
         scenario_run_for(s, span_s(4));
         scenario_expect_holder(s, 0, 0);
         scenario_expect(s, world_is_powered(s->w, 0) && !world_is_powered(s->w, 1),
-                        "the holder did not win the race");
+                        "the active node did not win the fence race");
         world_cut_links_between(s->w, 0, 1, false);
         world_power_on(s->w, 1);
         scenario_expect_settled_within(s, span_s(5));
@@ -182,14 +186,14 @@ static void test_core_killed_before_peer_contact(struct scenario_context *s)
 {
         world_isolate_node(s->w, 1, true);
         scenario_run_for(s, span_s(5));
-        scenario_expect(s, !world_is_powered(s->w, 1), "the leader did not power the silent node off");
+        scenario_expect(s, !world_is_powered(s->w, 1), "the leader did not fence the isolated node");
         world_power_on(s->w, 1);
         scenario_run_for(s, span_s(1));
         scenario_run_for_fraction_of(s, span_ms(100));
         world_kill_core(s->w, 1, span_ms(20));
         scenario_run_for(s, span_s(10));
         scenario_expect(s, world_is_powered(s->w, 0),
-                        "the owner was powered off by one that had not heard it since it booted");
+                        "node 1 fenced the owner without having received a message from it since boot");
         scenario_expect_holder(s, 0, 0);
 }
 
@@ -276,55 +280,55 @@ static void test_fenced_node_becomes_leader(struct scenario_context *s)
 
 const struct scenario scenarios_fencing[] = {
         {"data-of-a-silent-node-is-blocked",
-         "and the command that frees it is named",
+         "an unconfirmed node failure blocks failover, and the log suggests 'haven confirm-off'",
          {.nodes = 3, .exclusive_data = true},
          test_unconfirmed_failure_blocks},
         {"data-freed-by-confirming-by-hand",
-         "a person says that the node is off",
+         "'haven confirm-off' lets a blocked group with exclusive data fail over",
          {.nodes = 3, .exclusive_data = true},
          test_manual_confirm_off},
         {"confirmed-off-but-heard",
-         "who is heard is not off",
+         "'haven confirm-off' has no effect on a node that still sends heartbeats",
          {.nodes = 3, .exclusive_data = true},
          test_confirm_off_of_live_node},
         {"data-freed-by-fencing",
-         "the owner is powered off, then it starts elsewhere",
+         "a group with exclusive data fails over after its hung owner is fenced",
          {.nodes = 3, .exclusive_data = true, .fence = true},
          test_hung_owner_is_fenced},
         {"fencing-has-a-limit",
-         "a node that dies again and again is a person's matter",
+         "automatic fencing of a repeatedly failing node stops, but manual fencing still works",
          {.nodes = 3, .exclusive_data = true, .fence = true},
          test_fence_limit},
         {"leader-fenced-by-command",
-         "the leader resigns, and the next leader fences it",
+         "a command to fence the leader makes it resign, and the next leader fences it",
          {.nodes = 3, .exclusive_data = true, .fence = true},
          test_leader_fenced_by_command},
         {"leader-of-a-pair-fenced-by-command",
-         "the same with a weak arbiter",
+         "with a weak arbiter, a command to fence the leader powers off only the leader",
          {.nodes = 2, .exclusive_data = true, .fence = true},
          test_leader_fenced_by_command},
         {"leader-fenced-by-command-with-arbiter-fence",
-         "the same with fencing as the tiebreaker",
+         "with the fence arbiter, a command to fence the leader powers off only the leader",
          {.nodes = 2, .arbiter = &arbiter_fence, .fence = true},
          test_leader_fenced_by_command},
         {"data-freed-by-the-watchdog",
-         "started elsewhere when the reset is certain",
+         "a group with exclusive data fails over once the watchdog must have reset its hung owner",
          {.nodes = 3, .exclusive_data = true, .watchdog = {2000000}},
          test_watchdog_resets_hung_owner},
         {"watchdog-of-a-havend-without-the-group",
-         "frees no data that an earlier havend has left running",
+         "a watchdog timeout does not permit failover of a group unknown to the restarted havend",
          {.nodes = 3, .exclusive_data = true, .watchdog = {2000000}},
          test_watchdog_with_unconfigured_group},
         {"split-pair-with-data-holder-shoots-first",
-         "two leaders of a weak arbiter, one fence race",
+         "in a two-node partition, the node that runs the exclusive data groups wins the fence race",
          {.nodes = 2, .exclusive_data = true, .fence = true},
          test_data_holder_wins_fence_race},
         {"pair-with-data-loses-the-holder",
-         "the other powers it off after one delay, or two",
+         "the standby node fences the hung active node after at most two fence delays",
          {.nodes = 2, .exclusive_data = true, .fence = true},
          test_delay_before_fencing_holder},
         {"core-killed-before-it-heard-the-owner",
-         "who was not heard since the boot is not powered off",
+         "a restarted haven-core does not fence a peer that has been unreachable since boot",
          {.nodes = 2, .arbiter = &arbiter_fence, .fence = true},
          test_core_killed_before_peer_contact},
         {"switchover-waits-for-unfencing",
@@ -336,7 +340,7 @@ const struct scenario scenarios_fencing[] = {
          {.nodes = 3, .exclusive_data = true, .unfence = true},
          test_late_unfencing_starts_nothing},
         {"switchover-to-a-node-without-storage",
-         "the switchover is canceled, and the owner keeps the group",
+         "a switchover to a node without storage access is canceled, and the owner keeps the group",
          {.nodes = 3, .exclusive_data = true, .unfence = true},
          test_switchover_target_lacks_storage},
         {"unfenced-node-waits-for-its-record",

@@ -29,11 +29,11 @@ static void disturb_and_expect_no_restart(struct scenario_context *s, uint8_t gr
                                 epoch_equal(world_group_epoch(s->w, group, group), epoch),
                         "group%u was restarted by disturbance %d of nodes %#x for %d ms", group, kind,
                         (unsigned)nodes, (int)span_to_ms(length));
-        scenario_expect(s,
-                        world_time_without_service(s->w, group).us <=
-                                span_add(length, DISTURBANCE_OUTAGE_MARGIN).us,
-                        "disturbance %d of nodes %#x for %d ms cost %d ms", kind, (unsigned)nodes,
-                        (int)span_to_ms(length), (int)span_to_ms(world_time_without_service(s->w, group)));
+        scenario_expect(
+                s,
+                world_time_without_service(s->w, group).us <= span_add(length, DISTURBANCE_OUTAGE_MARGIN).us,
+                "disturbance %d of nodes %#x for %d ms caused an outage of %d ms", kind, (unsigned)nodes,
+                (int)span_to_ms(length), (int)span_to_ms(world_time_without_service(s->w, group)));
 }
 
 /* Checks that no type of short fault restarts a group. The seed selects group0, which fails back
@@ -108,7 +108,8 @@ static void test_stale_frozen_owner_is_elected(struct scenario_context *s)
         world_set_disk_fault(s->w, 1, span_ms(100), false);
         reconnect_ping_targets_first(s, 1, span_s(1), span_ms(world_random(s->w, 800)));
         scenario_run_for(s, span_s(2));
-        scenario_expect(s, !strstr(world_drain_log(s->w), "failover is canceled"), "handed back");
+        scenario_expect(s, !strstr(world_drain_log(s->w), "failover is canceled"),
+                        "the failover was canceled although another node had served clients");
 }
 
 static void test_returning_node_keeps_leader(struct scenario_context *s)
@@ -148,10 +149,11 @@ static void return_as_start_finishes(struct scenario_context *s, span length)
 {
         disturbance_run(s->w, DISTURB_CARRIER, 1U << 1, length);
         scenario_run_for(s, span_s(10));
-        scenario_expect(s, world_start_count(s->w, 1) == 1, "started %u times", world_start_count(s->w, 1));
+        scenario_expect(s, world_start_count(s->w, 1) == 1, "group1 was started %u times; expected 1",
+                        world_start_count(s->w, 1));
         scenario_expect(s, world_time_without_service(s->w, 1).us < 5500000,
                         "the outage was longer than a failover");
-        scenario_expect(s, !world_is_frozen(s->w, 1, 1), "still frozen");
+        scenario_expect(s, !world_is_frozen(s->w, 1, 1), "the group is still frozen");
 }
 
 static void test_owner_returns_as_start_finishes(struct scenario_context *s)
@@ -188,7 +190,8 @@ static void test_links_fail_in_turn(struct scenario_context *s)
                 scenario_run_for(s, span_s(10));
                 span outage = world_time_without_service(s->w, node);
                 scenario_expect(s, outage.us <= lead.us + span_ms(length).us + DISTURBANCE_OUTAGE_MARGIN.us,
-                                "a carrier loss of %d ms cost %d ms", length, (int)span_to_ms(outage));
+                                "a carrier loss of %d ms caused an outage of %d ms", length,
+                                (int)span_to_ms(outage));
                 scenario_expect_holder(s, node, node);
         }
 }
@@ -219,17 +222,17 @@ static void test_no_resume_after_successor_served(struct scenario_context *s)
         world_isolate_node(s->w, 1, false);
         scenario_run_for(s, span_s(10));
         scenario_expect_holder(s, 1, 0);
-        scenario_expect(s, !world_is_frozen(s->w, 1, 1), "still frozen");
+        scenario_expect(s, !world_is_frozen(s->w, 1, 1), "the group is still frozen");
 }
 
 static void test_freeze_timeout_stops_group(struct scenario_context *s)
 {
         world_isolate_node(s->w, 0, true);
         scenario_run_for(s, span_s(44));
-        scenario_expect(s, world_is_frozen(s->w, 0, 0), "not frozen");
+        scenario_expect(s, world_is_frozen(s->w, 0, 0), "group0 is not frozen on node 0");
         scenario_expect_holder(s, 0, 1);
         scenario_run_for(s, span_s(3));
-        scenario_expect(s, !world_is_frozen(s->w, 0, 0), "still frozen");
+        scenario_expect(s, !world_is_frozen(s->w, 0, 0), "the group is still frozen");
 }
 
 static void test_flapping_node_fails_over(struct scenario_context *s)
@@ -245,7 +248,8 @@ static void test_no_freeze_with_old_release(struct scenario_context *s)
 {
         world_isolate_node(s->w, 0, true);
         scenario_run_for(s, span_s(1));
-        scenario_expect(s, !world_is_frozen(s->w, 0, 0) && !world_node_runs_group(s->w, 0, 0), "not stopped");
+        scenario_expect(s, !world_is_frozen(s->w, 0, 0) && !world_node_runs_group(s->w, 0, 0),
+                        "group0 was not stopped on the isolated node");
 }
 
 static void test_failover_delay_keeps_primary(struct scenario_context *s)
@@ -291,7 +295,7 @@ static void expect_resumed(struct scenario_context *s, uint8_t group, uint8_t no
         scenario_expect(s, world_group_started_at(s->w, node, group).us < since.us, "group%u was restarted",
                         group);
         scenario_expect(s, world_time_without_service(s->w, group).us <= most.us,
-                        "group%u lost %d ms, more than %d", group,
+                        "group%u had an outage of %d ms; the limit is %d ms", group,
                         (int)span_to_ms(world_time_without_service(s->w, group)), (int)span_to_ms(most));
 }
 
@@ -321,7 +325,8 @@ static void test_failback_restarts_group(struct scenario_context *s)
         disturbance_run(s->w, s->seed % DISTURBANCE_TYPE_COUNT, 1, span_s(10));
         scenario_run_for(s, span_s(20));
         scenario_expect_holder(s, 0, 0);
-        scenario_expect(s, world_group_started_at(s->w, 0, 0).us > began.us, "not restarted");
+        scenario_expect(s, world_group_started_at(s->w, 0, 0).us > began.us,
+                        "group0 was not restarted by the failback");
 }
 
 /* After a failover, the old node keeps the group frozen for a later failback. Checks that the node stops the
@@ -330,7 +335,7 @@ static void test_frozen_group_without_failback(struct scenario_context *s)
 {
         world_set_prerequisite_missing(s->w, 0, 0, true);
         scenario_run_for(s, span_s(8));
-        scenario_expect(s, world_is_frozen(s->w, 0, 0), "not frozen");
+        scenario_expect(s, world_is_frozen(s->w, 0, 0), "group0 is not frozen on node 0");
         scenario_expect_holder(s, 0, 1);
         switch (s->seed % 5) {
         case 0: scenario_issue_command(s, COMMAND_STOP, 0, NODE_NONE, SPAN_ZERO); break;
@@ -340,7 +345,7 @@ static void test_frozen_group_without_failback(struct scenario_context *s)
         default: scenario_run_for(s, span_s(38)); break;
         }
         scenario_run_for(s, span_s(1));
-        scenario_expect(s, !world_is_frozen(s->w, 0, 0), "still frozen");
+        scenario_expect(s, !world_is_frozen(s->w, 0, 0), "the group is still frozen");
 }
 
 static void test_successor_stops_slowly(struct scenario_context *s)
@@ -391,8 +396,9 @@ static void test_dependent_restarts(struct scenario_context *s)
         world_isolate_node(s->w, 1, false);
         scenario_run_for(s, span_s(15));
         scenario_expect(s, world_group_started_at(s->w, world_group_holder(s->w, 1), 1).us > began.us,
-                        "not restarted");
-        scenario_expect(s, !strstr(world_drain_log(s->w), "resumed on"), "resumed before the restart");
+                        "group1 was not restarted after group0 moved");
+        scenario_expect(s, !strstr(world_drain_log(s->w), "resumed on"),
+                        "a frozen group was resumed before it was restarted");
 }
 
 /* Checks that a frozen primary is resumed if no replica is synchronous. No node can take over, so the group
@@ -412,7 +418,7 @@ static void test_promotion_is_final(struct scenario_context *s)
         bool chosen = world_node_runs_group(s->w, 1, 0);
         scenario_run_for(s, span_s(7));
         scenario_expect(s, !chosen || world_nodes_that_served(s->w, 0) & 2, "the failover was canceled");
-        scenario_expect(s, !chosen || !world_is_frozen(s->w, 0, 0), "still frozen");
+        scenario_expect(s, !chosen || !world_is_frozen(s->w, 0, 0), "the group is still frozen");
 }
 
 static void test_resume_with_fence_arbiter(struct scenario_context *s)
@@ -437,7 +443,8 @@ static void test_flapping_delays_failback(struct scenario_context *s)
                 disturbance_run(s->w, DISTURB_CARRIER, 1, span_s(1));
                 scenario_run_for(s, span_s(5));
         }
-        scenario_expect(s, world_move_count(s->w, 0) == 7, "moved %u times", world_move_count(s->w, 0));
+        scenario_expect(s, world_move_count(s->w, 0) == 7, "group0 moved %u times; expected 7",
+                        world_move_count(s->w, 0));
         scenario_run_for(s, span_s(5));
         scenario_expect_holder(s, 0, 0);
 }
@@ -465,31 +472,31 @@ static void test_operator_ends_failover_delay(struct scenario_context *s)
 
 const struct scenario scenarios_freeze[] = {
         {"freeze-three-nodes",
-         "a short disturbance restarts nothing",
+         "with three nodes, a short fault does not restart a group",
          {.nodes = 3, WITH_SLOW_START},
          test_short_disturbances},
         {"freeze-weak-arbiter",
-         "likewise with a weak arbiter",
+         "with a weak arbiter, a short fault does not restart a group",
          {.nodes = 2, WITH_SLOW_START},
          test_short_disturbances},
         {"freeze-ping",
-         "likewise if the disturbance also cuts off the ping targets",
+         "a short fault does not restart a group, even if it also cuts off the ping targets",
          {.nodes = 2, .arbiter = &arbiter_ping, WITH_SLOW_START},
          test_short_disturbances},
         {"freeze-witness",
-         "likewise with a witness",
+         "with a witness, a short fault does not restart a group",
          {.nodes = 2, .arbiter = &arbiter_witness, WITH_SLOW_START},
          test_short_disturbances},
         {"freeze-disk",
-         "likewise with a disk",
+         "with an arbiter disk, a short fault does not restart a group",
          {.nodes = 2, .arbiter = &arbiter_disk, WITH_SLOW_START},
          test_short_disturbances},
         {"freeze-etcd",
-         "likewise with etcd",
+         "with etcd, a short fault does not restart a group",
          {.nodes = 2, .arbiter = &arbiter_etcd, WITH_SLOW_START},
          test_short_disturbances},
         {"freeze-new-leader",
-         "an election does not prevent the handback",
+         "a frozen group is resumed even if its node starts an election when it reconnects",
          {.nodes = 2, .arbiter = &arbiter_ping, WITH_SLOW_START},
          test_election_on_reconnect},
         {"freeze-new-leader-outdated",
@@ -497,47 +504,47 @@ const struct scenario scenarios_freeze[] = {
          {.nodes = 2, .arbiter = &arbiter_ping, WITH_SLOW_START},
          test_stale_frozen_owner_is_elected},
         {"freeze-listens",
-         "a node that was isolated listens for a leader before it holds an election",
+         "a node that returns from isolation does not replace the current leader",
          {.nodes = 2, .arbiter = &arbiter_ping, WITH_SLOW_START},
          test_returning_node_keeps_leader},
         {"freeze-switch",
-         "the leader waits for the successor's report before it ends the epoch of a frozen group",
+         "a frozen group is resumed if the network switch recovers before the failure timeout",
          {.nodes = 2, .arbiter = &arbiter_ping, .dead = {3000000}, WITH_SLOW_START, .uses_epoch = true},
          test_switch_returns_before_timeout},
         {"freeze-primary",
-         "a primary outlasts a disturbance of all nodes",
+         "a temporary fault on all nodes does not restart the primary",
          {.nodes = 3, .replicated = 1, WITH_FREEZING},
          test_primary_survives_total_outage},
         {"freeze-primary-witness",
-         "likewise with a witness",
+         "with a witness, a temporary fault on all nodes does not restart the primary",
          {.nodes = 2, .arbiter = &arbiter_witness, .replicated = 1, WITH_FREEZING},
          test_primary_survives_total_outage},
         {"freeze-race",
-         "a successor that has begun to serve keeps the group",
+         "a group starts only once if its old owner returns just as the failover completes",
          {.nodes = 3, WITH_SLOW_START},
          test_owner_returns_as_start_finishes},
         {"freeze-race-slow-link",
-         "a successor keeps the group if the handback arrives after its start",
+         "a group starts only once if the cancellation of its failover reaches the target too late",
          {.nodes = 3, WITH_SLOW_START},
          test_handback_reaches_target_late},
         {"freeze-links-in-turn",
-         "a new leader cancels a move that its predecessor began",
+         "with the ping arbiter, a move is canceled if the owner's links briefly fail in turn",
          {.nodes = 2, .arbiter = &arbiter_ping, WITH_SLOW_START},
          test_links_fail_in_turn},
         {"freeze-links-in-turn-witness",
-         "likewise with a witness",
+         "with a witness, a move is canceled if the owner's links briefly fail in turn",
          {.nodes = 2, .arbiter = &arbiter_witness, WITH_SLOW_START},
          test_links_fail_in_turn},
         {"freeze-links-in-turn-three-nodes",
-         "likewise with three nodes",
+         "with three nodes, a move is canceled if the owner's links briefly fail in turn",
          {.nodes = 3, WITH_SLOW_START},
          test_links_fail_in_turn},
         {"freeze-links-in-turn-no-quorum",
-         "a group returns although its successor lost the lease during the start",
+         "a frozen group is resumed even if the failover target lost its lease during the start",
          {.nodes = 2, .arbiter = &arbiter_majority, WITH_SLOW_START},
          test_links_fail_in_turn},
         {"freeze-second-epoch",
-         "a group returns although its successor began the start again under a new epoch",
+         "a frozen group is resumed even if the failover target retried the start in a new epoch",
          {.nodes = 2, .arbiter = &arbiter_majority, WITH_SLOW_START},
          test_successor_starts_twice},
         {"freeze-outdated",
@@ -553,7 +560,7 @@ const struct scenario scenarios_freeze[] = {
          {.nodes = 3, WITH_SLOW_START},
          test_flapping_node_fails_over},
         {"freeze-earlier-release",
-         "nothing is frozen beside an earlier release",
+         "a group is stopped instead of frozen if a node runs an earlier release",
          {.nodes = 3, .old_release = 4, WITH_FREEZING},
          test_no_freeze_with_old_release},
         {"freeze-keeps-replicas",
@@ -565,7 +572,7 @@ const struct scenario scenarios_freeze[] = {
           .failover_delay = {10000000}},
          test_primary_keeps_its_replicas},
         {"freeze-restart-with",
-         "a dependent does not delay its provider's move",
+         "a frozen group with 'restart-with' does not delay the failover of its dependency",
          {.nodes = 3, .constraints = CONSTRAINT_AFTER | CONSTRAINT_RESTART, WITH_FREEZING},
          test_dependent_allows_failover},
         {"freeze-failback",
@@ -573,7 +580,7 @@ const struct scenario scenarios_freeze[] = {
          {.nodes = 3, WITH_SLOW_START},
          test_failback_resumes_group},
         {"freeze-failback-witness",
-         "likewise with a witness",
+         "with a witness, a failback resumes the frozen group",
          {.nodes = 2, .arbiter = &arbiter_witness, WITH_SLOW_START},
          test_failback_resumes_group},
         {"freeze-failback-token",
@@ -589,7 +596,7 @@ const struct scenario scenarios_freeze[] = {
          {.nodes = 3, WITH_SLOW_START},
          test_frozen_group_without_failback},
         {"freeze-slow-stop",
-         "a frozen group does not wait for its successor's services to stop",
+         "a frozen group is resumed without waiting for services to stop on the failover target",
          {.nodes = 3, WITH_SLOW_START},
          test_successor_stops_slowly},
         {"freeze-with",
@@ -600,11 +607,11 @@ const struct scenario scenarios_freeze[] = {
           WITH_SLOW_START},
          test_colocated_groups_survive},
         {"freeze-dependent",
-         "a group with 'restart-with' is resumed if its provider has not restarted",
+         "a group with 'restart-with' is resumed if its dependency has not restarted",
          {.nodes = 3, .constraints = CONSTRAINT_AFTER | CONSTRAINT_RESTART, WITH_SLOW_START},
          test_dependent_group_is_resumed},
         {"freeze-dependent-restarts",
-         "a group with 'restart-with' is not resumed after its provider has restarted",
+         "a group with 'restart-with' is not resumed after its dependency has restarted",
          {.nodes = 3,
           .constraints = CONSTRAINT_AFTER | CONSTRAINT_RESTART,
           WITH_SLOW_START,
@@ -615,7 +622,7 @@ const struct scenario scenarios_freeze[] = {
          {.nodes = 2, .arbiter = &arbiter_witness, .replicated = 1, WITH_FREEZING},
          test_primary_without_successor},
         {"freeze-promoted",
-         "the failover of a database is not canceled",
+         "a database failover is not canceled once the replica has been promoted",
          {.nodes = 3, .replicated = 1, .initial_variant = 1, WITH_FREEZING},
          test_promotion_is_final},
         {"freeze-fence-arbiter",
@@ -627,15 +634,15 @@ const struct scenario scenarios_freeze[] = {
          {.nodes = 3},
          test_flapping_delays_failback},
         {"failback-flapping-earlier-release",
-         "that failback is not delayed beside an earlier release",
+         "the failback to a flapping node is not delayed if a node runs an earlier release",
          {.nodes = 3, .old_release = 4},
          test_old_release_fails_back_at_once},
         {"failover-delay",
-         "the leader waits for the primary",
+         "an unresponsive primary fails over only after 'failover-delay' has passed",
          {.nodes = 3, .replicated = 1, WITH_FREEZING, .failover_delay = {10000000}},
          test_failover_delay_keeps_primary},
         {"failover-delay-command",
-         "an operator can end the wait",
+         "'haven move' or 'haven confirm-off' ends the failover delay early",
          {.nodes = 3, .failover_delay = {10000000}},
          test_operator_ends_failover_delay},
         {0}};

@@ -73,7 +73,7 @@ static void test_dependency_split_brain(struct scenario_context *s)
         world_isolate_node(s->w, BETA, true);
         scenario_run_for(s, span_s(3));
         scenario_expect(s, world_node_runs_group(s->w, ALPHA, 0) && world_node_runs_group(s->w, BETA, 0),
-                        "there is no split brain");
+                        "the partition did not cause the expected split brain");
         world_isolate_node(s->w, BETA, false);
         scenario_expect_settled_within(s, span_s(5));
 }
@@ -151,7 +151,7 @@ static void test_on_failure_block(struct scenario_context *s)
         scenario_issue_command(s, COMMAND_CLEAR, 0, NODE_NONE, SPAN_ZERO);
         scenario_run_for(s, span_s(1));
         scenario_expect(s, world_group_holder(s->w, 0) == ALPHA && world_start_count(s->w, 0) == 1,
-                        "clear did not restart it");
+                        "the clear command did not restart group0 exactly once on alpha");
         fail_group_on_node(s, ALPHA);
         world_power_off(s->w, ALPHA);
         scenario_run_for(s, span_s(3));
@@ -199,7 +199,7 @@ static void test_fencing_would_lose_quorum(struct scenario_context *s)
         world_power_off(s->w, GAMMA);
         scenario_run_for(s, span_s(3));
         test_group_moves_if_cannot_fence(s);
-        scenario_expect(s, world_is_powered(s->w, BETA), "beta is off");
+        scenario_expect(s, world_is_powered(s->w, BETA), "beta was fenced although the quorum depends on it");
 }
 
 static void test_no_fencing_without_witness(struct scenario_context *s)
@@ -208,7 +208,7 @@ static void test_no_fencing_without_witness(struct scenario_context *s)
         world_cut_arbiter_link(s->w, BETA, true);
         scenario_run_for(s, span_s(60));
         test_group_moves_if_cannot_fence(s);
-        scenario_expect(s, world_is_powered(s->w, BETA), "beta is off");
+        scenario_expect(s, world_is_powered(s->w, BETA), "beta was fenced although the quorum depends on it");
 }
 
 static void test_on_stop_failure_fence(struct scenario_context *s)
@@ -237,49 +237,60 @@ static void test_on_stop_failure_fence(struct scenario_context *s)
         }
 
 const struct scenario scenarios_group_policies[] = {
-        {"restart-with-switchover", "the dependent stops first and starts last", RESTART_WITH_CONFIG,
-         test_dependency_moves},
-        {"restart-with-failover", "the dependent restarts once", RESTART_WITH_CONFIG,
-         test_dependency_fails_over},
-        {"restart-with-short-restart", "lost heartbeats do not hide it", RESTART_WITH_CONFIG,
-         test_restart_between_heartbeats},
-        {"restart-with-no-restart", "new cores and a postponed switchover restart nothing",
-         RESTART_WITH_CONFIG, test_dependency_keeps_running},
+        {"restart-with-switchover",
+         "a group with 'restart-with' stops before its dependency moves, and starts afterwards",
+         RESTART_WITH_CONFIG, test_dependency_moves},
+        {"restart-with-failover", "a group with 'restart-with' restarts once when its dependency fails over",
+         RESTART_WITH_CONFIG, test_dependency_fails_over},
+        {"restart-with-short-restart",
+         "a group with 'restart-with' restarts even if its dependency restarts between heartbeats",
+         RESTART_WITH_CONFIG, test_restart_between_heartbeats},
+        {"restart-with-no-restart",
+         "haven-core restarts and a postponed switchover do not trigger 'restart-with'", RESTART_WITH_CONFIG,
+         test_dependency_keeps_running},
         {"restart-with-split-brain",
-         "the surplus instance does not wait for the dependent",
+         "a group with 'restart-with' does not block its dependency's recovery from split brain",
          {.nodes = 2, .constraints = CONSTRAINT_AFTER | CONSTRAINT_RESTART},
          test_dependency_split_brain},
-        {"instances-are-replaced", "after a power cut, standby and a failure", TWO_INSTANCES_CONFIG,
-         test_instances_are_replaced},
-        {"instances-partition", "the surplus instance stops afterwards", TWO_INSTANCES_CONFIG,
-         test_instances_after_partition},
-        {"on-failure-stop", "until it is cleared", ON_FAILURE_CONFIG(STOP, .nodes = 3), test_on_failure_stop},
-        {"on-failure-block", "until it is cleared or its node fails", ON_FAILURE_CONFIG(BLOCK, .nodes = 3),
-         test_on_failure_block},
-        {"on-failure-standby", "except for the last node", ON_FAILURE_CONFIG(STANDBY, .nodes = 3),
-         test_on_failure_standby},
-        {"on-failure-fence", "a follower or the leader", ON_FAILURE_CONFIG(FENCE, .nodes = 3, .fence = true),
-         test_on_failure_fence},
-        {"on-failure-fence-pair", "with a witness",
+        {"instances-are-replaced",
+         "an instance is replaced if it fails, or if its node loses power or enters standby",
+         TWO_INSTANCES_CONFIG, test_instances_are_replaced},
+        {"instances-partition", "an extra instance started during a partition stops when the partition ends",
+         TWO_INSTANCES_CONFIG, test_instances_after_partition},
+        {"on-failure-stop", "'on-failure = stop' keeps a failed group stopped until the failure is cleared",
+         ON_FAILURE_CONFIG(STOP, .nodes = 3), test_on_failure_stop},
+        {"on-failure-block",
+         "'on-failure = block' leaves a group in place until it is cleared or its node fails",
+         ON_FAILURE_CONFIG(BLOCK, .nodes = 3), test_on_failure_block},
+        {"on-failure-standby",
+         "'on-failure = standby' puts the node in standby, unless it is the last online node",
+         ON_FAILURE_CONFIG(STANDBY, .nodes = 3), test_on_failure_standby},
+        {"on-failure-fence",
+         "'on-failure = fence' fences the failed group's node, whether or not it is the leader",
+         ON_FAILURE_CONFIG(FENCE, .nodes = 3, .fence = true), test_on_failure_fence},
+        {"on-failure-fence-pair", "with a witness, 'on-failure = fence' fences the failed group's node",
          ON_FAILURE_CONFIG(FENCE, .nodes = 2, .fence = true, .arbiter = &arbiter_witness),
          test_on_failure_fence},
-        {"on-failure-fence-arbiter", "with the arbiter fence",
+        {"on-failure-fence-arbiter",
+         "with the fence arbiter, 'on-failure = fence' fences the failed group's node",
          ON_FAILURE_CONFIG(FENCE, .nodes = 2, .fence = true, .arbiter = &arbiter_fence),
          test_on_failure_fence},
-        {"on-failure-fence-fails", "the group moves instead",
+        {"on-failure-fence-fails", "'on-failure = fence' moves the group if fencing fails",
          ON_FAILURE_CONFIG(FENCE, .nodes = 3, .fence = true, .fence_fails = 1),
          test_group_moves_if_cannot_fence},
-        {"on-failure-fence-keeps-quorum", "the group moves instead",
+        {"on-failure-fence-keeps-quorum",
+         "'on-failure = fence' moves the group without fencing if the quorum depends on its node",
          ON_FAILURE_CONFIG(FENCE, .nodes = 3, .fence = true), test_fencing_would_lose_quorum},
-        {"on-failure-fence-witness-down", "the group moves instead",
+        {"on-failure-fence-witness-down",
+         "'on-failure = fence' moves the group without fencing if the witness is unreachable",
          ON_FAILURE_CONFIG(FENCE, .nodes = 2, .fence = true, .arbiter = &arbiter_witness),
          test_no_fencing_without_witness},
         {"on-stop-failure-fence",
-         "a follower or the leader",
+         "'on-stop-failure = fence' fences a node that cannot stop a group, even the leader",
          {.nodes = 3, .exclusive_data = true, .fence = true, .fences_after_stop_failure = true},
          test_on_stop_failure_fence},
         {"on-stop-failure-fence-pair",
-         "with the arbiter fence",
+         "with the fence arbiter, 'on-stop-failure = fence' fences a node that cannot stop a group",
          {.nodes = 2,
           .exclusive_data = true,
           .fence = true,
