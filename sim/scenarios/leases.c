@@ -22,7 +22,7 @@ static instant node_lease_end(const struct scenario_context *s, uint8_t node)
  * nothing from node 2. */
 static void test_echo_is_not_an_ack(struct scenario_context *s)
 {
-        scenario_expect(s, world_leader(s->w) == 0, "node 0 does not lead");
+        scenario_expect(s, world_leader(s->w) == 0, "node 0 is not the leader");
         scenario_run_for_fraction_of(s, span_ms(100));
         scenario_cut_one_way(s, 1, 0, true);
         scenario_run_for(s, span_ms(600));
@@ -34,7 +34,7 @@ static void test_echo_is_not_an_ack(struct scenario_context *s)
         world_isolate_node(s->w, 0, true);
         world_cut_links_between(s->w, 1, 2, false);
         scenario_run_for(s, span_s(2));
-        scenario_expect(s, world_group_holder(s->w, 0) != 0, "cut off, it still holds group0");
+        scenario_expect(s, world_group_holder(s->w, 0) != 0, "the isolated node still holds group0");
         world_isolate_node(s->w, 0, false);
         scenario_expect_settled_within(s, span_s(5));
 }
@@ -46,7 +46,7 @@ static void test_leader_yields_to_higher_term(struct scenario_context *s)
 {
         uint8_t with[] = {0, 1}, without[] = {2, 3};
 
-        scenario_expect(s, world_leader(s->w) == 0, "node 0 does not lead");
+        scenario_expect(s, world_leader(s->w) == 0, "node 0 is not the leader");
         for (int i = 0; i < 4; i++)
                 world_cut_links_between(s->w, with[i / 2], without[i % 2], true);
         scenario_run_for(s, span_ms(800)); /* node 4 still hears the leader, and refuses to vote */
@@ -70,7 +70,7 @@ static void test_leader_yields_to_higher_term(struct scenario_context *s)
  * electing another leader with the remaining nodes. */
 static void test_minority_leader_steps_down(struct scenario_context *s)
 {
-        scenario_expect(s, world_leader(s->w) == 0, "node 0 does not lead");
+        scenario_expect(s, world_leader(s->w) == 0, "node 0 is not the leader");
         world_power_off(s->w, 4);
         scenario_run_for(s, span_s(2));
         scenario_run_for_fraction_of(s, span_ms(100));
@@ -79,7 +79,7 @@ static void test_minority_leader_steps_down(struct scenario_context *s)
         scenario_run_for(s, span_s(3));
         uint8_t leader = world_leader(s->w);
         scenario_expect(s, leader != NODE_NONE && leader != 0,
-                        "three of five that hear each other have no leader");
+                        "the connected majority did not elect a new leader");
         scenario_expect_settled_within(s, span_s(1));
 }
 
@@ -89,7 +89,7 @@ static void test_minority_leader_steps_down(struct scenario_context *s)
  * too late. */
 static void test_stale_grant_after_core_restart(struct scenario_context *s)
 {
-        scenario_expect(s, world_leader(s->w) == 0, "node 0 does not lead");
+        scenario_expect(s, world_leader(s->w) == 0, "node 0 is not the leader");
         scenario_run_for_fraction_of(s, span_ms(100));
         world_kill_core(s->w, 1, span_ms(5));
         scenario_run_for(s, span_ms(6));
@@ -103,7 +103,7 @@ static void test_stale_grant_after_core_restart(struct scenario_context *s)
         scenario_run_for(s, span_ms(100));
         world_kill_core(s->w, 1, span_ms(5));
         scenario_run_for(s, span_s(2));
-        scenario_expect(s, world_group_holder(s->w, 1) != 1, "cut off, it still holds group1");
+        scenario_expect(s, world_group_holder(s->w, 1) != 1, "the isolated node still holds group1");
         world_set_link_delay(s->w, 0, 1, SPAN_ZERO);
         world_isolate_node(s->w, 1, false);
         scenario_expect_settled_within(s, span_s(5));
@@ -112,7 +112,7 @@ static void test_stale_grant_after_core_restart(struct scenario_context *s)
 /* Moves group1 to node 2, although the group prefers node 1. */
 static void move_group1_to_node_2(struct scenario_context *s)
 {
-        scenario_expect(s, world_leader(s->w) == 0, "node 0 does not lead");
+        scenario_expect(s, world_leader(s->w) == 0, "node 0 is not the leader");
         world_set_degraded(s->w, 1, 1, true);
         scenario_run_for(s, span_s(1));
         world_set_degraded(s->w, 1, 1, false);
@@ -221,7 +221,7 @@ static void test_message_from_previous_boot(struct scenario_context *s)
  * office. */
 static void test_leader_briefly_unreachable(struct scenario_context *s)
 {
-        scenario_expect(s, world_leader(s->w) == 0, "node 0 does not lead");
+        scenario_expect(s, world_leader(s->w) == 0, "node 0 is not the leader");
         uint32_t term = node_term(s, 0);
         for (int i = 0; i < 4; i++) {
                 scenario_run_for_fraction_of(s, span_ms(100));
@@ -231,7 +231,7 @@ static void test_leader_briefly_unreachable(struct scenario_context *s)
                 scenario_run_for(s, span_s(1));
         }
         scenario_expect(s, world_leader(s->w) == 0 && node_term(s, 0) == term,
-                        "another was elected beside the leader");
+                        "the leader or its term changed after a brief link failure");
 }
 
 /* Tests rule 4. An acknowledgment from node 1 is delayed until the leader's haven-core has restarted and has
@@ -239,7 +239,7 @@ static void test_leader_briefly_unreachable(struct scenario_context *s)
  * must not renew its lease. */
 static void test_stale_ack_after_core_restart(struct scenario_context *s)
 {
-        scenario_expect(s, world_leader(s->w) == 0, "node 0 does not lead");
+        scenario_expect(s, world_leader(s->w) == 0, "node 0 is not the leader");
         scenario_run_for_fraction_of(s, span_ms(100));
         world_kill_core(s->w, 0, span_ms(5));
         scenario_run_for(s, span_ms(50 + 2 * (int64_t)s->seed));
@@ -260,7 +260,7 @@ static void test_stale_ack_after_core_restart(struct scenario_context *s)
         scenario_cut_one_way(s, 1, 0, true);
         world_cut_links_between(s->w, 1, 2, false);
         scenario_run_for(s, span_s(2));
-        scenario_expect(s, world_group_holder(s->w, 0) != 0, "cut off, it still holds group0");
+        scenario_expect(s, world_group_holder(s->w, 0) != 0, "the isolated node still holds group0");
         world_set_link_delay(s->w, 1, 0, SPAN_ZERO);
         world_isolate_node(s->w, 0, false);
         scenario_expect_settled_within(s, span_s(5));
@@ -268,38 +268,47 @@ static void test_stale_ack_after_core_restart(struct scenario_context *s)
 
 const struct scenario scenarios_leases[] = {
         {"echo-is-no-answer",
-         "rule 4: who has heard has promised nothing",
+         "rule 4: a heartbeat that echoes the leader's sequence number is not an acknowledgment",
          {.nodes = 3},
          test_echo_is_not_an_ack},
         {"leader-gives-way-to-a-higher-term",
-         "rule 2: its vote knows of its lease",
+         "rule 2: a leader that yields to a higher term reports its unexpired leases in its vote",
          {.nodes = 5},
          test_leader_yields_to_higher_term},
         {"leader-of-a-minority-gives-way",
-         "rule 3: it keeps nobody from electing another",
+         "rule 3: a leader without a quorum steps down, so that the majority can elect another",
          {.nodes = 5},
          test_minority_leader_steps_down},
         {"grant-to-a-former-core",
-         "rule 4: it counts from what that core sent",
+         "rule 4: a restarted haven-core rejects a lease granted to the previous process",
          {.nodes = 3},
          test_stale_grant_after_core_restart},
         {"lease-comes-after-the-release",
-         "rule 12: a released epoch is over",
+         "rule 12: a delayed lease does not restart a group that the node has released",
          {.nodes = 3},
          test_lease_arrives_after_release},
         {"document-of-a-former-boot",
-         "rule 13: it gives nothing to the next",
+         "rule 13: a node does not start a group that was assigned to it before a reboot",
          {.nodes = 3},
          test_assignment_to_previous_boot},
-        {"havend-dies-and-is-back", "rule 13: it stops what was left first", {.nodes = 3}, test_havend_dies},
+        {"havend-dies-and-is-back",
+         "rule 13: havend stops leftover resources before it announces its restart",
+         {.nodes = 3},
+         test_havend_dies},
         {"havend-dies-and-stops-slowly",
-         "rule 9: the lease of the boot before is waited for",
+         "rule 9: failover waits for the old lease while a restarted havend is still cleaning up",
          {.nodes = 3},
          test_havend_dies_with_slow_cleanup},
-        {"word-of-a-former-boot", "rule 13: it is dropped", {.nodes = 3}, test_message_from_previous_boot},
-        {"leader-unheard-for-a-moment", "rule 2: it leads on", {.nodes = 3}, test_leader_briefly_unreachable},
+        {"word-of-a-former-boot",
+         "rule 13: a message sent before havend restarted does not prove that a group is stopped",
+         {.nodes = 3},
+         test_message_from_previous_boot},
+        {"leader-unheard-for-a-moment",
+         "rule 2: the leader does not change when one node briefly misses its heartbeats",
+         {.nodes = 3},
+         test_leader_briefly_unreachable},
         {"answer-to-a-former-core",
-         "rule 4: it says nothing to the next",
+         "rule 4: an acknowledgment sent to a previous haven-core does not renew the leader's lease",
          {.nodes = 3},
          test_stale_ack_after_core_restart},
         {0},

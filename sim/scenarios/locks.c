@@ -24,7 +24,7 @@ static void test_lock_is_granted_round_robin(struct scenario_context *s)
                 uint8_t holder = (uint8_t)((first + turn) % 3);
                 expect_lock_holder(s, holder);
                 scenario_expect(s, epoch_compare(world_group_epoch(s->w, holder, WORLD_LOCK_INDEX), last) > 0,
-                                "an epoch came again");
+                                "the lock was granted again without a higher epoch");
                 last = world_group_epoch(s->w, holder, WORLD_LOCK_INDEX);
                 world_release_lock(s->w, holder);
                 scenario_run_for(s, span_ms(100));
@@ -35,12 +35,12 @@ static void test_lock_is_granted_round_robin(struct scenario_context *s)
         expect_lock_holder(s, NODE_NONE);
         const struct document *d = cluster_document(world_node_cluster(s->w, 0));
         scenario_expect(s, !document_find_group_const(d, world_lock_id()),
-                        "a lock that nobody wants is in the document");
+                        "the lock remains in the replicated state although no node requests it");
         world_request_lock(s->w, 1, true);
         scenario_run_for(s, span_ms(200));
         expect_lock_holder(s, 1);
         scenario_expect(s, epoch_compare(world_group_epoch(s->w, 1, WORLD_LOCK_INDEX), last) > 0,
-                        "an epoch came again");
+                        "the lock was granted again without a higher epoch");
 }
 
 /* Checks that an isolated holder keeps the lock until its lease ends, and that no other node gets the lock
@@ -74,17 +74,17 @@ static void test_restarts_while_lock_is_held(struct scenario_context *s)
         scenario_run_for(s, span_ms(500));
         expect_lock_holder(s, 1);
         scenario_expect(s, epoch_equal(before, world_group_epoch(s->w, 1, WORLD_LOCK_INDEX)),
-                        "the lock was taken anew");
+                        "the epoch of the lock changed when haven-core restarted");
         world_request_lock(s->w, 2, true);
         scenario_run_for(s, span_ms(100));
         world_restart_haven(s->w, 1, span_ms(20 + 10 * (int64_t)s->seed));
         scenario_run_for(s, span_s(2));
-        scenario_expect(s, world_group_holder(s->w, WORLD_LOCK_INDEX) != NODE_NONE, "nobody has it");
+        scenario_expect(s, world_group_holder(s->w, WORLD_LOCK_INDEX) != NODE_NONE, "no node holds the lock");
         scenario_expect(s,
                         epoch_compare(world_group_epoch(s->w, world_group_holder(s->w, WORLD_LOCK_INDEX),
                                                         WORLD_LOCK_INDEX),
                                       before) > 0,
-                        "an epoch of the havend before lives on");
+                        "the lock did not get a higher epoch after havend restarted");
 }
 
 /* Restarts havend and then haven-core. Throughout both restarts, a program still relies on the lock that it
@@ -100,7 +100,7 @@ static void test_havend_then_core_restart(struct scenario_context *s)
         scenario_run_for(s, span_ms(10));
         world_kill_core(s->w, 1, span_ms(5));
         scenario_run_for(s, span_s(2));
-        scenario_expect(s, world_group_holder(s->w, WORLD_LOCK_INDEX) != NODE_NONE, "nobody has it");
+        scenario_expect(s, world_group_holder(s->w, WORLD_LOCK_INDEX) != NODE_NONE, "no node holds the lock");
 }
 
 /* Tests rule 27. No lock is granted while a node runs an older release that does not support locks. */
@@ -112,8 +112,9 @@ static void test_no_locks_with_old_release(struct scenario_context *s)
         scenario_run_for(s, span_s(1));
         expect_lock_holder(s, NODE_NONE);
         scenario_expect(s, cluster_is_lock_refused(world_node_cluster(s->w, 1), "@lock", text, sizeof(text)),
-                        "nobody refuses it");
-        scenario_expect(s, world_feature_level(s->w) < FEATURE_LOCKS, "raised before all understand it");
+                        "the lock request was not refused although a node runs an older release");
+        scenario_expect(s, world_feature_level(s->w) < FEATURE_LOCKS,
+                        "the feature level was raised before all nodes were upgraded");
         world_use_current_release(s->w, 2);
         scenario_run_for(s, span_s(2));
         expect_lock_holder(s, 1);
@@ -134,30 +135,33 @@ static void test_lock_is_revoked(struct scenario_context *s)
         scenario_run_for(s, span_ms(300));
         expect_lock_holder(s, 1);
         scenario_expect(s, epoch_compare(world_group_epoch(s->w, 1, WORLD_LOCK_INDEX), before) > 0,
-                        "it was not taken away");
+                        "the lock was not revoked: its epoch did not increase");
 }
 
 const struct scenario scenarios_locks[] = {
         {"lock-goes-to-each-in-its-turn",
-         "and an epoch never comes again",
+         "the requesting nodes get a lock in turn, each time with a higher epoch",
          {.nodes = 3, .locks = true},
          test_lock_is_granted_round_robin},
         {"lock-holder-is-cut-off",
-         "the next has it once its lease is over",
+         "a lock passes to the next requester when the lease of its isolated holder expires",
          {.nodes = 3, .locks = true},
          test_holder_is_isolated},
         {"lock-outlives-the-core-not-havend",
-         "it is in the ledger",
+         "a lock survives a restart of haven-core, but not a restart of havend",
          {.nodes = 3, .locks = true},
          test_restarts_while_lock_is_held},
         {"lock-of-a-former-havend-outlasts-a-core",
-         "it is free once its time is over",
+         "a lock is not granted again too early when havend and then haven-core restart",
          {.nodes = 3, .locks = true},
          test_havend_then_core_restart},
         {"lock-waits-for-the-last-to-know-it",
-         "an earlier release could give it to two",
+         "no lock is granted until every node runs a release that supports locks",
          {.nodes = 3, .locks = true, .old_release = 4},
          test_no_locks_with_old_release},
-        {"lock-is-taken-away", "by an operator", {.nodes = 3, .locks = true}, test_lock_is_revoked},
+        {"lock-is-taken-away",
+         "a lock that an operator revokes is granted again with a higher epoch",
+         {.nodes = 3, .locks = true},
+         test_lock_is_revoked},
         {0},
 };

@@ -29,7 +29,7 @@ static void test_one_way_cut(struct scenario_context *s)
                 scenario_expect(
                         s,
                         version_compare(cluster_document(world_node_cluster(s->w, i))->version, newer) >= 0,
-                        "node %u is left with an old document", i);
+                        "node %u still has outdated replicated state", i);
         scenario_expect_holder(s, 0, 0); /* exactly one failback */
         scenario_expect_holder(s, 1, 2);
         scenario_expect(s, world_move_count(s->w, 0) == 2, "group0 moved %u times",
@@ -53,7 +53,7 @@ static void test_reboot_after_release(struct scenario_context *s)
         uint8_t holder = world_group_holder(s->w, 0);
         scenario_expect(s,
                         holder != NODE_NONE && epoch_compare(world_group_epoch(s->w, holder, 0), before) > 0,
-                        "group0 runs under an epoch that was over");
+                        "group0 is not running under a new epoch");
 }
 
 /* Tests rule 5. A restarted haven-core takes over its state from shared memory, so killing it twice in quick
@@ -92,7 +92,7 @@ static void test_voter_cores_restart(struct scenario_context *s)
                 world_kill_core(s->w, i, span_ms(10));
         scenario_run_for(s, span_s(2));
         scenario_expect_settled_within(s, SPAN_ZERO);
-        scenario_expect(s, world_group_holder(s->w, 0) != 0, "cut off, it still holds group0");
+        scenario_expect(s, world_group_holder(s->w, 0) != 0, "the isolated node still holds group0");
 }
 
 /* Tests rule 5. The leader's haven-core restarts, and does not know which leases it had granted. It is
@@ -108,7 +108,7 @@ static void test_leader_killed_as_quorum_shifts(struct scenario_context *s)
         world_kill_core(s->w, 0, span_ms(5));
         scenario_run_for(s, span_s(2));
         scenario_expect_settled_within(s, SPAN_ZERO);
-        scenario_expect(s, world_group_holder(s->w, 2) != 2, "cut off, it still holds group2");
+        scenario_expect(s, world_group_holder(s->w, 2) != 2, "the isolated node still holds group2");
 }
 
 /* Like test_leader_killed_as_quorum_shifts(), but the leader resigns. Its successor was cut off, and can
@@ -123,7 +123,7 @@ static void test_leader_resigns_as_quorum_shifts(struct scenario_context *s)
         world_cut_links_between(s->w, 0, 2, true);
         world_shut_down_node(s->w, 0);
         scenario_run_for(s, span_s(2));
-        scenario_expect(s, world_group_holder(s->w, 2) != 2, "cut off, it still holds group2");
+        scenario_expect(s, world_group_holder(s->w, 2) != 2, "the isolated node still holds group2");
 }
 
 /* Tests rule 2. A leader that resigns and votes immediately must report that the leases that it granted may
@@ -134,7 +134,7 @@ static void test_leader_steps_down(struct scenario_context *s)
         scenario_run_for_fraction_of(s, span_ms(400));
         world_shut_down_node(s->w, 0);
         scenario_run_for(s, span_ms(1200));
-        scenario_expect(s, world_group_holder(s->w, 2) != 2, "cut off, it still holds group2");
+        scenario_expect(s, world_group_holder(s->w, 2) != 2, "the isolated node still holds group2");
         /* Only one of the three nodes remains, so no failover is allowed. */
         world_isolate_node(s->w, 2, false);
         scenario_expect_settled_within(s, span_s(5));
@@ -143,7 +143,7 @@ static void test_leader_steps_down(struct scenario_context *s)
 /* Powers off the leader. The new leader must renew the leases of the other owners before they expire. */
 static void test_leader_dies(struct scenario_context *s)
 {
-        scenario_expect(s, world_leader(s->w) == 0, "node 0 does not lead");
+        scenario_expect(s, world_leader(s->w) == 0, "node 0 is not the leader");
         scenario_run_for_fraction_of(s, span_ms(100));
         world_power_off(s->w, 0);
         scenario_run_for(s, span_s(2));
@@ -151,7 +151,7 @@ static void test_leader_dies(struct scenario_context *s)
         scenario_expect_max_outage(s, 2, SPAN_ZERO);
         scenario_expect(
                 s, world_time_without_lease(s->w, 1).us == 0 && world_time_without_lease(s->w, 2).us == 0,
-                "a gate closed elsewhere");
+                "the lease of group1 or group2 expired when the leader failed");
         scenario_expect_max_outage(s, 0, FAILOVER_TIME_MAX);
         const char *description = world_drain_log(s->w);
         scenario_expect_logged(s, description, "beta leader beta: elected cluster leader (election 2)\n");
@@ -169,7 +169,7 @@ static void test_leader_core_killed(struct scenario_context *s)
         for (uint8_t g = 0; g < 3; g++) {
                 scenario_expect_max_outage(s, g, SPAN_ZERO);
                 scenario_expect(s, world_time_without_lease(s->w, g).us == 0,
-                                "the gate of group%u closed for %.3f ms", g,
+                                "group%u had no valid lease for %.3f ms", g,
                                 (double)world_time_without_lease(s->w, g).us / 1000);
         }
 }
@@ -201,7 +201,7 @@ static void test_supervisor_release_is_final(struct scenario_context *s)
         uint8_t holder = world_group_holder(s->w, 1);
         scenario_expect(s,
                         holder != NODE_NONE && epoch_compare(world_group_epoch(s->w, holder, 1), before) > 0,
-                        "the released epoch of group1 lives on");
+                        "group1 is not running under a new epoch after its release");
 }
 
 /* Tests rule 14. The first owner hangs, and is recorded as possibly still running the group. That record must
@@ -215,7 +215,7 @@ static void test_hung_owner(struct scenario_context *s)
         world_pause_machine(s->w, 0, span_s(4));
         scenario_run_for(s, span_s(1));
         uint8_t second = world_group_holder(s->w, 0), third = second == 1 ? 2 : 1;
-        scenario_expect(s, second != NODE_NONE && second != 0, "nobody took group0");
+        scenario_expect(s, second != NODE_NONE && second != 0, "group0 did not fail over");
         scenario_move_group(s, 0, third);
         scenario_run_for(s, span_s(1));
         scenario_expect_holder(s, 0, third);
@@ -223,10 +223,11 @@ static void test_hung_owner(struct scenario_context *s)
                 cluster_document(world_node_cluster(s->w, third)), world_group_id(0));
         for (uint8_t i = 0; i < a->unconfirmed_count; i++)
                 still_owed |= a->unconfirmed[i].node == 0 && epoch_equal(a->unconfirmed[i].epoch, owed);
-        scenario_expect(s, still_owed, "the frozen owner's debt was forgotten");
+        scenario_expect(s, still_owed, "the record of the hung owner's unconfirmed stop is missing");
         scenario_run_for(s, span_s(4));
         a = document_find_group_const(cluster_document(world_node_cluster(s->w, third)), world_group_id(0));
-        scenario_expect(s, a->unconfirmed_count == 0, "a debt is left after its debtor answered");
+        scenario_expect(s, a->unconfirmed_count == 0,
+                        "an unconfirmed stop is still recorded after the hung owner resumed");
 }
 
 /* Tests rule 15. A group with exclusive data does not fail over without proof that the owner has stopped it.
@@ -272,7 +273,7 @@ static void test_voter_lost_state(struct scenario_context *s)
         world_power_on(s->w, 1);
         scenario_run_for(s, span_s(3));
         scenario_expect(s, world_leader(s->w) != 1 && world_leader(s->w) != 2,
-                        "elected by a voter without state");
+                        "a leader was elected with the vote of a node that has lost its state file");
         for (uint8_t g = 0; g < 2; g++)
                 scenario_expect_holder(s, g, NODE_NONE);
         world_isolate_node(s->w, 0, false);
@@ -330,7 +331,7 @@ static void test_vote_delayed_past_readmission(struct scenario_context *s)
  * are fast. The owner requests a lease when only 1 ms of the leader's lease remains. */
 static void test_worst_clock_drift(struct scenario_context *s)
 {
-        scenario_expect(s, world_leader(s->w) == 0, "node 0 does not lead");
+        scenario_expect(s, world_leader(s->w) == 0, "node 0 is not the leader");
         for (int64_t phase = 0; phase < 20; phase++) {
                 scenario_run_for_fraction_of(s, span_ms(100));
                 for (uint8_t near = 0; near < 2; near++)
@@ -339,7 +340,8 @@ static void test_worst_clock_drift(struct scenario_context *s)
                 /* Delaying the leader's messages also delays the owner's requests. */
                 world_set_link_delay(s->w, 0, 1, span_ms(phase * 10));
                 scenario_run_for(s, span_s(2));
-                scenario_expect(s, world_group_holder(s->w, 1) >= 2, "the majority did not take group1");
+                scenario_expect(s, world_group_holder(s->w, 1) >= 2,
+                                "group1 did not fail over to the majority partition");
                 world_set_link_delay(s->w, 0, 1, SPAN_ZERO);
                 world_isolate_node(s->w, 0, false);
                 world_isolate_node(s->w, 1, false);
@@ -361,7 +363,8 @@ static void test_leader_receives_no_acks(struct scenario_context *s)
         }
         scenario_run_for(s, span_ms(1500));
         uint8_t leader = world_leader(s->w);
-        scenario_expect(s, leader == 1 || leader == 2, "no leader beside the one that hears nobody");
+        scenario_expect(s, leader == 1 || leader == 2,
+                        "no node replaced the leader that receives no acknowledgments");
         scenario_expect_settled_within(s, SPAN_ZERO);
 }
 
@@ -372,80 +375,83 @@ static void test_leader_receives_no_acks(struct scenario_context *s)
 
 const struct scenario scenarios_majority[] = {
         {"one-way-cut-heals-with-old-document",
-         "back with an old document, it disturbs nobody",
+         "a node with outdated replicated state catches up after a one-way link failure",
          {.nodes = 3},
          test_one_way_cut},
         {"released-then-rebooted-same-epoch",
-         "an epoch that was released is over for good",
+         "a released group never restarts under the same epoch, even after a reboot",
          {.nodes = 3},
          test_reboot_after_release},
         {"two-core-kills-in-a-row-on-the-leader",
-         "the ledger carries what was promised",
+         "two quick restarts of the leader's haven-core do not interrupt or move any group",
          {.nodes = 3},
          test_core_killed_twice},
         {"two-long-core-kills-on-the-leader",
-         "the same where the leases run out",
+         "groups recover after two outages of the leader's haven-core that outlast the leases",
          {.nodes = 3},
          test_two_long_core_outages},
         {"voters-cores-killed-as-the-leader-is-cut-off",
-         "a promise outlives the core that gave it",
+         "voters still respect an isolated leader's lease after their haven-core restarts",
          {.nodes = 3},
          test_voter_cores_restart},
         {"leader-core-killed-between-voters",
-         "leading was promising",
+         "a leader that is reelected after a haven-core restart respects the leases it granted",
          {.nodes = 3, .groups = 3},
          test_leader_killed_as_quorum_shifts},
         {"leader-resigns-between-voters",
-         "a resigned leader's vote knows what it granted",
+         "a new leader learns of unexpired leases from the vote of the leader that resigned",
          {.nodes = 3, .groups = 3},
          test_leader_resigns_as_quorum_shifts},
         {"leader-steps-down-and-is-asked-to-vote",
-         "a resigned leader's vote vouches for nothing",
+         "the vote of a leader that has just resigned does not permit an early failover",
          {.nodes = 3, .groups = 3},
          test_leader_steps_down},
         {"leader-dies-owner-elsewhere-must-not-blink",
-         "elections are early, takings late",
+         "a failure of the leader does not interrupt the groups on other nodes",
          {.nodes = 3, .groups = 3},
          test_leader_dies},
         {"leader-core-killed-back-in-20ms-no-gate-closes",
-         "the service does not notice",
+         "no lease expires when the leader's haven-core restarts within 20 ms",
          {.nodes = 3, .groups = 3},
          test_leader_core_killed},
         {"move-retargeted-while-source-stops",
-         "one move at a time",
+         "overlapping switchovers of a group run one at a time and end on the last target",
          {.nodes = 3, .stop_max = {200000}, .start_max = {100000}},
          test_move_retargeted},
         {"supervisor-began-release-leader-thinks-done",
-         "nothing revives what is being released",
+         "a group that the supervisor has begun to stop restarts only under a new epoch",
          {.nodes = 3},
          test_supervisor_release_is_final},
         {"frozen-owner-then-second-owner-releases",
-         "a debt is paid by its debtor only",
+         "a hung owner's stop remains unconfirmed when a later owner releases the group",
          {.nodes = 3},
          test_hung_owner},
         {"frozen-owner-of-data-blocks",
-         "data starts nowhere else without proof",
+         "a group with exclusive data does not fail over without proof that it has stopped",
          {.nodes = 3, .exclusive_data = true},
          test_hung_owner_of_exclusive_data},
         {"i-hold-nothing-said-before-it-was-assigned",
-         "old words are no release",
+         "a status report sent before a group was assigned does not count as its release",
          {.nodes = 3},
          test_stale_report_is_not_a_release},
         {"voter-lost-state-double-vote",
-         "no state, no vote, until readmitted",
+         "a node that has lost its state file does not vote until the leader readmits it",
          {.nodes = 3},
          test_voter_lost_state},
-        {"voter-with-old-state", "an old state file is no state", {.nodes = 3}, test_voter_with_old_state},
+        {"voter-with-old-state",
+         "a node whose state file was restored from a backup does not count toward a quorum",
+         {.nodes = 3},
+         test_voter_with_old_state},
         {"vote-delayed-past-readmission",
-         "a vote of an earlier life is void",
+         "a delayed vote from before the loss of a state file is harmless after readmission",
          {.nodes = 3},
          test_vote_delayed_past_readmission},
         {"edge-of-lease",
-         "slow owner, fast voters, a grant asked at the last moment",
+         "maximum clock drift and a last-moment lease request do not cause split brain",
          {.nodes = 5, .clock = WORST_CLOCK_DRIFTS},
          test_worst_clock_drift},
         {"leader-that-hears-nobody-gives-way",
-         "a one-way link blocks no election for ever",
+         "a leader that can send but not receive steps down, and another node is elected",
          {.nodes = 3},
          test_leader_receives_no_acks},
         {0},

@@ -15,7 +15,7 @@ static void reload_config_on_all_nodes(struct scenario_context *s, uint8_t nodes
 static void expect_timing(struct scenario_context *s, uint32_t file)
 {
         scenario_expect(s, world_is_timing_in_effect(s->w, file),
-                        "the timing of file %u is not in force everywhere", file);
+                        "the timing of configuration variant %u is not in effect on all nodes", file);
 }
 
 static void expect_groups_undisturbed(struct scenario_context *s)
@@ -53,7 +53,7 @@ static void isolate_owner_in_timing_change(struct scenario_context *s, uint32_t 
         scenario_run_for_fraction_of(s, span_ms(3000));
         world_isolate_node(s->w, 0, true);
         scenario_run_for(s, span_s(5));
-        scenario_expect(s, world_group_holder(s->w, 0) != 0, "it was not taken over");
+        scenario_expect(s, world_group_holder(s->w, 0) != 0, "the isolated node still holds group0");
         world_isolate_node(s->w, 0, false);
         scenario_run_for(s, span_s(20));
         scenario_expect_settled_within(s, span_s(10));
@@ -87,7 +87,7 @@ static void test_leader_muted_as_timeout_rises(struct scenario_context *s)
                                 world_cut_link(s->w, leader, i, l, true);
         world_configure_node(s->w, leader, VARIANT_LONG_TIMEOUT, true);
         scenario_run_for(s, span_s(5));
-        scenario_expect(s, world_leader(s->w) != leader, "it leads on");
+        scenario_expect(s, world_leader(s->w) != leader, "the node that cannot send is still the leader");
         world_isolate_node(s->w, leader, false);
         scenario_run_for(s, span_s(15));
         scenario_expect_settled_within(s, span_s(10));
@@ -149,7 +149,7 @@ static void test_readmission_uses_cluster_timeout(struct scenario_context *s)
         world_power_on(s->w, 2);
         scenario_run_for(s, span_ms(1900));
         scenario_expect(s, !strstr(world_drain_log(s->w), "right to vote was restored"),
-                        "readmitted while its promises may last");
+                        "the node was readmitted before the cluster's failure timeout had passed");
         scenario_run_for(s, span_s(2));
         scenario_expect_logged(s, world_drain_log(s->w), "right to vote was restored in election term");
 }
@@ -158,7 +158,8 @@ static void run_rolling_upgrade(struct scenario_context *s, uint8_t nodes)
 {
         uint8_t last = world_leader(s->w);
 
-        scenario_expect(s, world_feature_level(s->w) == 1, "feature level %u", world_feature_level(s->w));
+        scenario_expect(s, world_feature_level(s->w) == 1, "the initial feature level is %u, not 1",
+                        world_feature_level(s->w));
         for (uint8_t i = 0; i < nodes; i++) {
                 if (i == last)
                         continue;
@@ -166,11 +167,12 @@ static void run_rolling_upgrade(struct scenario_context *s, uint8_t nodes)
                 world_restart_with_release(s->w, i, 1);
                 scenario_run_for(s, span_s(1));
         }
-        scenario_expect(s, world_feature_level(s->w) == 1, "raised before all understand it");
+        scenario_expect(s, world_feature_level(s->w) == 1,
+                        "the feature level was raised before all nodes were upgraded");
         world_restart_with_release(s->w, last, 1); /* upgrades the leader last */
         scenario_run_for(s, span_s(2));
         scenario_expect(s, world_feature_level(s->w) == FEATURE_NEWEST + 1,
-                        "not raised though all understand it");
+                        "the feature level was not raised after all nodes were upgraded");
         expect_groups_undisturbed(s);
 }
 
@@ -188,7 +190,7 @@ static void test_rolling_upgrade_two_nodes(struct scenario_context *s)
 
 static void expect_voters(struct scenario_context *s, uint64_t nodes)
 {
-        scenario_expect(s, world_has_voters(s->w, nodes), "those who vote are not %llx",
+        scenario_expect(s, world_has_voters(s->w, nodes), "the voters do not match the node mask %llx",
                         (unsigned long long)nodes);
 }
 
@@ -270,7 +272,8 @@ static void test_partition_while_adding_two(struct scenario_context *s)
         scenario_expect_settled_within(s, span_s(10));
         expect_voters(s, 15);
         for (uint8_t g = 0; g < 2; g++)
-                scenario_expect(s, world_split_brain_time(s->w, g).us == 0, "two held group%u", g);
+                scenario_expect(s, world_split_brain_time(s->w, g).us == 0,
+                                "group%u ran on two nodes at once", g);
 }
 
 /* Removes one node permanently, and adds another in its place. */
@@ -288,8 +291,10 @@ static void test_replace_node_with_disk_arbiter(struct scenario_context *s)
         world_isolate_node(s->w, 0, true);
         scenario_run_for(s, span_s(4));
         for (uint8_t g = 0; g < 2; g++) {
-                scenario_expect(s, world_group_holder(s->w, g) != NODE_NONE, "group%u runs nowhere", g);
-                scenario_expect(s, world_split_brain_time(s->w, g).us == 0, "two held group%u", g);
+                scenario_expect(s, world_group_holder(s->w, g) != NODE_NONE,
+                                "group%u is not running on any node", g);
+                scenario_expect(s, world_split_brain_time(s->w, g).us == 0,
+                                "group%u ran on two nodes at once", g);
         }
         world_isolate_node(s->w, 0, false);
         scenario_run_for(s, span_s(6));
@@ -364,65 +369,77 @@ static void test_replace_node_with_same_name(struct scenario_context *s)
 }
 
 const struct scenario scenarios_membership[] = {
-        {"third-node-added", "rule 26: nothing moves", {.nodes = 3, .founders = 3}, test_add_third_node},
+        {"third-node-added",
+         "rule 26: a third node becomes a voter without interrupting or moving any group",
+         {.nodes = 3, .founders = 3},
+         test_add_third_node},
         {"cut-off-as-a-third-node-is-added",
-         "rule 26: the majorities before and after, both",
+         "rule 26: a partition while a third node is added does not create two quorums",
          {.nodes = 3, .founders = 3, .arbiter = &arbiter_witness},
          test_partition_while_adding_node},
         {"disk-cut-off-as-two-nodes-are-added",
-         "rules 22, 26: all read the slots of all, also of those who come",
+         "rules 22, 26: the disk arbiter prevents split brain in a partition while two nodes join",
          {.nodes = 4, .founders = 3, .arbiter = &arbiter_disk},
          test_partition_while_adding_two},
         {"disk-slow-as-a-third-node-is-added",
-         "rules 22, 26: a lease is worth what those who vote now support",
+         "rules 22, 26: the leader shortens its long disk arbiter lease when a third node joins",
          {.nodes = 3, .founders = 3, .arbiter = &arbiter_disk, .arbiter_dead = {5000000}},
          test_add_node_with_slow_disk},
         {"disk-node-replaced",
-         "rule 26: the new pair has the disk between it",
+         "rule 26: the disk arbiter still breaks a tie after one of two nodes is replaced",
          {.nodes = 3, .founders = 3, .arbiter = &arbiter_disk},
          test_replace_node_with_disk_arbiter},
         {"leader-taken-out",
-         "rule 26: back with its old file it disturbs nobody",
+         "rule 26: a removed leader that returns with its old configuration affects no group",
          {.nodes = 4},
          test_remove_leader},
         {"taken-out-while-another-is-dead",
-         "rule 26: a change waits for all who stay",
+         "rule 26: the removal of a node waits until all remaining nodes are online",
          {.nodes = 5},
          test_no_removal_while_node_offline},
         {"files-that-contradict",
-         "rule 26: nothing changes",
+         "rule 26: the voters do not change while the configuration files list different nodes",
          {.nodes = 4, .founders = 3},
          test_conflicting_configurations},
-        {"replaced-by-another-of-its-name", "rules 6 and 26", {.nodes = 3}, test_replace_node_with_same_name},
+        {"replaced-by-another-of-its-name",
+         "rules 6 and 26: a replacement machine with the same node name is readmitted as a voter",
+         {.nodes = 3},
+         test_replace_node_with_same_name},
         {"timing-changes-while-all-runs",
-         "rule 26: up, down, nothing moves",
+         "rule 26: changing the heartbeat timing does not interrupt or move any group",
          {.nodes = 3},
          test_timing_changed_and_reverted},
         {"owner-cut-off-while-dead-falls",
-         "rule 26: long leases end before anybody waits less",
+         "rule 26: the longer leases expire before a lower failure timeout takes effect",
          {.nodes = 3},
          test_isolated_while_lowering_timeout},
         {"owner-cut-off-while-dead-rises",
-         "rule 26: all wait longer before leases are longer",
+         "rule 26: all nodes raise the failure timeout before leases become longer",
          {.nodes = 3},
          test_isolated_while_raising_timeout},
         {"leader-unheard-as-dead-rises",
-         "rule 26: it takes no longer lease than the others wait for",
+         "rule 26: the leader does not use a longer timeout that the other nodes never received",
          {.nodes = 3},
          test_leader_muted_as_timeout_rises},
         {"leader-dies-while-dead-falls",
-         "rule 26: the next leader waits anew",
+         "rule 26: a new leader waits again for old leases before it lowers the failure timeout",
          {.nodes = 3},
          test_leader_fails_as_timeout_falls},
         {"timing-waits-for-all",
-         "rule 26: offline, or another file",
+         "rule 26: a timing change waits until all nodes are online with the new configuration",
          {.nodes = 3},
          test_timing_change_awaits_all_nodes},
         {"lost-state-waits-by-the-document",
-         "rules 6 and 26: not by its own file",
+         "rules 6 and 26: readmission waits for the cluster's failure timeout, not the node's own",
          {.nodes = 3},
          test_readmission_uses_cluster_timeout},
-        {"rolling-restart-raises-the-level-last", "rule 27", {.nodes = 3}, test_rolling_upgrade_three_nodes},
-        {"rolling-restart-of-a-pair", "rule 27", {.nodes = 2}, test_rolling_upgrade_two_nodes},
+        {"rolling-restart-raises-the-level-last",
+         "rule 27: a rolling upgrade raises the feature level only after the last of three nodes",
+         {.nodes = 3},
+         test_rolling_upgrade_three_nodes},
+        {"rolling-restart-of-a-pair",
+         "rule 27: a rolling upgrade of two nodes raises the feature level only after the second",
+         {.nodes = 2},
+         test_rolling_upgrade_two_nodes},
         {0},
 };

@@ -31,7 +31,7 @@ static void test_switchovers_migrate_live(struct scenario_context *s)
         world_shut_down_node(s->w, BETA);
         expect_guest_on_node(s, GAMMA, 0);
         scenario_expect_max_outage(s, 0, SPAN_ZERO);
-        scenario_expect(s, !world_is_powered(s->w, BETA), "beta has not left");
+        scenario_expect(s, !world_is_powered(s->w, BETA), "beta has not shut down");
 }
 
 static void test_consecutive_migrations(struct scenario_context *s)
@@ -145,36 +145,37 @@ static void test_faults_at_every_step(struct scenario_context *s)
 }
 
 #define MIGRATION_CONFIG .nodes = 3, .exclusive_data = true, .migrates = true
-const struct scenario scenarios_migration[] = {{"migration-planned-moves",
-                                                "move, failback, standby and shutdown",
-                                                {MIGRATION_CONFIG},
-                                                test_switchovers_migrate_live},
-                                               {"migration-twice",
-                                                "a second move waits for the first",
-                                                {MIGRATION_CONFIG},
-                                                test_consecutive_migrations},
-                                               {"migration-not-for-failover",
-                                                "the guest is restarted",
-                                                {MIGRATION_CONFIG, .fence = true},
-                                                test_failover_restarts_guest},
-                                               {"migration-fails",
-                                                "the guest stays, unless its node must be vacated",
-                                                {MIGRATION_CONFIG},
-                                                test_failed_migration_keeps_guest},
-                                               {"migration-fails-on-arrival",
-                                                "the guest is restarted",
-                                                {MIGRATION_CONFIG},
-                                                test_target_failure_restarts_guest},
-                                               {"migration-earlier-release",
-                                                "stop and start until all nodes are upgraded",
-                                                {MIGRATION_CONFIG, .old_release = 1U << GAMMA},
-                                                test_old_release_restarts_guest},
-                                               {"migration-late-arrival",
-                                                "the target stops only after the source has",
-                                                {MIGRATION_CONFIG},
-                                                test_guest_arrives_late},
-                                               {"migration-faults",
-                                                "the guest never runs twice, and recovers",
-                                                {MIGRATION_CONFIG, .watchdog = {2000000}},
-                                                test_faults_at_every_step},
-                                               {0}};
+const struct scenario scenarios_migration[] = {
+        {"migration-planned-moves",
+         "switchover, failback, standby and shutdown migrate a guest without restarting it",
+         {MIGRATION_CONFIG},
+         test_switchovers_migrate_live},
+        {"migration-twice",
+         "a second live migration of a guest waits for the first to finish",
+         {MIGRATION_CONFIG},
+         test_consecutive_migrations},
+        {"migration-not-for-failover",
+         "a failover restarts the guest instead of migrating it",
+         {MIGRATION_CONFIG, .fence = true},
+         test_failover_restarts_guest},
+        {"migration-fails",
+         "after a failed migration, the guest stays on its node unless the node must be vacated",
+         {MIGRATION_CONFIG},
+         test_failed_migration_keeps_guest},
+        {"migration-fails-on-arrival",
+         "the guest is restarted on the target if the last step of its migration fails there",
+         {MIGRATION_CONFIG},
+         test_target_failure_restarts_guest},
+        {"migration-earlier-release",
+         "a switchover restarts the guest until all nodes support live migration",
+         {MIGRATION_CONFIG, .old_release = 1U << GAMMA},
+         test_old_release_restarts_guest},
+        {"migration-late-arrival",
+         "a guest that reaches the target after an aborted migration never runs on two nodes",
+         {MIGRATION_CONFIG},
+         test_guest_arrives_late},
+        {"migration-faults",
+         "a guest recovers from faults during a migration and never runs on two nodes",
+         {MIGRATION_CONFIG, .watchdog = {2000000}},
+         test_faults_at_every_step},
+        {0}};

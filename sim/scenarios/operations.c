@@ -22,9 +22,10 @@ static void test_clean_shutdown(struct scenario_context *s)
         scenario_run_for_fraction_of(s, span_ms(100));
         world_shut_down_node(s->w, who);
         scenario_run_for(s, span_s(3));
-        scenario_expect(s, !world_is_powered(s->w, who), "it has not left");
+        scenario_expect(s, !world_is_powered(s->w, who), "the node has not shut down");
         for (uint8_t g = 0; g < 2; g++) {
-                scenario_expect(s, world_group_holder(s->w, g) != who, "group%u is still there", g);
+                scenario_expect(s, world_group_holder(s->w, g) != who,
+                                "group%u is still on the node that was shut down", g);
                 scenario_expect_max_outage(s, g, g == who ? span_ms(8) : SPAN_ZERO);
         }
         scenario_expect_logged(s, world_drain_log(s->w), "stopped all groups and left the cluster");
@@ -83,7 +84,7 @@ static void test_flapping_node(struct scenario_context *s)
         }
         scenario_expect(s, world_move_count(s->w, 0) <= 8, "group0 moved %u times in 40 flaps",
                         world_move_count(s->w, 0));
-        scenario_expect(s, world_move_count(s->w, 1) == 0, "group1, not concerned, moved");
+        scenario_expect(s, world_move_count(s->w, 1) == 0, "group1 moved although its node did not fail");
         scenario_expect_settled_within(s, SPAN_ZERO);
 }
 
@@ -97,7 +98,7 @@ static void test_flapping_link(struct scenario_context *s)
         }
         scenario_expect(s, world_move_count(s->w, 0) <= 8, "group0 moved %u times in 40 flaps",
                         world_move_count(s->w, 0));
-        scenario_expect(s, world_move_count(s->w, 1) == 0, "group1, not concerned, moved");
+        scenario_expect(s, world_move_count(s->w, 1) == 0, "group1 moved although its node did not fail");
 }
 
 static void test_group_fails_on_every_node(struct scenario_context *s)
@@ -114,10 +115,11 @@ static void test_group_fails_on_every_node(struct scenario_context *s)
         scenario_expect(s,
                         cluster_group_state(world_node_cluster(s->w, leader), 0, (instant){INT64_MAX / 2},
                                             text, sizeof(text)) == GROUP_FAILED,
-                        "group0 is not called failed but: %s", text);
+                        "group0 is not reported as failed; its status is: %s", text);
         uint32_t moves = world_move_count(s->w, 0);
         scenario_run_for(s, span_s(20));
-        scenario_expect(s, world_move_count(s->w, 0) == moves, "a failed group moves about");
+        scenario_expect(s, world_move_count(s->w, 0) == moves,
+                        "group0 moved after it had failed on every node");
         scenario_issue_command(s, COMMAND_CLEAR, 0, NODE_NONE, SPAN_ZERO);
         scenario_expect_settled_within(s, span_s(1));
         scenario_expect_holder(s, 0, 0);
@@ -130,7 +132,7 @@ static void test_group_leaves_degraded_node(struct scenario_context *s)
         world_set_degraded(s->w, 0, 0, true);
         scenario_run_for(s, span_ms(60));
         scenario_expect(s, world_group_holder(s->w, 0) != 0 && world_group_holder(s->w, 0) != NODE_NONE,
-                        "not moved in 60 ms");
+                        "group0 did not move from the degraded node within 60 ms");
         scenario_expect_max_outage(s, 0, span_ms(4));
         world_set_degraded(s->w, 0, 0, false);
         scenario_run_for(s, span_s(5));
@@ -144,7 +146,7 @@ static void test_all_nodes_degraded(struct scenario_context *s)
         for (uint8_t i = 0; i < 3; i++)
                 world_set_degraded(s->w, i, 1, true);
         scenario_run_for(s, span_s(5));
-        scenario_expect(s, world_group_holder(s->w, 1) != NODE_NONE, "group1 is nowhere");
+        scenario_expect(s, world_group_holder(s->w, 1) != NODE_NONE, "group1 is not running on any node");
         scenario_expect(s, world_move_count(s->w, 1) <= 2, "group1 moved %u times",
                         world_move_count(s->w, 1));
 }
@@ -169,7 +171,7 @@ static void test_standby_expires(struct scenario_context *s)
         scenario_issue_command(s, COMMAND_STANDBY, 0, 0, span_s(10));
         scenario_run_for(s, span_s(1));
         scenario_expect(s, world_group_holder(s->w, 0) != 0 && world_group_holder(s->w, 0) != NODE_NONE,
-                        "still on the standby node");
+                        "the group did not move from the node in standby");
         scenario_expect_max_outage(s, 0, span_ms(8));
         scenario_run_for(s, span_s(8));
         scenario_expect(s, world_group_holder(s->w, 0) != 0, "standby ended early");
@@ -178,7 +180,8 @@ static void test_standby_expires(struct scenario_context *s)
         scenario_expect_logged(s, world_drain_log(s->w), "the standby period has expired");
         scenario_issue_command(s, COMMAND_STANDBY, 0, 1, SPAN_ZERO);
         scenario_run_for(s, span_s(30));
-        scenario_expect(s, world_group_holder(s->w, 1) != 1, "still on the standby node");
+        scenario_expect(s, world_group_holder(s->w, 1) != 1,
+                        "the group did not move from the node in standby");
         scenario_issue_command(s, COMMAND_ONLINE, 0, 1, SPAN_ZERO);
         scenario_move_group(s, 1, 1);
         scenario_run_for(s, span_s(3));
@@ -228,41 +231,71 @@ static void test_switchover_target_fails(struct scenario_context *s)
 
 const struct scenario scenarios_operations[] = {
         {"planned-move-overlaps",
-         "warm first: a few milliseconds without a holder",
+         "a switchover prepares the target first, so the outage lasts at most 4 ms",
          {.nodes = 3, .start_max = {500000}},
          test_switchover},
         {"planned-move-overlaps-in-a-pair",
-         "the same with two nodes",
+         "a switchover in a two-node cluster causes an outage of at most 4 ms",
          {.nodes = 2, .start_max = {500000}},
          test_switchover},
-        {"leave-moves-first", "give away, then go", {.nodes = 3}, test_clean_shutdown},
-        {"leave-moves-first-in-a-pair", "the same with two nodes", {.nodes = 2}, test_clean_shutdown},
-        {"failback-after-return", "once, where asked; else it stays", {.nodes = 3}, test_failback},
+        {"leave-moves-first",
+         "a node switches its groups over to other nodes before it shuts down",
+         {.nodes = 3},
+         test_clean_shutdown},
+        {"leave-moves-first-in-a-pair",
+         "a node of a two-node cluster switches its groups over before it shuts down",
+         {.nodes = 2},
+         test_clean_shutdown},
+        {"failback-after-return",
+         "a group returns to its recovered preferred node only if failback is automatic",
+         {.nodes = 3},
+         test_failback},
         {"preferred-node-starts-last",
-         "a group that nobody has waits for it",
+         "an unassigned group waits for its preferred node, which boots last",
          {.nodes = 3},
          test_preferred_node_boots_last},
-        {"flapping-node-moves-are-bounded", "invariant I5", {.nodes = 3}, test_flapping_node},
-        {"flapping-node-of-a-pair-moves-are-bounded", "invariant I5", {.nodes = 2}, test_flapping_node},
-        {"flapping-link-moves-are-bounded", "invariant I5", {.nodes = 3}, test_flapping_link},
+        {"flapping-node-moves-are-bounded",
+         "invariant I5: a node that fails repeatedly causes a limited number of moves",
+         {.nodes = 3},
+         test_flapping_node},
+        {"flapping-node-of-a-pair-moves-are-bounded",
+         "invariant I5: repeated failures of one of two nodes cause a limited number of moves",
+         {.nodes = 2},
+         test_flapping_node},
+        {"flapping-link-moves-are-bounded",
+         "invariant I5: links that fail repeatedly cause a limited number of moves",
+         {.nodes = 3},
+         test_flapping_link},
         {"group-fails-everywhere-then-clear",
-         "it stays down until forgiven",
+         "a group that has failed on every node stays stopped until 'haven clear' is run",
          {.nodes = 3, .failures_persist = true},
          test_group_fails_on_every_node},
-        {"unfit-carrier-moves-at-once", "no waiting for dead", {.nodes = 3}, test_group_leaves_degraded_node},
-        {"nobody-is-fit", "better there than nowhere", {.nodes = 3}, test_all_nodes_degraded},
-        {"order-stop-and-start", "remembered whoever dies", {.nodes = 3}, test_stop_and_start},
+        {"unfit-carrier-moves-at-once",
+         "a group leaves a degraded node without waiting for the failure timeout",
+         {.nodes = 3},
+         test_group_leaves_degraded_node},
+        {"nobody-is-fit",
+         "a group that is degraded on every node still runs, and moves at most twice",
+         {.nodes = 3},
+         test_all_nodes_degraded},
+        {"order-stop-and-start",
+         "a stopped group stays stopped after a node failure, until an operator starts it",
+         {.nodes = 3},
+         test_stop_and_start},
         {"order-standby-with-expiry",
-         "a forgotten standby ends by itself",
+         "standby mode ends automatically only if the command specified a duration",
          {.nodes = 3},
          test_standby_expires},
         {"order-maintenance-with-expiry",
-         "nothing is done, then everything",
+         "cluster maintenance suspends the recovery of groups until the maintenance expires",
          {.nodes = 3},
          test_cluster_maintenance},
-        {"order-given-elsewhere", "any node takes orders", {.nodes = 3}, test_command_on_follower},
+        {"order-given-elsewhere",
+         "a move command issued on a node other than the leader moves the group exactly once",
+         {.nodes = 3},
+         test_command_on_follower},
         {"target-dies-during-a-move",
-         "back to where it runs, or taken",
+         "a group recovers when the target node fails during a switchover",
          {.nodes = 3, .start_max = {200000}},
          test_switchover_target_fails},
         {0},

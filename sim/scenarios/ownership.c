@@ -10,7 +10,7 @@ static void expect_only_hung_node_holds(struct scenario_context *s, uint8_t grou
 {
         scenario_expect_holder(s, group, frozen);
         scenario_expect(s, world_split_brain_time(s->w, group).us == 0,
-                        "the frozen owner's data runs elsewhere too");
+                        "the hung owner's group also ran on another node");
 }
 
 /* Tests rule 15. The fence device reports a failure, and may or may not have cut the power. The failover must
@@ -48,7 +48,7 @@ static void test_peer_misses_reassignment(struct scenario_context *s)
         world_cut_links_between(s->w, 0, 1, true);
         world_set_service_faults(s->w, 1, (struct service_faults){0});
         scenario_run_for(s, span_s(12)); /* the records of the failed starts expire meanwhile */
-        scenario_expect(s, world_split_brain_time(s->w, 1).us == 0, "both run the data of group1");
+        scenario_expect(s, world_split_brain_time(s->w, 1).us == 0, "group1 ran on both nodes at once");
         world_cut_links_between(s->w, 0, 1, false);
         scenario_expect_settled_within(s, span_s(15));
 }
@@ -57,7 +57,7 @@ static void test_peer_misses_reassignment(struct scenario_context *s)
  * too. The target's release of a group that it never ran proves nothing about the hung owner. */
 static void test_second_move_from_hung_owner(struct scenario_context *s)
 {
-        scenario_expect(s, world_leader(s->w) == 0, "node 0 does not lead");
+        scenario_expect(s, world_leader(s->w) == 0, "node 0 is not the leader");
         world_set_degraded(s->w, 1, 1, true);
         scenario_run_for(s, span_ms(1));
         world_pause_machine(s->w, 1, LONG_HANG);
@@ -93,15 +93,16 @@ static void test_partition_while_adding_node(struct scenario_context *s)
                         break;
                 scenario_run_for(s, span_ms(1));
         }
-        scenario_expect(s, cluster && cluster_document(cluster)->old_voters, "the third is not to vote");
+        scenario_expect(s, cluster && cluster_document(cluster)->old_voters,
+                        "the leader did not begin to add the third voter");
         world_isolate_node(s->w, other, true);
         world_set_link_delay(s->w, leader, other, SPAN_ZERO);
         scenario_run_for(s, span_s(8));
         scenario_expect_holder(s, leader, leader);
         scenario_expect_holder(s, other, other);
         for (uint8_t g = 0; g < 2; g++)
-                scenario_expect(s, world_split_brain_time(s->w, g).us == 0, "the data of group%u runs twice",
-                                g);
+                scenario_expect(s, world_split_brain_time(s->w, g).us == 0,
+                                "group%u ran on two nodes at once", g);
         world_isolate_node(s->w, other, false);
         scenario_expect_settled_within(s, span_s(10));
 }
@@ -122,7 +123,7 @@ static void test_core_killed_during_stop(struct scenario_context *s)
         uint8_t holder = world_group_holder(s->w, 1);
         scenario_expect(s,
                         holder != NODE_NONE && epoch_compare(world_group_epoch(s->w, holder, 1), before) > 0,
-                        "what was being let go of lives on");
+                        "group1 is not running under a new epoch after the interrupted stop");
 }
 
 /* Tests rule 23. A node must not count its own pause as missed heartbeats of its peer. The node runs no
@@ -137,9 +138,10 @@ static void test_standby_node_hangs(struct scenario_context *s)
         scenario_run_for(s, span_s(3));
         for (uint8_t g = 0; g < 2; g++) {
                 scenario_expect_holder(s, g, 0);
-                scenario_expect(s, world_split_brain_time(s->w, g).us == 0, "two held group%u", g);
+                scenario_expect(s, world_split_brain_time(s->w, g).us == 0,
+                                "group%u ran on two nodes at once", g);
                 scenario_expect(s, world_time_without_lease(s->w, g).us == 0,
-                                "group%u noticed that the standby stood still", g);
+                                "group%u lost its lease when the standby node was paused", g);
         }
 }
 
@@ -156,7 +158,7 @@ static void test_failback_delay_doubles(struct scenario_context *s)
                 world_isolate_node(s->w, 0, false);
                 scenario_run_for(s, span_ms(1800));
         }
-        scenario_expect(s, world_move_count(s->w, 0) <= 8, "group0 moved %u times in %u losses",
+        scenario_expect(s, world_move_count(s->w, 0) <= 8, "group0 moved %u times in %u network outages",
                         world_move_count(s->w, 0), times);
         scenario_run_for(s, span_s(40));
         scenario_expect_holder(s, 0, 0);
@@ -164,27 +166,27 @@ static void test_failback_delay_doubles(struct scenario_context *s)
 
 const struct scenario scenarios_ownership[] = {
         {"fencing-that-failed-frees-nothing",
-         "a device's failure proves neither that it is off nor that it is on",
+         "failed fencing blocks a failover until an operator confirms that the node is off",
          {.nodes = 3, .exclusive_data = true, .fence = true, .fence_fails = 1},
          test_fencing_fails},
         {"data-given-away-unheard-in-a-split",
-         "what one decided alone the other may decide too",
+         "a reassignment that the peer misses in a partition does not cause split brain",
          {.nodes = 2, .exclusive_data = true},
          test_peer_misses_reassignment},
         {"data-moved-on-while-its-owner-is-frozen",
-         "the first move has to end before the second",
+         "a second move does not start a group with exclusive data while its old owner hangs",
          {.nodes = 3, .exclusive_data = true},
          test_second_move_from_hung_owner},
         {"third-node-added-as-a-pair-splits",
-         "the one that does not know of it goes on as half of a pair",
+         "a node that is isolated while a third node joins keeps its group with exclusive data",
          {.nodes = 3, .founders = 3, .exclusive_data = true, .watchdog = {2000000}},
          test_partition_while_adding_node},
         {"core-killed-while-it-stops",
-         "what had begun to stop is stopped",
+         "a group restarts under a new epoch if haven-core is killed while stopping it",
          {.nodes = 3},
          test_core_killed_during_stop},
         {"standby-stands-still-and-takes-nothing",
-         "it listens before it believes in a silence",
+         "a standby node does not count its own pause as missed heartbeats of its peer",
          {.nodes = 2},
          test_standby_node_hangs},
         /* Rule 47 does not apply beside an earlier release, so only discounting the pause protects it. */
@@ -193,7 +195,7 @@ const struct scenario scenarios_ownership[] = {
          {.nodes = 2, .old_release = 1},
          test_standby_node_hangs},
         {"comes-and-goes-waits-longer-each-time",
-         "moves are bounded",
+         "a growing failback delay limits the moves when the preferred node fails repeatedly",
          {.nodes = 3},
          test_failback_delay_doubles},
         {0},

@@ -52,7 +52,8 @@ static void test_colocated_move_awaits_slowest(struct scenario_context *s)
         scenario_run_for(s, span_ms(200));
         scenario_move_group(s, 1, 1);
         span apart = measure_time_on_different_nodes(s, span_s(6));
-        scenario_expect(s, apart.us <= HANDOVER_TIME_MAX.us, "what goes together was apart for %.0f ms",
+        scenario_expect(s, apart.us <= HANDOVER_TIME_MAX.us,
+                        "the colocated groups were not on the same node for %.0f ms",
                         (double)apart.us / 1000);
         scenario_expect_holder(s, 0, 1);
         scenario_expect_holder(s, 1, 1);
@@ -70,7 +71,8 @@ static void test_colocated_move_awaits_capacity(struct scenario_context *s)
         for (uint8_t i = 0; i < 2; i++)
                 scenario_issue_command(s, COMMAND_STANDBY, 0, i, SPAN_ZERO);
         span apart = measure_time_on_different_nodes(s, span_s(6));
-        scenario_expect(s, apart.us <= HANDOVER_TIME_MAX.us, "what goes together was apart for %.0f ms",
+        scenario_expect(s, apart.us <= HANDOVER_TIME_MAX.us,
+                        "the colocated groups were not on the same node for %.0f ms",
                         (double)apart.us / 1000);
         scenario_expect_holder(s, 0, 2);
         scenario_expect_holder(s, 1, 2);
@@ -128,7 +130,8 @@ static void test_everywhere_removed_from_config(struct scenario_context *s)
 {
         scenario_run_for_fraction_of(s, span_ms(100));
         world_configure_node(s->w, 1, 4, true);
-        scenario_expect(s, world_has_pending_config(s->w, 1), "a file without what runs was taken");
+        scenario_expect(s, world_has_pending_config(s->w, 1),
+                        "a configuration that removes a running group was accepted");
         world_kill_core(s->w, 1, span_ms(20));
         scenario_run_for(s, span_s(1));
         expect_group2_running_on(s, true, true, true);
@@ -136,7 +139,8 @@ static void test_everywhere_removed_from_config(struct scenario_context *s)
         scenario_run_for(s, span_s(1));
         expect_group2_running_on(s, false, false, false);
         world_configure_node(s->w, 1, 4, true);
-        scenario_expect(s, !world_has_pending_config(s->w, 1), "what does not run is kept in the file");
+        scenario_expect(s, !world_has_pending_config(s->w, 1),
+                        "a configuration that removes a stopped group was rejected");
 }
 
 /* Changes a group that runs on all nodes (`everywhere`) into one with a single owner. An isolated node keeps
@@ -186,7 +190,7 @@ static void test_to_single_owner_with_node_removal(struct scenario_context *s)
         scenario_run_for(s, span_s(1));
         scenario_issue_command(s, COMMAND_START, 2, NODE_NONE, SPAN_ZERO);
         scenario_run_for(s, span_s(3));
-        scenario_expect(s, world_has_voters(s->w, 3), "who is in no file votes");
+        scenario_expect(s, world_has_voters(s->w, 3), "the removed node is still a voter");
         expect_group2_running_on(s, false, false, true);
         world_power_off(s->w, 2);
         scenario_issue_command(s, COMMAND_CONFIRM_OFF, 2, 2, SPAN_ZERO);
@@ -282,7 +286,7 @@ static void test_flapping_penalty(struct scenario_context *s)
         }
         scenario_run_for(s, span_s(2));
         count_moves(s, &at, &moves);
-        scenario_expect(s, moves == 2, "it moved %d times", moves);
+        scenario_expect(s, moves == 2, "group0 moved %d times, not twice", moves);
         scenario_expect_holder(s, 0, home);
 }
 
@@ -308,51 +312,51 @@ const struct scenario scenarios_placement[] = {
          {.nodes = 3, .remote_start = true},
          test_failback_awaits_cloud_start},
         {"waits-for-nobody-but-itself",
-         "who waits for itself to let go holds nothing, nor gets ready",
+         "a node that is both the old and the new owner of a dependent group does not deadlock",
          {.nodes = 3, .constraints = CONSTRAINT_SAME_NODE | CONSTRAINT_AFTER},
          test_no_deadlock_on_own_release},
         {"started-again-while-it-stops",
-         "who holds a new epoch has let go of the old: the move is over",
+         "a group that is started during a slow stop runs again and can still be moved",
          {.nodes = 3},
          test_start_during_slow_stop},
         {"unit-waits-for-its-slowest",
-         "what goes together goes when all of it can",
+         "colocated groups move only when all of them are ready to move",
          {.nodes = 3, .constraints = CONSTRAINT_SAME_NODE | CONSTRAINT_CAPACITY},
          test_colocated_move_awaits_slowest},
         {"unit-takes-room-as-a-whole",
-         "what goes together takes its room at once",
+         "colocated groups move only when the target has the capacity for all of them",
          {.nodes = 3, .groups = 3, .constraints = CONSTRAINT_SAME_NODE | CONSTRAINT_CAPACITY},
          test_colocated_move_awaits_capacity},
         {"everywhere-goes-on-alone",
-         "what runs everywhere needs no majority, and stops where it is told to",
+         "an 'everywhere' group runs without a quorum, and obeys standby and stop commands",
          {.nodes = 3, .groups = 3, .everywhere = true},
          test_everywhere_runs_without_quorum},
         {"everywhere-leaves-a-list",
-         "it does not run where the list does not say so",
+         "an 'everywhere' group stops on a node that is removed from the group's node list",
          {.nodes = 3, .groups = 3, .everywhere = true},
          test_everywhere_node_list_shrinks},
         {"everywhere-vanishes-from-a-file",
-         "what runs cannot vanish from a file",
+         "a reload that removes an 'everywhere' group is rejected while the group is running",
          {.nodes = 3, .groups = 3, .everywhere = true},
          test_everywhere_removed_from_config},
         {"everywhere-becomes-one",
-         "who may still run it is waited for, whatever files say",
+         "a change from 'everywhere' to one owner waits for an isolated node to stop the group",
          {.nodes = 3, .groups = 3, .everywhere = true},
          test_everywhere_to_single_owner},
         {"everywhere-becomes-one-as-a-node-goes",
-         "who was taken out of the files unheard may still run it",
+         "a change from 'everywhere' to one owner waits until a removed node is confirmed off",
          {.nodes = 3, .groups = 3, .everywhere = true},
          test_to_single_owner_with_node_removal},
         {"one-becomes-everywhere",
-         "who may still hold it is waited for",
+         "a group that is changed to 'everywhere' does not start while its owner is unreachable",
          {.nodes = 3, .groups = 3},
          test_single_owner_to_everywhere},
         {"made-ready-and-becomes-everywhere",
-         "who was to be the one lets go of that",
+         "a group that is changed to 'everywhere' during a switchover starts on all nodes",
          {.nodes = 3, .groups = 3},
          test_to_everywhere_during_switchover},
         {"penalty-comes-and-goes",
-         "a check that flips moves what prefers another node once, and once it is quiet, back",
+         "a flapping health check penalty moves a group once, and back when the check is stable",
          {.nodes = 2},
          test_flapping_penalty},
         {0},

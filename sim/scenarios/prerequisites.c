@@ -31,7 +31,8 @@ static void expect_no_failure(struct scenario_context *s, uint8_t nodes)
 {
         const char *description = world_drain_log(s->w);
 
-        scenario_expect(s, strstr(description, "group-failed") == NULL, "not yet was taken for a failure");
+        scenario_expect(s, strstr(description, "group-failed") == NULL,
+                        "a missing prerequisite was logged as a group failure");
         for (uint8_t g = 0; g < 2; g++)
                 for (uint8_t i = 0; i < nodes; i++)
                         if (world_is_powered(s->w, i))
@@ -40,7 +41,7 @@ static void expect_no_failure(struct scenario_context *s, uint8_t nodes)
                                                         cluster_document(world_node_cluster(s->w, i)),
                                                         world_group_id(g))
                                                                 ->failed == 0,
-                                                "group%u is barred", g);
+                                                "group%u has a failure record", g);
 }
 
 static void restore_carriers(struct scenario_context *s, uint8_t nodes)
@@ -68,13 +69,14 @@ static void check_switch_boots_last(struct scenario_context *s, uint8_t nodes)
                                             text, sizeof(text)) == GROUP_STOPPED &&
                                 strstr(text, "waiting for a network carrier") &&
                                 strstr(text, "on this node: no carrier"),
-                        "what is waited for is not said, but: %s", text);
+                        "group0 is not reported as waiting for a carrier; its status is: %s", text);
         restore_carriers(s, nodes);
         scenario_expect_settled_within(s, span_s(1));
         scenario_run_for(s, span_s(5));
         for (uint8_t g = 0; g < 2; g++) {
                 scenario_expect_holder(s, g, g % nodes);
-                scenario_expect(s, world_move_count(s->w, g) == 0, "group%u was elsewhere first", g);
+                scenario_expect(s, world_move_count(s->w, g) == 0,
+                                "group%u did not start directly on its preferred node", g);
         }
         expect_no_failure(s, nodes);
 }
@@ -112,7 +114,8 @@ static void test_one_interface_is_late(struct scenario_context *s)
                 for (uint8_t g = 0; g < 2; g++)
                         world_set_prerequisite_missing(s->w, i, g, false);
         scenario_expect_settled_within(s, span_s(3));
-        scenario_expect(s, world_group_holder(s->w, 0) != 0, "group0 is where it cannot be served");
+        scenario_expect(s, world_group_holder(s->w, 0) != 0,
+                        "group0 is on the node whose interface is unavailable");
         scenario_run_for_fraction_of(s, span_s(20));
         for (uint8_t g = 0; g < 2; g++)
                 world_set_prerequisite_missing(s->w, 0, g, false);
@@ -195,30 +198,39 @@ static void test_target_has_mirror_backlog(struct scenario_context *s)
 
 const struct scenario scenarios_prerequisites[] = {
         {"carrier-comes-after-two-servers",
-         "not yet is no failure",
+         "groups wait without failing when two nodes boot before the network switch",
          {.nodes = 2},
          test_late_switch_two_nodes},
-        {"carrier-comes-after-three-servers", "the same", {.nodes = 3}, test_late_switch_three_nodes},
+        {"carrier-comes-after-three-servers",
+         "groups wait without failing when three nodes boot before the network switch",
+         {.nodes = 3},
+         test_late_switch_three_nodes},
         {"address-comes-after-the-only-server",
-         "one node with DHCP",
+         "groups on a single node wait without failing until the network is available",
          {.nodes = 1},
          test_single_node_with_dhcp},
-        {"carrier-comes-while-they-begin", "at any time", {.nodes = 2}, test_carrier_returns_during_startup},
+        {"carrier-comes-while-they-begin",
+         "groups start without failing when the network carrier appears during cluster startup",
+         {.nodes = 2},
+         test_carrier_returns_during_startup},
         {"interface-comes-late-on-one",
-         "the others serve until then",
+         "a group runs on another node until the interface of its preferred node is available",
          {.nodes = 3},
          test_one_interface_is_late},
         {"owner-and-switch-on-one-fuse",
-         "taken when the switch is back, without the owner",
+         "after the owner and the network switch lose power, failover waits only for the switch",
          {.nodes = 3},
          test_owner_and_switch_lose_power},
-        {"switch-restarts-under-what-runs", "nothing moves", {.nodes = 3}, test_network_switch_restarts},
+        {"switch-restarts-under-what-runs",
+         "a restart of the network switch does not move any group",
+         {.nodes = 3},
+         test_network_switch_restarts},
         {"unwell-is-better-than-unable",
-         "no waiting for a carrier then",
+         "a group prefers a degraded node to a node without a network carrier",
          {.nodes = 2},
          test_prefers_degraded_to_no_carrier},
         {"switchover-target-has-a-backlog",
-         "the owner keeps the group until the target has caught up",
+         "the owner keeps a group until the switchover target has received all mirrored files",
          {.nodes = 2},
          test_target_has_mirror_backlog},
         {0},
