@@ -44,8 +44,7 @@ static void test_manual_confirm_off(struct scenario_context *s)
         expect_failover_blocked(s, 1);
         scenario_issue_command(s, COMMAND_CONFIRM_OFF, 0, 0, SPAN_ZERO);
         scenario_expect_settled_within(s, span_s(2));
-        scenario_expect(s, world_group_holder(s->w, 0) != 0,
-                        "group0 is still running on the powered-off node");
+        scenario_expect_other_holder(s, 0, 0);
 }
 
 /* Checks that `haven confirm-off` has no effect on a node that still sends heartbeats. */

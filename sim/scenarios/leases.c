@@ -34,7 +34,7 @@ static void test_echo_is_not_an_ack(struct scenario_context *s)
         world_isolate_node(s->w, 0, true);
         world_cut_links_between(s->w, 1, 2, false);
         scenario_run_for(s, span_s(2));
-        scenario_expect(s, world_group_holder(s->w, 0) != 0, "the isolated node still holds group0");
+        scenario_expect_other_holder(s, 0, 0);
         world_isolate_node(s->w, 0, false);
         scenario_expect_settled_within(s, span_s(5));
 }
@@ -103,7 +103,7 @@ static void test_stale_grant_after_core_restart(struct scenario_context *s)
         scenario_run_for(s, span_ms(100));
         world_kill_core(s->w, 1, span_ms(5));
         scenario_run_for(s, span_s(2));
-        scenario_expect(s, world_group_holder(s->w, 1) != 1, "the isolated node still holds group1");
+        scenario_expect_other_holder(s, 1, 1);
         world_set_link_delay(s->w, 0, 1, SPAN_ZERO);
         world_isolate_node(s->w, 1, false);
         scenario_expect_settled_within(s, span_s(5));
@@ -260,7 +260,7 @@ static void test_stale_ack_after_core_restart(struct scenario_context *s)
         scenario_cut_one_way(s, 1, 0, true);
         world_cut_links_between(s->w, 1, 2, false);
         scenario_run_for(s, span_s(2));
-        scenario_expect(s, world_group_holder(s->w, 0) != 0, "the isolated node still holds group0");
+        scenario_expect_other_holder(s, 0, 0);
         world_set_link_delay(s->w, 1, 0, SPAN_ZERO);
         world_isolate_node(s->w, 0, false);
         scenario_expect_settled_within(s, span_s(5));

@@ -19,7 +19,7 @@ static void test_one_way_cut(struct scenario_context *s)
         /* The failover takes longer if the leader can still send. The other nodes then keep supporting it
          * until it steps down, one failure timeout later. */
         scenario_expect_max_outage(s, 0, deaf ? span_ms(700) : FAILOVER_TIME_MAX);
-        scenario_expect(s, world_group_holder(s->w, 0) != 0, "the node that is cut off still holds group0");
+        scenario_expect_other_holder(s, 0, 0);
         scenario_move_group(s, 1, 2);
         scenario_run_for(s, span_ms(300));
         struct version newer = cluster_document(world_node_cluster(s->w, 1))->version;
@@ -92,7 +92,7 @@ static void test_voter_cores_restart(struct scenario_context *s)
                 world_kill_core(s->w, i, span_ms(10));
         scenario_run_for(s, span_s(2));
         scenario_expect_settled_within(s, SPAN_ZERO);
-        scenario_expect(s, world_group_holder(s->w, 0) != 0, "the isolated node still holds group0");
+        scenario_expect_other_holder(s, 0, 0);
 }
 
 /* Tests rule 5. The leader's haven-core restarts, and does not know which leases it had granted. It is
@@ -108,7 +108,7 @@ static void test_leader_killed_as_quorum_shifts(struct scenario_context *s)
         world_kill_core(s->w, 0, span_ms(5));
         scenario_run_for(s, span_s(2));
         scenario_expect_settled_within(s, SPAN_ZERO);
-        scenario_expect(s, world_group_holder(s->w, 2) != 2, "the isolated node still holds group2");
+        scenario_expect_other_holder(s, 2, 2);
 }
 
 /* Like test_leader_killed_as_quorum_shifts(), but the leader resigns. Its successor was cut off, and can
@@ -306,7 +306,7 @@ static void test_voter_with_old_state(struct scenario_context *s)
         scenario_expect_holder(s, 1, NODE_NONE);
         world_isolate_node(s->w, 0, false);
         scenario_expect_settled_within(s, span_s(5));
-        scenario_expect(s, world_group_holder(s->w, 1) != 1, "a node with an old state file took a group");
+        scenario_expect_other_holder(s, 1, 1);
 }
 
 /* Like test_voter_lost_state(), but a vote that the node sent before it lost its state arrives only after the
@@ -340,8 +340,8 @@ static void test_worst_clock_drift(struct scenario_context *s)
                 /* Delaying the leader's messages also delays the owner's requests. */
                 world_set_link_delay(s->w, 0, 1, span_ms(phase * 10));
                 scenario_run_for(s, span_s(2));
-                scenario_expect(s, world_group_holder(s->w, 1) >= 2,
-                                "group1 did not fail over to the majority partition");
+                scenario_expect_other_holder(s, 1, 0);
+                scenario_expect_other_holder(s, 1, 1);
                 world_set_link_delay(s->w, 0, 1, SPAN_ZERO);
                 world_isolate_node(s->w, 0, false);
                 world_isolate_node(s->w, 1, false);

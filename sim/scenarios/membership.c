@@ -53,7 +53,7 @@ static void isolate_owner_in_timing_change(struct scenario_context *s, uint32_t 
         scenario_run_for_fraction_of(s, span_ms(3000));
         world_isolate_node(s->w, 0, true);
         scenario_run_for(s, span_s(5));
-        scenario_expect(s, world_group_holder(s->w, 0) != 0, "the isolated node still holds group0");
+        scenario_expect_other_holder(s, 0, 0);
         world_isolate_node(s->w, 0, false);
         scenario_run_for(s, span_s(20));
         scenario_expect_settled_within(s, span_s(10));
@@ -87,7 +87,8 @@ static void test_leader_muted_as_timeout_rises(struct scenario_context *s)
                                 world_cut_link(s->w, leader, i, l, true);
         world_configure_node(s->w, leader, VARIANT_LONG_TIMEOUT, true);
         scenario_run_for(s, span_s(5));
-        scenario_expect(s, world_leader(s->w) != leader, "the node that cannot send is still the leader");
+        scenario_expect(s, world_leader(s->w) != leader && world_leader(s->w) != NODE_NONE,
+                        "the leader that cannot send was not replaced");
         world_isolate_node(s->w, leader, false);
         scenario_run_for(s, span_s(15));
         scenario_expect_settled_within(s, span_s(10));

@@ -24,8 +24,7 @@ static void test_clean_shutdown(struct scenario_context *s)
         scenario_run_for(s, span_s(3));
         scenario_expect(s, !world_is_powered(s->w, who), "the node has not shut down");
         for (uint8_t g = 0; g < 2; g++) {
-                scenario_expect(s, world_group_holder(s->w, g) != who,
-                                "group%u is still on the node that was shut down", g);
+                scenario_expect_other_holder(s, g, who);
                 scenario_expect_max_outage(s, g, g == who ? span_ms(8) : SPAN_ZERO);
         }
         scenario_expect_logged(s, world_drain_log(s->w), "stopped all groups and left the cluster");
@@ -180,8 +179,7 @@ static void test_standby_expires(struct scenario_context *s)
         scenario_expect_logged(s, world_drain_log(s->w), "the standby period has expired");
         scenario_issue_command(s, COMMAND_STANDBY, 0, 1, SPAN_ZERO);
         scenario_run_for(s, span_s(30));
-        scenario_expect(s, world_group_holder(s->w, 1) != 1,
-                        "the group did not move from the node in standby");
+        scenario_expect_other_holder(s, 1, 1);
         scenario_issue_command(s, COMMAND_ONLINE, 0, 1, SPAN_ZERO);
         scenario_move_group(s, 1, 1);
         scenario_run_for(s, span_s(3));
@@ -198,8 +196,8 @@ static void test_cluster_maintenance(struct scenario_context *s)
         scenario_expect_holder(s, 0, 0); /* the group has failed, but is not recovered */
         scenario_expect_holder(s, 1, 1);
         scenario_run_for(s, span_s(6));
-        scenario_expect(s, world_group_holder(s->w, 0) != 0, "group0 was not moved after the maintenance");
-        scenario_expect(s, world_group_holder(s->w, 1) != 1, "group1 was not moved after the maintenance");
+        scenario_expect_other_holder(s, 0, 0);
+        scenario_expect_other_holder(s, 1, 1);
         scenario_expect_logged(s, world_drain_log(s->w), "maintenance mode has expired");
 }
 

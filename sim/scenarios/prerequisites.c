@@ -114,8 +114,7 @@ static void test_one_interface_is_late(struct scenario_context *s)
                 for (uint8_t g = 0; g < 2; g++)
                         world_set_prerequisite_missing(s->w, i, g, false);
         scenario_expect_settled_within(s, span_s(3));
-        scenario_expect(s, world_group_holder(s->w, 0) != 0,
-                        "group0 is on the node whose interface is unavailable");
+        scenario_expect_other_holder(s, 0, 0);
         scenario_run_for_fraction_of(s, span_s(20));
         for (uint8_t g = 0; g < 2; g++)
                 world_set_prerequisite_missing(s->w, 0, g, false);

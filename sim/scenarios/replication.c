@@ -533,8 +533,8 @@ static void test_node_returns_with_old_release(struct scenario_context *s)
         scenario_expect_writes(s, span_ms(100));
         world_power_off(s->w, 0);
         scenario_run_for(s, span_s(3));
-        scenario_expect(s, world_group_holder(s->w, 0) != 2,
-                        "node 2 took over group0 although its release does not support replication");
+        /* Node 2 cannot store the cluster state, so node 1 has no quorum to commit a failover either. */
+        scenario_expect_holder(s, 0, NODE_NONE);
 }
 
 /* Tests a rolling upgrade from the first haven release, where each upgraded node has a configuration with a

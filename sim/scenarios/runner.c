@@ -30,6 +30,15 @@ void scenario_expect_holder(struct scenario_context *s, uint8_t group, uint8_t n
                         holder == NODE_NONE ? -1 : holder, node == NODE_NONE ? -1 : node);
 }
 
+void scenario_expect_other_holder(struct scenario_context *s, uint8_t group, uint8_t node)
+{
+        uint8_t holder = world_group_holder(s->w, group);
+
+        scenario_expect(s, holder != NODE_NONE, "group%u is not running on any node", group);
+        scenario_expect(s, holder != node, "group%u is running on node %u; expected another node", group,
+                        node);
+}
+
 void scenario_expect_settled_within(struct scenario_context *s, span within)
 {
         scenario_expect(s, world_run_until_settled(s->w, within), "not every group is held within %.1f s",
@@ -46,7 +55,7 @@ void scenario_expect_max_outage(struct scenario_context *s, uint8_t group, span 
 
 void scenario_expect_logged(struct scenario_context *s, const char *description, const char *text)
 {
-        scenario_expect(s, strstr(description, text) != NULL, "nobody told: '%s'", text);
+        scenario_expect(s, strstr(description, text) != NULL, "the log does not contain '%s'", text);
 }
 
 void scenario_run_for(struct scenario_context *s, span length)

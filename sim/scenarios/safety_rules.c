@@ -38,8 +38,7 @@ static void test_voter_reboots_and_votes(struct scenario_context *s)
         world_cut_links_between(s->w, 0, 1, true);
         world_power_on(s->w, 1);
         scenario_run_for(s, span_s(2));
-        scenario_expect(s, world_group_holder(s->w, 0) != 0,
-                        "node 0 still runs group0 although the node is isolated");
+        scenario_expect_other_holder(s, 0, 0);
         world_isolate_node(s->w, 0, false);
         scenario_expect_settled_within(s, span_s(5));
 }

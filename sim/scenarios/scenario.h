@@ -35,6 +35,8 @@ extern const struct scenario scenarios_safety_rules[], scenarios_majority[], sce
 void scenario_expect(struct scenario_context *s, bool ok, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
 void scenario_expect_holder(struct scenario_context *s, uint8_t group, uint8_t node);
+/* Expects that the group is running, and on a node other than `node`. */
+void scenario_expect_other_holder(struct scenario_context *s, uint8_t group, uint8_t node);
 void scenario_expect_settled_within(struct scenario_context *s, span within);
 void scenario_expect_max_outage(struct scenario_context *s, uint8_t group, span most);
 /* Expects that `description`, a result of world_drain_log(), contains `text`. */
