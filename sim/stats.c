@@ -74,8 +74,8 @@ static int failover_percentile_ms(const struct sim_stats *t, double share)
 void sim_stats_print_jitter(const struct sim_stats *t, FILE *out)
 {
         fprintf(out,
-                "nothing was the matter: %llu changes of holder in %llu schedules, groups without one for %.3f s; "
-                "dead in the end %.0f ms in the mean\n",
+                "without faults: %llu changes of holder in %llu schedules, groups without one for %.3f s; "
+                "mean final failure timeout %.0f ms\n",
                 (unsigned long long)t->needless_moves, (unsigned long long)t->affected_schedules,
                 t->needless_outage_s, t->dead_s * 1000 / (double)(t->schedules ? t->schedules : 1));
 }
@@ -88,11 +88,11 @@ void sim_stats_print(const struct sim_stats *t, uint64_t first_seed, double wall
                 "steps a second), %llu changes of holder\n",
                 (unsigned long long)first_seed, (unsigned long long)t->schedules, t->virtual_s / 3600, wall_s,
                 t->virtual_s / wall_s, (double)t->steps / wall_s / 1e6, (unsigned long long)t->moves);
-        fprintf(out, "takeovers measured in calm: %llu, median %d ms, p99 %d ms, slowest %.1f ms\n",
+        fprintf(out, "failovers after a single fault: %llu, median %d ms, p99 %d ms, slowest %.1f ms\n",
                 (unsigned long long)t->failovers, failover_percentile_ms(t, 0.5),
                 failover_percentile_ms(t, 0.99), (double)t->failover_max_us / 1000);
         fprintf(out,
-                "at most %u messages to one node in a second; a split admitted to a weak arbiter in %llu, at "
+                "at most %u messages to one node in a second; split brain with a weak arbiter in %llu, at "
                 "most %.1f s at once\n",
                 t->max_message_rate, (unsigned long long)t->tolerated_splits, (double)t->split_max_us / 1e6);
         fprintf(out, "%llu schedules violated:", (unsigned long long)t->failed);

@@ -278,7 +278,7 @@ static void check_survivors_recover(struct schedule *s)
                     s)) { /* check the quorum again, as a node may have finished a slow shutdown */
                 trace_placement(s);
                 report_violation(s, VIOLATION_NO_OWNER,
-                                 "not every group is held a minute after the survivors are well");
+                                 "a group is not running one minute after the survivors recovered");
         }
 }
 
@@ -297,7 +297,7 @@ static void check_all_nodes_recover(struct schedule *s)
         if (!well) {
                 trace_placement(s);
                 report_violation(s, VIOLATION_NO_OWNER,
-                                 "not every group is held two minutes after all is well");
+                                 "a group is not running two minutes after the last fault");
                 return;
         }
         for (int i = 0; i < 40 && !world_satisfies_constraints(s->w); i++)
@@ -305,7 +305,7 @@ static void check_all_nodes_recover(struct schedule *s)
         if (!world_satisfies_constraints(s->w)) {
                 trace_placement(s);
                 report_violation(s, VIOLATION_CONSTRAINT,
-                                 "not together, apart or within capacity when all is well");
+                                 "a placement constraint is violated after the last fault");
         }
 }
 
@@ -332,18 +332,18 @@ static void check_no_group_moves(struct schedule *s)
         wait_for_replicas_in_sync(s);
         if (!s->c.tuning_round.us && !world_is_timing_in_effect(s->w, 0))
                 report_violation(s, VIOLATION_STATE_DIVERGED,
-                                 "the timing that all files say is not in force");
+                                 "the timing that all nodes have configured is not in effect");
         if (s->changes_members && !world_has_voters(s->w, world_all_nodes(s->w)))
-                report_violation(s, VIOLATION_STATE_DIVERGED, "those whom all files name do not vote");
+                report_violation(s, VIOLATION_STATE_DIVERGED, "the voters differ from the configured nodes");
         world_reset_stats(s->w);
         world_run(s->w, span_s(5));
         for (uint8_t g = 0; g < s->c.groups; g++) {
                 if (world_move_count(s->w, g) || world_time_without_holder(s->w, g).us)
                         trace_placement(s);
                 if (world_move_count(s->w, g))
-                        report_violation(s, VIOLATION_NEEDLESS_MOVE, "group%u moved by itself in calm", g);
+                        report_violation(s, VIOLATION_NEEDLESS_MOVE, "group%u moved without a fault", g);
                 if (world_time_without_holder(s->w, g).us)
-                        report_violation(s, VIOLATION_NO_OWNER, "group%u was let go in calm", g);
+                        report_violation(s, VIOLATION_NO_OWNER, "group%u stopped without a fault", g);
         }
 }
 
@@ -380,8 +380,9 @@ static int64_t measure_failover(struct schedule *s, uint8_t group)
                                  (double)took / 1000, (double)schedule_max_failover_time(s).us / 1000);
         for (uint8_t g = 0; g < single_owner_group_count(s); g++)
                 if (world_move_count(s->w, g) > 1)
-                        report_violation(s, VIOLATION_NEEDLESS_MOVE, "group%u moved %u times for one death",
-                                         g, world_move_count(s->w, g));
+                        report_violation(s, VIOLATION_NEEDLESS_MOVE,
+                                         "group%u moved %u times for one node failure", g,
+                                         world_move_count(s->w, g));
         return took;
 }
 
@@ -419,7 +420,7 @@ static void check_node_rejoin(struct schedule *s)
                                          world_move_count(s->w, g));
                 if (world_time_without_holder(s->w, g).us > (stays ? 0 : s->c.stop_max.us + span_ms(30).us))
                         report_violation(s, VIOLATION_NO_OWNER,
-                                         "group%u was let go for %.1f ms when a node came back", g,
+                                         "group%u was down for %.1f ms when a node came back", g,
                                          (double)world_time_without_holder(s->w, g).us / 1000);
         }
 }

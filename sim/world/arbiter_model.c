@@ -111,7 +111,7 @@ const struct arbiter_model arbiter_majority = {
 
 const struct arbiter_model arbiter_none = {
         .name = "none",
-        .description = "weak: who hears nobody else goes on",
+        .description = "weak: a node that reaches no other node keeps the quorum",
         .type = CLUSTER_ARBITER_WEAK,
         .on_request = arbiter_none_on_request,
 };
@@ -175,7 +175,7 @@ static void ping_repair(struct world *w, void *self)
 
 const struct arbiter_model arbiter_ping = {
         .name = "ping",
-        .description = "weak: who hears nobody else but reaches the targets goes on",
+        .description = "weak: an isolated node keeps the quorum if it reaches the ping targets",
         .type = CLUSTER_ARBITER_WEAK,
         .create = ping_create,
         .destroy = ping_destroy,

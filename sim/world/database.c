@@ -61,7 +61,7 @@ static void trace_database(const struct world *w, const struct sim_database *e, 
 {
         if (w->config.trace)
                 fprintf(w->config.trace,
-                        "[%10.3f] %s' engine of group%u %s (at %u.%u, epoch %u.%u, waits %llx)\n",
+                        "[%10.3f] %s: the database of group%u %s (at %u.%u, epoch %u.%u, waits %llx)\n",
                         (double)w->now / 1000, world_node_name(w, e->node), e->all->group, what,
                         e->data.position.timeline, e->data.position.offset, e->epoch.term, e->epoch.n,
                         (unsigned long long)e->awaited);
@@ -190,7 +190,7 @@ static void try_promotion(struct world *w, struct sim_database *e)
 {
         /* the engine is still the primary under an earlier epoch */
         if (e->is_primary && !epoch_equal(e->epoch, e->applied_epoch)) {
-                stop_primary(w, e, "ends its epoch for another");
+                stop_primary(w, e, "stops as primary because the epoch has changed");
                 e->busy_until = w->now + world_random(w, 20000);
         }
         bool leads = e->is_primary || (w->now >= e->busy_until && promote_to_primary(w, e));
@@ -234,7 +234,7 @@ static void replicate_from_primary(struct world *w, struct sim_database *e, uint
          * rule K8). */
         if (!e->data.exists || both.offset < e->data.position.offset) {
                 if (e->data.exists)
-                        trace_database(w, e, "takes back what only it has");
+                        trace_database(w, e, "discards its unreplicated writes");
                 /* Keep the marker that identifies the data as valid, because the rollback discards no
                  * acknowledged write. */
                 struct data_marker mark = sim_db_probe_data_state(e) == REPLICA_DATA_MARKED
@@ -311,7 +311,7 @@ static void apply_replication_instructions(struct world *w, const struct machine
         e->applied_epoch = e->sent_epoch;
         e->applied_incarnation = e->sent_incarnation;
         if (!e->applied_primary)
-                stop_primary(w, e, "is told to follow");
+                stop_primary(w, e, "is demoted");
         if (e->applied.may_mark && e->data.exists && (e->is_primary || !e->applied_primary)) {
                 write_data_marker(e);
                 sim_db_check_sync_set(w, e->all);
@@ -530,7 +530,7 @@ bool world_restore_data(struct world *w, uint8_t node, bool nothing)
         e->data = e->backup;
         if (nothing)
                 e->data = (struct database_files){0};
-        trace_database(w, e, nothing ? "has lost its data" : "has its data from a backup");
+        trace_database(w, e, nothing ? "has lost its data" : "was restored from a backup");
         return true;
 }
 
@@ -540,7 +540,7 @@ void sim_db_erase_node_records(struct world *w, uint8_t node)
                 e->recorded_marker = (struct data_marker){0};
                 e->upstream_version = (struct version){0};
                 e->ended_epoch = (struct epoch){0};
-                trace_database(w, e, "is remembered by nobody");
+                trace_database(w, e, "has lost its replication state");
         }
 }
 

@@ -22,8 +22,7 @@ void sim_db_check_promotion(struct world *w, const struct sim_database *e)
                 all->committed_set = (struct sync_set_version){0};
         } else if (all->any_acked && !timeline_contains(&all->history, e->data.position, all->last_acked)) {
                 world_record_node_violation(w, VIOLATION_LOST_WRITE,
-                                            "an acknowledged write is not where the group is", e->node,
-                                            NODE_NONE);
+                                            "the primary lacks an acknowledged write", e->node, NODE_NONE);
         }
 }
 
@@ -36,7 +35,7 @@ void sim_db_check_sync_set(struct world *w, const struct sim_database_group *all
                 if (sim_db_probe_data_state(e) == REPLICA_DATA_MARKED &&
                     !timeline_contains(&all->history, e->data.position, all->last_acked))
                         world_record_node_violation(w, VIOLATION_LOST_WRITE,
-                                                    "a copy counts that lacks an acknowledged write", node,
+                                                    "a synchronous replica lacks an acknowledged write", node,
                                                     NODE_NONE);
         }
 }
@@ -78,15 +77,15 @@ void sim_db_acknowledge_write(struct world *w, struct sim_database *e, uint32_t 
                 return;
         if (all->any_acked && !timeline_contains(&all->history, write, all->last_acked) &&
             !all->loss_accepted)
-                world_record_node_violation(w, VIOLATION_LOST_WRITE, "a write is acknowledged beside another",
+                world_record_node_violation(w, VIOLATION_LOST_WRITE, "conflicting writes were acknowledged",
                                             e->node, NODE_NONE);
         for (uint8_t i = 0; i < w->config.nodes; i++) {
                 const struct sim_database *other = &all->database[i];
                 if (other != e && other->is_primary && epoch_compare(other->epoch, e->epoch) > 0 &&
                     !timeline_contains(&all->history, other->data.position, write))
-                        world_record_node_violation(w, VIOLATION_LOST_WRITE,
-                                                    "a former owner acknowledges what its successor lacks",
-                                                    e->node, i);
+                        world_record_node_violation(
+                                w, VIOLATION_LOST_WRITE,
+                                "the new primary lacks a write that the former one acknowledged", e->node, i);
         }
         all->any_acked = true;
         all->last_acked = write;

@@ -309,7 +309,7 @@ static void back_up_restore_or_delete_store(struct world *w, void *self, enum ar
 
 const struct arbiter_model arbiter_etcd = {
         .name = "etcd",
-        .description = "strong: one key, compared and swapped",
+        .description = "strong: compare-and-swap on one etcd key",
         .type = CLUSTER_ARBITER_STRONG,
         .create = create_model,
         .destroy = destroy_model,

@@ -71,7 +71,7 @@ void world_report_confirmed_off(struct world *w, uint8_t by, uint8_t node)
 
 const struct arbiter_model arbiter_fence = {
         .name = "fence",
-        .description = "strong, two nodes: the other was powered off for certain",
+        .description = "strong, for two nodes: a node gets the quorum by powering off its peer",
         .type = CLUSTER_ARBITER_STRONG,
         .create = create_model,
         .destroy = destroy_model,

@@ -410,7 +410,7 @@ static void check_and_record_committed_version(struct world *w, const struct mac
                         continue;
                 if (was->digest != is.digest)
                         world_record_node_violation(w, VIOLATION_STATE_DIVERGED,
-                                                    "one committed version, two contents",
+                                                    "two committed states have the same version",
                                                     machine_index(w, m), NODE_NONE);
                 return;
         }
@@ -430,8 +430,8 @@ static void check_no_ended_epoch_runs(struct world *w, const struct machine *m)
                             t->state == OWNERSHIP_FAILED;
                 if (runs && !epoch_is_none(t->epoch) && epoch_compare(t->epoch, t->sealed) <= 0)
                         world_record_node_violation(w, VIOLATION_EPOCH_REUSED,
-                                                    "an epoch that is over runs again", machine_index(w, m),
-                                                    NODE_NONE);
+                                                    "a group runs under a released epoch",
+                                                    machine_index(w, m), NODE_NONE);
         }
 }
 
@@ -456,7 +456,7 @@ void world_check_invariants(struct world *w, struct machine *m)
                         if (version_compare(m->seen, w->committed) < 0 &&
                             w->committed.term <= m->shared_state.term && w->config.arbiter != &arbiter_fence)
                                 world_record_node_violation(w, VIOLATION_STATE_DIVERGED,
-                                                            "elected without what was committed",
+                                                            "the new leader lacks the committed state",
                                                             machine_index(w, m), NODE_NONE);
                 }
                 struct version committed = cluster_committed_version(m->cluster);
@@ -476,10 +476,10 @@ void world_print_state(const struct world *w, FILE *out)
 {
         for (uint8_t i = 0; i < w->config.nodes; i++) {
                 const struct machine *m = &w->machine[i];
-                fprintf(out, "--- %s in truth: %s, file %u%s%s;", world_node_name(w, i),
+                fprintf(out, "--- actual state of %s: %s, file %u%s%s;", world_node_name(w, i),
                         !m->powered   ? "off"
-                        : !m->core_up ? "without a core"
-                        : m->paused   ? "stands still"
+                        : !m->core_up ? "haven-core is not running"
+                        : m->paused   ? "paused"
                                       : "up",
                         m->variant, m->variant == m->loaded_variant ? "" : " waits",
                         m->requests_lock ? ", asks for the lock" : "");

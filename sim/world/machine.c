@@ -241,7 +241,7 @@ static void count_sent_message(struct world *w, struct machine *m)
         if (each > w->max_message_rate)
                 w->max_message_rate = each;
         if (w->config.trace && each == 150 && m->sent_count % (w->config.nodes - 1U) == 0)
-                fprintf(w->config.trace, "[%10.3f] %s says a lot\n", (double)w->now / 1000,
+                fprintf(w->config.trace, "[%10.3f] %s sends too many messages\n", (double)w->now / 1000,
                         world_node_name(w, machine_index(w, m)));
 }
 

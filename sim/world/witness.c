@@ -276,7 +276,7 @@ static struct version stored_version(const struct world *w, const void *self)
 
 const struct arbiter_model arbiter_witness = {
         .name = "witness",
-        .description = "strong: a third machine that votes and keeps the document",
+        .description = "strong: a third machine that votes and stores the cluster state",
         .type = CLUSTER_ARBITER_STRONG,
         .create = create_model,
         .destroy = destroy_model,
