@@ -64,6 +64,8 @@ schedules = {
   'rejoin': ['--seeds', '268889:268889', '--freeze', '--replicas', '--arbiter', 'all', '--nodes', '2:3'],
   # During a handback, the leader loads a configuration in which the group cannot be frozen (rule 42).
   'handback-reload': ['--seeds', '20487:20487', '--freeze', '--arbiter', 'all', '--nodes', '2:3'],
+  # Automatic tuning shortens the release margin from 100 ms to 8 ms between two releases by the supervisor.
+  'shrinking-margin': ['--seeds', '78476:78476', '--freeze', '--arbiter', 'all', '--nodes', '2:3'],
   'jitter': ['--seeds', plain ? '1:100' : '1:8', '--arbiter', 'all', '--nodes', '2:4', '--jitter'],
 }
 # Disturbances that rarely occur in random schedules, and that must not restart a group or outlast the bound.

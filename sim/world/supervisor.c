@@ -40,14 +40,21 @@ static bool runs_everywhere(const struct world *w, const struct machine *m, uint
         return false;
 }
 
+static span max_release_delay(const struct machine *m)
+{
+        return span_us(cluster_timing(m->cluster).margin.us * 4 / 10);
+}
+
 void sim_supervisor_update_deadline(struct world *w, struct machine *m)
 {
         m->release_at = INT64_MAX;
         if (!m->powered || !has_group_to_release(w, m))
                 return;
         /* The supervisor acts half a safety margin after the lease ends, plus a random delay that stays
-         * within the margin. */
-        span after = span_us(cluster_timing(m->cluster).margin.us / 2 + m->release_late.us);
+         * within the margin. Automatic tuning may have shortened the margin since the delay was drawn. With a very short
+         * margin, the real supervisor is slower than this, and the lease filter blocks the addresses instead (docs/safety.md). */
+        span late = span_min(m->release_late, max_release_delay(m));
+        span after = span_us(cluster_timing(m->cluster).margin.us / 2 + late.us);
         m->release_at = machine_to_world_time(m, instant_add(m->shared_state.lease_end, after));
 }
 
@@ -88,8 +95,7 @@ void sim_supervisor_release_groups(struct world *w, struct machine *m)
                 /* The watchdog resets the machine, which stops the guest. Without a watchdog, the hypervisor
                  * keeps the guest running. */
                 sim_guest_stop(w, m);
-        m->release_late =
-                world_random_span(w, SPAN_ZERO, span_us(cluster_timing(m->cluster).margin.us * 4 / 10));
+        m->release_late = world_random_span(w, SPAN_ZERO, max_release_delay(m));
         if (m->core_up)
                 machine_kill_core(w, m, world_random_span(w, span_ms(5), span_ms(40)));
         sim_supervisor_update_deadline(w, m);
