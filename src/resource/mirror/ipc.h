@@ -142,8 +142,8 @@ struct mirror_status {
         uint64_t unfinished;
         /* on a replica: the replication lag; -1 if not up to date since the process started */
         int64_t behind_ms;
-        /* on a replica: the last time (CLOCK_BOOTTIME) at which it had all changes that the primary had
-         * announced, or 0 */
+        /* on a replica: the last time (CLOCK_BOOTTIME) at which it had all changes that the primary could
+         * send, or 0 */
         int64_t received_ms;
         /* number of local files moved to quarantine, instead of being overwritten or deleted, since the
          * process started */

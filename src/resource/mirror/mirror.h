@@ -31,7 +31,7 @@ struct mirror_role_status {
         /* the replica has every change made up to this time; 0 if it has not caught up since the process
          * started */
         int64_t caught_up_ms;
-        int64_t received_ms; /* the replica has every change that the primary had announced up to this time */
+        int64_t received_ms; /* the replica has every change that the primary could send at this time */
         /* when the last message from the primary arrived; set by mirror_set_role_status() */
         int64_t last_message_ms;
         uint64_t files;

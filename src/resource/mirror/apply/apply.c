@@ -184,6 +184,7 @@ void round_record_change_result(struct applier *c, const struct queued_change *w
                 attributes_clear_immutable(c->tree, w->dir, w->name);
         c->disk_full |= error == -ENOSPC || error == -EDQUOT;
         if (error == -ESTALE || error == -ENOENT) {
+                c->superseded++;
                 backlog_set(
                         BACKLOG_APPLY, w->dir, w->name, BACKLOG_PENDING,
                         "changed again on the primary before it was transferred; the new version will be transferred instead");
@@ -463,7 +464,7 @@ int apply_queued_changes(struct applier *c, uint64_t told, uint64_t sight)
                                   sizeof(*r.entries))};
         int error = r.entries ? 0 : -ENOMEM;
 
-        c->applied = c->unfinished = c->unchanged = 0;
+        c->applied = c->unfinished = c->superseded = c->unchanged = 0;
         c->disk_full = false;
         c->cached_dir[0] = '\0';
         c->cached_dir_skipped = false;

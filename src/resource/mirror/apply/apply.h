@@ -114,6 +114,8 @@ struct applier {
         bool cached_dir_skipped;
         /* how many changes of the last batch were applied, and how many could not be */
         uint64_t applied, unfinished;
+        /* how many of the `unfinished` changes name a file version that the primary no longer has */
+        uint64_t superseded;
         /* how many of the changes counted in `applied` required no modification of local files */
         uint64_t unchanged;
 

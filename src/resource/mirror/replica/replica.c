@@ -27,6 +27,8 @@
 #define RENAMES_PER_PRUNE 10000
 /* if the lag drops by more ms than this, haven-core is notified at once */
 #define LAG_DROP_NOTIFY_MS 2000
+/* the primary counts as unable to read a busy file once a change has been unannounced for this many ms */
+#define UNREADABLE_AFTER_MS 1000
 
 /* --- Callbacks for struct content_source --- */
 
@@ -277,6 +279,15 @@ static int apply_received_changes(struct mirror_replica *f, const struct proto_c
         return error;
 }
 
+/* Returns true if the replica lacks only file versions that were overwritten before it could fetch them, and
+ * the primary cannot read the newer versions. Nothing more can arrive until the service stops, so a switchover
+ * must not wait for these files (mirror rule M21). They still count toward the lag and limit the position. */
+static bool lacks_only_busy_files(const struct mirror_replica *f, const struct proto_changes_end *told)
+{
+        return f->applier.superseded > 0 && f->applier.superseded == f->applier.unfinished &&
+               told->unpublished_ms >= UNREADABLE_AFTER_MS;
+}
+
 int replica_pull_changes(struct mirror_replica *f)
 {
         struct version_stamp newest = timelines_newest(&f->applier.local_history);
@@ -344,13 +355,15 @@ int replica_pull_changes(struct mirror_replica *f)
         /* A disk flush during this batch may have completed the version of an earlier reply. */
         update_lag(f);
         /* Changes that the primary has not announced yet count toward the lag, so subtract
-                        * their age (mirror rule M20). */
+         * their age (mirror rule M20). */
         f->newest_target = (struct lag_target){
                 .version = told.version, .covers_until_ms = now - told.unpublished_ms, .requested_ms = now};
         text_copy(f->unpublished_reason, sizeof(f->unpublished_reason), told.unpublished_reason);
         if (f->oldest_target.requested_ms == 0)
                 f->oldest_target = f->newest_target;
         update_lag(f);
+        if (lacks_only_busy_files(f, &told))
+                f->received_ms = now;
         update_status(f);
         error = prefetch_continue(f);
         /* The disk is full. Shrink the trash, or else pause, so that the same files are not transferred again

@@ -41,7 +41,7 @@ struct mirror_replica {
         unsigned rename_count; /* number of renames received; old renames are pruned periodically */
         bool supports_chunks;  /* the primary supports PROTO_GET_CHUNK_LIST */
         int64_t caught_up_ms;  /* the replica has every change made up to this time (mirror_now_ms()) */
-        int64_t received_ms; /* the replica has every change that the primary had announced up to this time */
+        int64_t received_ms;   /* the replica has every change that the primary could send at this time */
         char read_error[TREE_ERROR_SIZE]; /* the read error of the last periodic scan, or "" */
         /* the replication position that is stored in the manifest on disk */
         struct version_stamp durable_position;

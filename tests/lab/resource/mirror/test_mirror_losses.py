@@ -6,6 +6,7 @@ import time
 
 import pytest
 
+from lab.clock import wait_for
 from lab.tools import run
 
 from mirror_site import PATIENCE, WWW, Site
@@ -83,6 +84,23 @@ def test_a_file_that_the_service_keeps_rewriting_does_not_prevent_a_switchover(l
     s.c.wait_group("site", "beta", timeout=PATIENCE)
     assert s.sh("beta", "stat -c %s shop.db").strip() == str(32 << 20)
     assert "cannot become the primary" not in s.c["beta"].log()
+    assert not s.quarantined("alpha")
+
+
+def test_a_busy_file_whose_last_version_was_never_fetched_does_not_prevent_a_switchover(lab, cluster):
+    waits = "import os, time\nwhile not os.path.exists('%s/begin'):\n    time.sleep(0.1)\n" % WWW
+    s = Site(cluster, names=("alpha", "beta", "gamma"), settings="loss = 1s", resources=service(lab, waits + BUSY, "shop.db"))
+    settle(s)
+    s.c["beta"].stop()
+    s.sh("alpha", "head -c 32M /dev/zero | tr '\\0' x >shop.db")
+    wait_for(lambda: s.files("gamma") == s.files("alpha"), PATIENCE, "the primary has announced the file")
+    s.sh("alpha", "touch begin")
+    s.wait_text("gamma", "is not ready for a failover")
+    s.c["beta"].start()
+    s.wait_text("beta", "is not ready for a failover")
+    s.c.move_when_fit("site", "beta")
+    s.c.wait_group("site", "beta", timeout=PATIENCE)
+    assert s.sh("beta", "stat -c %s shop.db").strip() == str(32 << 20)
     assert not s.quarantined("alpha")
 
 
