@@ -289,6 +289,27 @@ def test_data_that_exists_on_one_node_only_is_kept(group):
         assert has_table("%s.haven-old.%d" % (beta.data, number), path)
 
 
+def test_wal_that_is_missing_during_a_promotion_causes_no_new_copy(group):
+    """A server with archiving renames its last segment to *.partial before it leaves recovery. The test prolongs that moment."""
+    g = group("alpha", "beta")
+    alpha, beta = g.first("alpha")
+    [(name,)] = alpha.ask("select pg_walfile_name(pg_current_wal_lsn())")
+    stop(beta)
+    stop(alpha)
+    alpha.want("follow")
+    alpha.until("is a standby", role="follower", data="marked")
+    segment = os.path.join(alpha.data, "pg_wal", name)
+    os.rename(segment, segment + ".partial")
+    beta.want("follow", owner="alpha")
+    wait_for(lambda: "waiting for the new primary" in beta.seen["text"] or "copy" in beta.seen["text"], WAIT, beta.story, pause=0.005)
+    assert "waiting for the new primary" in beta.seen["text"]
+    os.rename(segment + ".partial", segment)
+    promote(g, alpha)
+    alpha.until("has a synchronous replica", complete=["beta"])
+    beta.until("can be promoted", role="follower", data="marked")
+    assert not beta.events
+
+
 def test_two_promotions_choose_the_same_timeline(group):
     """beta is promoted and fails before alpha hears of it. Its WAL then has the same names as alpha's, but other contents."""
     g = group("alpha", "beta")

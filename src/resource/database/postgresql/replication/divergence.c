@@ -465,7 +465,11 @@ static enum pg_compare_result check_divergence(struct data_context *d)
                 uint32_t theirs = (uint32_t)pg_get_number(r, 0, 1);
 
                 verdict = compare_histories(d, conn, theirs, segment_size);
-                if ((verdict == PG_COMPARE_DIVERGED || verdict == PG_COMPARE_TIMELINE_CONFLICT) &&
+                /* Do not replace the data until the primary's promotion is complete. Before that, the primary
+                 * can report WAL as removed, because it renames the old timeline's last segment before it
+                 * leaves recovery. */
+                if ((verdict == PG_COMPARE_DIVERGED || verdict == PG_COMPARE_TIMELINE_CONFLICT ||
+                     verdict == PG_COMPARE_WAL_REMOVED) &&
                     !has_checkpointed_timeline(d, theirs)) {
                         data_set_status(d, "waiting for the new primary %s to complete its first checkpoint",
                                         name);
