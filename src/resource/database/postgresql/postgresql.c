@@ -133,7 +133,8 @@ static bool query_server_state(struct data_context *d)
                 "w.sender_host, floor(extract(epoch from clock_timestamp() - w.last_msg_receipt_time) * 1000), pg_conf_load_time(), "
                 "case when pg_is_in_recovery() then pg_is_wal_replay_paused() end, "
                 "exists (select from pg_stat_activity where backend_type = 'startup' and wait_event = 'RecoveryApplyDelay'), "
-                "floor(extract(epoch from current_setting('" PG_DELAY_PARAMETER "')::interval)) "
+                "floor(extract(epoch from current_setting('" PG_DELAY_PARAMETER "')::interval)), "
+                "case when pg_is_in_recovery() then pg_wal_lsn_diff(pg_last_wal_replay_lsn(), '0/0') end "
                 "from (select) one left join pg_stat_wal_receiver w on w.status = 'streaming'";
         struct pg_engine *pg = pg_get_engine(d);
         PGresult *r =
@@ -157,6 +158,10 @@ static bool query_server_state(struct data_context *d)
                                       .delaying = pg_get_string(r, 0, 13)[0] == 't',
                                       .delay = (uint32_t)pg_get_number(r, 0, 14),
                                       .streaming = !PQgetisnull(r, 0, 9)};
+        /* The replay can finish during the query, so its position is read again after the wait event. With
+         * the earlier position, a server that waits for WAL would seem to have lost some. */
+        if (pg_get_number(r, 0, 15) > s->replayed)
+                s->replayed = pg_get_number(r, 0, 15);
         /* Use the later of the received and the replayed WAL position. After a server start, the received
          * position falls back to the beginning of a WAL segment. */
         s->position = pg_get_number(r, 0, 6) > s->replayed ? pg_get_number(r, 0, 6) : s->replayed;
