@@ -280,12 +280,13 @@ static int apply_received_changes(struct mirror_replica *f, const struct proto_c
 }
 
 /* Returns true if the replica lacks only file versions that were overwritten before it could fetch them, and
- * the primary cannot read the newer versions. Nothing more can arrive until the service stops, so a switchover
- * must not wait for these files (mirror rule M21). They still count toward the lag and limit the position. */
-static bool lacks_only_busy_files(const struct mirror_replica *f, const struct proto_changes_end *told)
+ * the primary has an old unannounced change, presumably to one of these files. They might not arrive until the
+ * service stops, so a switchover must not wait for them (mirror rule M21). They still count toward the lag and
+ * limit the position. */
+static bool lacks_only_busy_files(const struct mirror_replica *f, const struct proto_changes_end *reply)
 {
         return f->applier.superseded > 0 && f->applier.superseded == f->applier.unfinished &&
-               told->unpublished_ms >= UNREADABLE_AFTER_MS;
+               reply->unpublished_ms >= UNREADABLE_AFTER_MS;
 }
 
 int replica_pull_changes(struct mirror_replica *f)

@@ -64,8 +64,8 @@ struct mirror_resource {
         /* This node has seen the node `successor` online since the group was assigned to that node. */
         bool successor_seen;
         instant up_to_date_at; /* When this copy was last up to date; INSTANT_LONG_AGO if unknown. */
-        /* When this copy last had all changes that the primary had offered to the replicas. Unlike
-         * `up_to_date_at`, this ignores changes that the primary had not read yet. */
+        /* When this copy last had all changes that the primary could send. Unlike `up_to_date_at`, this
+         * ignores changes that the primary had not read yet, and the file versions that they overwrote. */
         instant all_received_at;
         /* The start of the last catch-up that this node completed for a switchover; INSTANT_LONG_AGO if there
          * was none. */
