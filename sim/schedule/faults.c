@@ -2,29 +2,29 @@
 #include "schedule/schedule_internal.h"
 
 void schedule_issue_command(struct schedule *s, uint8_t by, enum cluster_command_type kind, uint8_t group,
-                            uint8_t node, span lasts)
+                            uint8_t node, span duration)
 {
         world_issue_command(s->w, by,
                             (struct cluster_command){.type = kind,
                                                      .id = ++s->command_id,
                                                      .group = world_group_id(group),
                                                      .node = node,
-                                                     .duration = lasts});
+                                                     .duration = duration});
 }
 
 static void issue_random_command(struct schedule *s, uint8_t by, uint8_t node)
 {
         struct world *w = s->w;
         uint8_t group = (uint8_t)world_random(w, s->c.groups);
-        span lasts = span_ms(500 + world_random(w, 4000));
+        span duration = span_ms(500 + world_random(w, 4000));
 
         switch (world_random(w, 12)) {
         case 0: schedule_issue_command(s, by, COMMAND_STOP, group, NODE_NONE, SPAN_ZERO); break;
         case 1: schedule_issue_command(s, by, COMMAND_START, group, NODE_NONE, SPAN_ZERO); break;
         case 2: schedule_issue_command(s, by, COMMAND_CLEAR, group, NODE_NONE, SPAN_ZERO); break;
-        case 3: schedule_issue_command(s, by, COMMAND_STANDBY, group, node, lasts); break;
+        case 3: schedule_issue_command(s, by, COMMAND_STANDBY, group, node, duration); break;
         case 4: schedule_issue_command(s, by, COMMAND_ONLINE, group, node, SPAN_ZERO); break;
-        case 5: schedule_issue_command(s, by, COMMAND_MAINTENANCE_ON, group, NODE_NONE, lasts); break;
+        case 5: schedule_issue_command(s, by, COMMAND_MAINTENANCE_ON, group, NODE_NONE, duration); break;
         case 6: schedule_issue_command(s, by, COMMAND_MAINTENANCE_OFF, group, NODE_NONE, SPAN_ZERO); break;
         case 7:
                 if (s->c.fence)

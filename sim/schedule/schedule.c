@@ -288,13 +288,13 @@ static void check_all_nodes_recover(struct schedule *s)
         world_run(s->w, span_ms(2500));
         /* Power on again, because a node that was told to shut down while paused has done so only now. */
         power_on_all_nodes(s);
-        bool well = try_to_recover(s, 8);
+        bool recovered = try_to_recover(s, 8);
         /* A pending shutdown has completed only now that the other nodes are back. */
-        if (!well && count_nodes_up(s) < s->c.nodes) {
+        if (!recovered && count_nodes_up(s) < s->c.nodes) {
                 power_on_all_nodes(s);
-                well = try_to_recover(s, 8);
+                recovered = try_to_recover(s, 8);
         }
-        if (!well) {
+        if (!recovered) {
                 trace_placement(s);
                 report_violation(s, VIOLATION_NO_OWNER,
                                  "a group is not running two minutes after the last fault");
@@ -430,9 +430,9 @@ static void issue_random_maintenance_command(struct schedule *s)
         uint8_t by = (uint8_t)world_random(s->w, s->c.nodes), node = (uint8_t)world_random(s->w, s->c.nodes);
         uint8_t group = (uint8_t)world_random(s->w, s->c.groups);
         enum cluster_command_type kind = COMMAND_GROUP_MAINTENANCE_ON + world_random(s->w, 4);
-        span lasts = span_ms(world_random(s->w, 2) ? 500 + world_random(s->w, 4000) : 0);
+        span duration = span_ms(world_random(s->w, 2) ? 500 + world_random(s->w, 4000) : 0);
 
-        schedule_issue_command(s, by, kind, group, node, lasts);
+        schedule_issue_command(s, by, kind, group, node, duration);
         s->faults++;
         world_run(s->w, span_ms(world_random(s->w, 30)));
 }

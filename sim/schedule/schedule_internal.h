@@ -33,7 +33,7 @@ void schedule_replay_jitter(struct schedule *s, span length);
 /* Injects one random fault. */
 void schedule_inject_fault(struct schedule *s);
 void schedule_issue_command(struct schedule *s, uint8_t by, enum cluster_command_type kind, uint8_t group,
-                            uint8_t node, span lasts);
+                            uint8_t node, span duration);
 
 /* Returns the longest time from a power failure until another node begins to start the group. */
 span schedule_max_failover_time(const struct schedule *s);

@@ -46,19 +46,20 @@ void arbiter_model_schedule_event(struct world *w, span in, uint8_t node, uint32
                                                 .data = data});
 }
 
-bool arbiter_model_transmit(struct world *w, const struct arbiter_network_path *way, uint8_t node, bool there,
-                            void *data)
+bool arbiter_model_transmit(struct world *w, const struct arbiter_network_path *path, uint8_t node,
+                            bool there, void *data)
 {
         span took = world_random_span(w, w->config.delay_min, w->config.delay_max);
         bool lost = world_random_bool(w, w->config.loss);
 
-        if (way->cut[node] || (lost && !way->is_tcp))
+        if (path->cut[node] || (lost && !path->is_tcp))
                 return false;
         if (lost)
                 /* a TCP retransmission takes at least 200 ms */
                 took = span_add(took, span_multiply(w->config.heartbeat, 2));
         arbiter_model_schedule_event(
-                w, span_add(took, there ? way->request_delay[node] : way->reply_delay[node]), node, 0, data);
+                w, span_add(took, there ? path->request_delay[node] : path->reply_delay[node]), node, 0,
+                data);
         return true;
 }
 

@@ -57,7 +57,7 @@ struct arbiter_model {
         struct version (*stored_version)(const struct world *w, const void *self);
         /* Backs up, restores or deletes the arbiter's persistent state. NULL for the disk arbiter, whose
          * state consists of the nodes' own records. */
-        void (*change_state)(struct world *w, void *self, enum arbiter_state_op fate);
+        void (*change_state)(struct world *w, void *self, enum arbiter_state_op operation);
 };
 
 /* Votes for every node that asks, so it cannot prevent split brain. */
@@ -93,8 +93,8 @@ struct arbiter_network_path {
 /* Sends `data` from `node` to the arbiter if `there` is set, and in the other direction otherwise. on_event()
  * is called when the data arrives. Returns false if the path is cut or the packet is lost; the caller then
  * still owns `data`. */
-bool arbiter_model_transmit(struct world *w, const struct arbiter_network_path *way, uint8_t node, bool there,
-                            void *data);
+bool arbiter_model_transmit(struct world *w, const struct arbiter_network_path *path, uint8_t node,
+                            bool there, void *data);
 /* Delivers the arbiter's reply to the node's core. `asked` is the time of the request on the node's clock. */
 void arbiter_model_deliver_reply(struct world *w, uint8_t node, const struct witness_reply *a, instant asked);
 

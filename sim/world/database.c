@@ -507,10 +507,10 @@ void world_crash_database(struct world *w, uint8_t node)
                 report_group_result(w, e, CLUSTER_EV_EPOCH_ENDED, SPAN_ZERO);
 }
 
-void world_cut_replication(struct world *w, uint8_t a, uint8_t b, bool parted)
+void world_cut_replication(struct world *w, uint8_t a, uint8_t b, bool cut)
 {
         for (uint8_t g = 0; g < w->config.replicated; g++)
-                w->databases[g].cut[a][b] = w->databases[g].cut[b][a] = parted;
+                w->databases[g].cut[a][b] = w->databases[g].cut[b][a] = cut;
 }
 
 void world_back_up_data(struct world *w, uint8_t node)

@@ -180,9 +180,9 @@ static void reply_or_send_compare_and_swap(struct world *w, struct etcd_model *e
         struct cas_arbiter *r = &e->client[node].view;
 
         x->request.document = x->document;
-        enum cas_action verdict = cas_arbiter_grant_or_deny(r, machine_clock(w, m), x->requested_at,
-                                                            &x->request, &x->reply, x->bytes, &x->n);
-        if (verdict == CAS_ACTION_REPLY) {
+        enum cas_action action = cas_arbiter_grant_or_deny(r, machine_clock(w, m), x->requested_at,
+                                                           &x->request, &x->reply, x->bytes, &x->n);
+        if (action == CAS_ACTION_REPLY) {
                 deliver_reply(w, e, node, x);
                 return;
         }
@@ -191,7 +191,7 @@ static void reply_or_send_compare_and_swap(struct world *w, struct etcd_model *e
                 return;
         }
         x->step = STEP_SWAP;
-        x->quiet = verdict == CAS_ACTION_SWAP_QUIET;
+        x->quiet = action == CAS_ACTION_SWAP_QUIET;
         x->revision = r->revision;
         transmit_exchange(w, e, node, x);
 }
@@ -277,10 +277,10 @@ static struct version stored_version(const struct world *w, const void *self)
 
 void world_etcd_set_delay(struct world *w, uint8_t node, span there, span back)
 {
-        struct arbiter_network_path *way = &((struct etcd_model *)w->arbiter_state)->path;
+        struct arbiter_network_path *path = &((struct etcd_model *)w->arbiter_state)->path;
 
-        way->request_delay[node] = there;
-        way->reply_delay[node] = back;
+        path->request_delay[node] = there;
+        path->reply_delay[node] = back;
 }
 
 int64_t world_etcd_revision(const struct world *w)
@@ -290,12 +290,12 @@ int64_t world_etcd_revision(const struct world *w)
 
 /* Deletes the key, or makes or restores a backup of the store. After a restore, the revisions continue from
  * those of the backup, so the same numbers occur again. */
-static void back_up_restore_or_delete_store(struct world *w, void *self, enum arbiter_state_op fate)
+static void back_up_restore_or_delete_store(struct world *w, void *self, enum arbiter_state_op operation)
 {
         struct etcd_model *e = self;
 
         (void)w;
-        switch (fate) {
+        switch (operation) {
         case ARBITER_STATE_BACK_UP: e->backup = e->store; break;
         case ARBITER_STATE_RESTORE: e->store = e->backup; break;
         case ARBITER_STATE_DELETE:

@@ -148,10 +148,10 @@ void machine_end_pause(struct world *w, struct machine *m, int64_t from)
         while (m->waiting) {
                 uint32_t slot = m->waiting - 1;
                 struct sim_event h = w->slot[slot];
-                int64_t looks = (from - h.at + DELIVERY_RETRY_US - 1) / DELIVERY_RETRY_US;
+                int64_t retries = (from - h.at + DELIVERY_RETRY_US - 1) / DELIVERY_RETRY_US;
                 m->waiting = h.next;
                 w->slot_free[w->slot_free_count++] = slot;
-                h.at += (looks > 0 ? looks : 1) * DELIVERY_RETRY_US;
+                h.at += (retries > 0 ? retries : 1) * DELIVERY_RETRY_US;
                 h.scheduled_at = (uint32_t)(h.at - DELIVERY_RETRY_US);
                 h.next = 0;
                 push_event(w, &h);

@@ -153,9 +153,9 @@ void world_use_current_release(struct world *w, uint8_t node)
 
 /* --- Services --- */
 
-void world_set_service_faults(struct world *w, uint8_t node, struct service_faults trouble)
+void world_set_service_faults(struct world *w, uint8_t node, struct service_faults faults)
 {
-        w->machine[node].faults = trouble;
+        w->machine[node].faults = faults;
 }
 
 void world_fail_group(struct world *w, uint8_t node, uint8_t group)
@@ -191,9 +191,9 @@ void world_restart_in_place(struct world *w, uint8_t node, uint8_t group, span l
         report_restarting(w, &w->machine[node], group, false);
 }
 
-void world_set_degraded(struct world *w, uint8_t node, uint8_t group, bool unfit)
+void world_set_degraded(struct world *w, uint8_t node, uint8_t group, bool degraded)
 {
-        w->machine[node].degraded[group] = unfit;
+        w->machine[node].degraded[group] = degraded;
         machine_report_eligibility(w, &w->machine[node], group);
 }
 
@@ -287,9 +287,9 @@ void world_cut_arbiter_link(struct world *w, uint8_t node, bool cut)
         w->config.arbiter->cut_link(w->arbiter_state, node, cut);
 }
 
-void world_change_arbiter_state(struct world *w, enum arbiter_state_op fate)
+void world_change_arbiter_state(struct world *w, enum arbiter_state_op operation)
 {
-        w->config.arbiter->change_state(w, w->arbiter_state, fate);
+        w->config.arbiter->change_state(w, w->arbiter_state, operation);
 }
 
 struct version world_arbiter_stored_version(const struct world *w)

@@ -22,14 +22,14 @@ static void schedule_fence_event(struct world *w, span in, struct machine *by, u
 void machine_fence_node(struct world *w, struct machine *m, uint8_t target)
 {
         span off = world_random_span(w, span_ms(FENCE_DURATION_MIN_MS), span_ms(FENCE_DURATION_MAX_MS));
-        span told = span_add(off, world_random_span(w, span_ms(1), span_ms(FENCE_DURATION_MAX_MS)));
+        span report_delay = span_add(off, world_random_span(w, span_ms(1), span_ms(FENCE_DURATION_MAX_MS)));
         bool fails = world_random_bool(w, w->config.fence_fails);
 
         w->fencings++;
         /* A device that reports a failure may have cut the power anyway. */
         if (!fails || world_random(w, 2))
                 schedule_fence_event(w, off, m, target, POWER_CUT);
-        schedule_fence_event(w, told, m, target, fails ? FENCE_REPORTS_FAILURE : FENCE_REPORTS_OFF);
+        schedule_fence_event(w, report_delay, m, target, fails ? FENCE_REPORTS_FAILURE : FENCE_REPORTS_OFF);
 }
 
 static void schedule_boot(struct world *w, uint8_t node)
@@ -64,9 +64,9 @@ void world_on_fence(struct world *w, const struct sim_event *h)
  * `watchdog`, measured by the machine's own clock. */
 void machine_watchdog_arm(struct world *w, struct machine *m)
 {
-        instant bites = instant_add(machine_clock(w, m), w->config.watchdog);
+        instant resets_at = instant_add(machine_clock(w, m), w->config.watchdog);
 
-        world_schedule_event(w, span_us(machine_to_world_time(m, bites) - w->now),
+        world_schedule_event(w, span_us(machine_to_world_time(m, resets_at) - w->now),
                              (struct sim_event){.type = SIM_EV_WATCHDOG,
                                                 .node = machine_index(w, m),
                                                 .incarnation = m->boot,

@@ -35,7 +35,7 @@ static bool variant_runs_everywhere(const struct world_config *c, uint32_t file,
 static void make_group_settings(const struct world_config *c, uint32_t file, uint8_t g,
                                 struct cluster_group *group)
 {
-        bool turned = (file & 2) && g == 0;
+        bool reversed = (file & 2) && g == 0;
 
         *group = (struct cluster_group){.node_count = c->nodes,
                                         .everywhere = variant_runs_everywhere(c, file, g)};
@@ -57,7 +57,7 @@ static void make_group_settings(const struct world_config *c, uint32_t file, uin
                 group->id = text_hash(group->name);
         }
         for (uint8_t i = 0; i < c->nodes; i++)
-                group->node[i] = (uint8_t)((g + (turned ? c->nodes - i : i)) % c->nodes);
+                group->node[i] = (uint8_t)((g + (reversed ? c->nodes - i : i)) % c->nodes);
         /* This configuration variant removes the last node from the group's node list. */
         if (group->everywhere && file & 2)
                 for (uint8_t i = 0, n = group->node_count--, to = 0; i < n; i++)

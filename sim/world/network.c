@@ -92,9 +92,9 @@ static bool reserve_send_buffer(struct world *w, uint8_t from, uint8_t to, uint8
 
         if (answers || w->now - u->since > ARP_TIMEOUT.us)
                 *u = (struct send_backlog){.since = w->now};
-        bool room = buffered_packet_count(w, from, to, link) < SEND_BUFFER_PACKETS_MAX;
-        u->packets += room && !answers;
-        return room;
+        bool has_space = buffered_packet_count(w, from, to, link) < SEND_BUFFER_PACKETS_MAX;
+        u->packets += has_space && !answers;
+        return has_space;
 }
 
 /* Keeps a reference to the packet, so that world_replay_packets() can deliver it again. */

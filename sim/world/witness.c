@@ -245,11 +245,11 @@ void world_witness_power_on(struct world *w)
 
 /* Backs up, restores or deletes the witness's state on disk. The witness reads its disk only at startup, so
  * it is restarted after a change. */
-static void change_saved_witness_state(struct world *w, void *self, enum arbiter_state_op fate)
+static void change_saved_witness_state(struct world *w, void *self, enum arbiter_state_op operation)
 {
         struct witness_model *t = self;
 
-        switch (fate) {
+        switch (operation) {
         case ARBITER_STATE_BACK_UP: t->backup = t->disk; return;
         case ARBITER_STATE_RESTORE: t->disk = t->backup; break;
         case ARBITER_STATE_DELETE: t->disk = (struct witness_state){0}; break;

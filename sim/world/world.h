@@ -202,14 +202,14 @@ struct service_faults {
         enum cluster_action_type migration_fails; /* a migration step that always fails; 0: none */
         bool reports_late; /* a start reports success even after a stop was requested */
 };
-void world_set_service_faults(struct world *w, uint8_t node, struct service_faults trouble);
+void world_set_service_faults(struct world *w, uint8_t node, struct service_faults faults);
 /* Reports a failure of the group to the node's core, if the group is started there. */
 void world_fail_group(struct world *w, uint8_t node, uint8_t group);
 /* Simulates a local restart of the group's resources, and runs the simulation for `length` while the restart
  * lasts. */
 void world_restart_in_place(struct world *w, uint8_t node, uint8_t group, span length);
 /* Sets whether a health check for the group fails on the node, so that other nodes are preferred. */
-void world_set_degraded(struct world *w, uint8_t node, uint8_t group, bool unfit);
+void world_set_degraded(struct world *w, uint8_t node, uint8_t group, bool degraded);
 /* Sets whether the node lacks a prerequisite of the group: a carrier, an interface or its own address. A
  * start on the node waits for the prerequisite. */
 void world_set_prerequisite_missing(struct world *w, uint8_t node, uint8_t group, bool unable);
@@ -236,7 +236,7 @@ uint32_t world_lock_id(void);
 void world_crash_database(struct world *w, uint8_t node);
 /* Cuts or restores the replication connections between two nodes, for all groups. Heartbeats are not
  * affected. */
-void world_cut_replication(struct world *w, uint8_t a, uint8_t b, bool parted);
+void world_cut_replication(struct world *w, uint8_t a, uint8_t b, bool cut);
 /* Makes a backup of the node's data. */
 void world_back_up_data(struct world *w, uint8_t node);
 /* Restores the backup of the node's data, or deletes the data if `nothing` is set. Returns false if the
@@ -311,7 +311,7 @@ enum arbiter_state_op {
 };
 /* Backs up, restores, deletes or reloads the arbiter's persistent state. The arbiter must be a witness or
  * etcd. */
-void world_change_arbiter_state(struct world *w, enum arbiter_state_op fate);
+void world_change_arbiter_state(struct world *w, enum arbiter_state_op operation);
 /* Cuts or restores the node's connection to the arbiter, which must be a witness, a disk or etcd. */
 void world_cut_arbiter_link(struct world *w, uint8_t node, bool cut);
 

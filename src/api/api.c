@@ -398,11 +398,11 @@ static void reject_excess_connection(uv_stream_t *server)
  * read-only clients may use only half of the client slots, so that operators can always connect. */
 static bool is_within_read_only_client_limit(const struct api *api)
 {
-        int looking = 0;
+        int read_only_count = 0;
 
         for (int i = 0; i < API_CLIENTS_MAX; i++)
-                looking += api->client[i] && api->client[i]->access == API_ACCESS_READ;
-        return api->hooks.read_only || looking <= API_CLIENTS_MAX / 2;
+                read_only_count += api->client[i] && api->client[i]->access == API_ACCESS_READ;
+        return api->hooks.read_only || read_only_count <= API_CLIENTS_MAX / 2;
 }
 
 /* Determines the permissions of a new client, and refuses the client if necessary. */

@@ -195,14 +195,14 @@ int journal_append(struct journal *j, const struct journal_entry *entry, struct 
 
 void journal_read(struct journal *j, uint64_t after, int count, journal_read_fn *on_event, void *user)
 {
-        int room = count > JOURNAL_READ_MAX ? JOURNAL_READ_MAX : count < 0 ? 0 : count, left = room;
-        struct view_event *events = calloc((size_t)room + 1, sizeof(*events));
+        int capacity = count > JOURNAL_READ_MAX ? JOURNAL_READ_MAX : count < 0 ? 0 : count, left = capacity;
+        struct view_event *events = calloc((size_t)capacity + 1, sizeof(*events));
         struct reverse_line_iterator b = iterate_from_end(j);
 
         assert(events);
         while (left > 0 && previous_event(&b, &events[left - 1]) && events[left - 1].number > after)
                 left--;
-        for (int i = left; i < room; i++)
+        for (int i = left; i < capacity; i++)
                 on_event(user, &events[i]);
         free(events);
 }

@@ -100,11 +100,11 @@ static const char *parse_name(const json_t *value, char name[NAME_SIZE])
         return NULL;
 }
 
-static const char *parse_duration(const json_t *value, span *lasts)
+static const char *parse_duration(const json_t *value, span *duration)
 {
         const char *text = json_string_value(value);
 
-        if (!text || span_parse(text, lasts) != 0 || lasts->us <= 0)
+        if (!text || span_parse(text, duration) != 0 || duration->us <= 0)
                 return "a duration such as \"90s\", \"20m\" or \"2h\"";
         return NULL;
 }
@@ -323,14 +323,14 @@ void request_describe(const struct request *r, char *text, size_t size)
                                r->server,
                                r->about,
                                r->accept_loss ? "--accept-loss" : ""};
-        char lasts[SPAN_TEXT_SIZE];
+        char duration[SPAN_TEXT_SIZE];
         size_t n = text_format(text, size, "%s", request_types[r->type].name);
 
         for (size_t i = 0; i < ARRAY_SIZE(words); i++)
                 if (words[i][0])
                         n += text_format(text + n, size - n, " %s", words[i]);
         if (r->duration.us)
-                n += text_format(text + n, size - n, " for %s", span_format(r->duration, lasts));
+                n += text_format(text + n, size - n, " for %s", span_format(r->duration, duration));
         if (r->text[0])
                 text_format(text + n, size - n, ", %s", r->text);
 }

@@ -351,13 +351,13 @@ static void get_string(const json_t *object, const char *key, char *text, size_t
 
 #define GET_STRING(object, key, field) get_string(object, key, field, sizeof(field))
 
-/* Looks up an array, and returns its length, limited to `room`. */
-static int get_array(const json_t *object, const char *key, int room, json_t **ret_array)
+/* Looks up an array, and returns its length, limited to `capacity`. */
+static int get_array(const json_t *object, const char *key, int capacity, json_t **ret_array)
 {
         *ret_array = json_object_get(object, key);
         size_t n = json_array_size(*ret_array);
 
-        return n < (size_t)room ? (int)n : room;
+        return n < (size_t)capacity ? (int)n : capacity;
 }
 
 static void timing_from_json(const json_t *json, struct view_timing *s)

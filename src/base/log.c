@@ -93,11 +93,11 @@ static bool can_write_without_blocking(void)
         if (sink.to_stderr)
                 return is_writable(STDERR_FILENO);
         int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-        bool room =
+        bool has_space =
                 fd == -1 || connect(fd, (const struct sockaddr *)&to, sizeof(to)) == -1 || is_writable(fd);
         if (fd != -1)
                 close(fd);
-        return room;
+        return has_space;
 }
 
 static void buffer_line(enum log_level level, const char *line)

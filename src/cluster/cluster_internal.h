@@ -291,8 +291,8 @@ enum command_error lock_revoke(struct cluster *c, uint8_t g);
 /* Returns whether the node may be granted a lock. */
 bool eligibility_allows_locks(const struct cluster *c, uint8_t node);
 enum eligibility eligibility_of_node(const struct cluster *c, uint8_t g, uint8_t node);
-/* Returns whether any of the groups in the mask `company` has failed on the node. */
-bool eligibility_any_group_failed(const struct cluster *c, uint64_t company, uint8_t node);
+/* Returns whether any of the groups in the mask `colocated` has failed on the node. */
+bool eligibility_any_group_failed(const struct cluster *c, uint64_t colocated, uint8_t node);
 bool peer_is_online(const struct cluster *c, uint8_t node);
 void placement_build_query(const struct cluster *c, struct placement_query *ret_query);
 

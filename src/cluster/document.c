@@ -72,13 +72,13 @@ void document_find_unknown_fields(const struct document *d, enum field_scope pla
         reader_init(&r, d->unknown_fields, d->unknown_size);
         while (reader_remaining(&r) > 0) {
                 *ret_at = r.at;
-                uint8_t its_place = reader_get_u8(&r);
-                uint32_t its_id = reader_get_u32(&r);
+                uint8_t entry_place = reader_get_u8(&r);
+                uint32_t entry_id = reader_get_u32(&r);
                 reader_get_part(&r, ret_content);
                 /* The entries are always well-formed, because only save_unknown_fields() writes them. */
                 assert(!r.failed);
                 *ret_next = r.at;
-                if (its_place == place && its_id == id)
+                if (entry_place == place && entry_id == id)
                         return;
         }
         *ret_at = *ret_next = r.end;

@@ -263,13 +263,13 @@ static void decode_timing(struct reader *r, struct document_timing *t)
  * the outdated DOCUMENT_FIELD_RETRANSMIT_TIMING as an unknown field. */
 static void decode_retransmit_timing(struct reader *r, struct document_timing *t)
 {
-        struct document_timing seldom;
+        struct document_timing extended;
 
-        decode_timing(r, &seldom);
-        if (!r->failed && document_needs_retransmission(&seldom) && seldom.dead.us == t->dead.us &&
-            seldom.lease_dead.us == t->lease_dead.us &&
-            document_legacy_heartbeat_interval(&seldom).us == t->heartbeat.us)
-                t->heartbeat = seldom.heartbeat;
+        decode_timing(r, &extended);
+        if (!r->failed && document_needs_retransmission(&extended) && extended.dead.us == t->dead.us &&
+            extended.lease_dead.us == t->lease_dead.us &&
+            document_legacy_heartbeat_interval(&extended).us == t->heartbeat.us)
+                t->heartbeat = extended.heartbeat;
 }
 
 static void decode_voters(struct reader *r, struct document *d)

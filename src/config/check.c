@@ -120,8 +120,8 @@ void config_check_destroy(struct config_check *c)
 int config_check_copy(const struct config_check *from, struct config_check *ret_copy)
 {
         uint8_t bytes[CHECK_ENCODED_MAX];
-        size_t rhythm;
-        int n = config_check_encode(from, bytes, &rhythm);
+        size_t common_size;
+        int n = config_check_encode(from, bytes, &common_size);
 
         if (n < 0)
                 return n;
@@ -171,14 +171,14 @@ static bool encode_settings(struct writer *to, const struct config_check *c, boo
 }
 
 int config_check_encode(const struct config_check *c, uint8_t bytes[static CHECK_ENCODED_MAX],
-                        size_t *ret_rhythm)
+                        size_t *ret_common_size)
 {
         struct writer to;
         bool whole;
 
         writer_init(&to, bytes, CHECK_ENCODED_MAX);
         whole = encode_settings(&to, c, true);
-        *ret_rhythm = (size_t)(to.at - bytes);
+        *ret_common_size = (size_t)(to.at - bytes);
         writer_put_text(&to, check_type_names[c->type]);
         whole = encode_settings(&to, c, false) && whole;
         if (!whole)
@@ -245,10 +245,10 @@ static void decode_settings(struct reader *from, struct config_check *c, bool co
 static bool has_required_settings(const struct config_check *c)
 {
         uint8_t bytes[CHECK_ENCODED_MAX];
-        size_t rhythm;
+        size_t common_size;
 
         return c->interval.us > 0 && c->quick.us > 0 && c->timeout.us > 0 && c->rise > 0 && c->fall > 0 &&
-               config_check_encode(c, bytes, &rhythm) > 0;
+               config_check_encode(c, bytes, &common_size) > 0;
 }
 
 int config_check_decode(const uint8_t *bytes, size_t size, struct config_check *ret_check)

@@ -187,7 +187,7 @@ struct check_trap {
         char *group, *service; /* Names that the trap must contain. */
         char *user, *password; /* NULL accepts any. */
         span within;           /* Maximum time between traps; 0 for no limit. */
-        span lasts;            /* How long a reported failure stays in effect; 0 means until the next trap. */
+        span duration;         /* How long a reported failure stays in effect; 0 means until the next trap. */
 };
 
 enum sip_transport { SIP_UDP, SIP_TCP };
@@ -280,11 +280,11 @@ const char *config_check_format_target(const struct config_check *c, char text[s
 #define CHECK_ENCODED_MAX 6000
 /* Serializes the check into `bytes`, without its name and its position in the file. Two checks can be
  * compared by comparing their encodings. The encoding starts with the settings that all types share, such as
- * the timing, and `*ret_rhythm` receives the length of that part. The type and its options follow. Returns
- * the total length, -E2BIG if it would exceed CHECK_ENCODED_MAX, or -EINVAL if a required setting is
+ * the timing, and `*ret_common_size` receives the length of that part. The type and its options follow.
+ * Returns the total length, -E2BIG if it would exceed CHECK_ENCODED_MAX, or -EINVAL if a required setting is
  * missing. */
 int config_check_encode(const struct config_check *c, uint8_t bytes[static CHECK_ENCODED_MAX],
-                        size_t *ret_rhythm);
+                        size_t *ret_common_size);
 /* Decodes the output of config_check_encode(). The caller releases the result with config_check_destroy().
  * Returns 0, or -EBADMSG if the bytes are malformed or contain a value that a configuration file could not
  * contain. */

@@ -305,14 +305,16 @@ int haven_next(struct haven *h, struct haven_event *e)
         expire_groups(&c);
         schedule_next_wakeup(h, &c);
         for (uint32_t i = 0; i < c.count; i++) {
-                struct status_file_group *told = find_group(h->reported, h->reported_count, c.group[i].name);
-                if (c.group[i].name[0] == '@' || !has_group_changed(told ? told : &never, &c.group[i]))
+                struct status_file_group *reported =
+                        find_group(h->reported, h->reported_count, c.group[i].name);
+                if (c.group[i].name[0] == '@' ||
+                    !has_group_changed(reported ? reported : &never, &c.group[i]))
                         continue; /* Names with '@' are locks, which haven_lock() reports. */
-                if (!told && h->reported_count == STATUS_FILE_GROUPS_MAX)
+                if (!reported && h->reported_count == STATUS_FILE_GROUPS_MAX)
                         /* h->reported is full. Report the groups that have disappeared first, which frees
                          * their entries. */
                         break;
-                *(told ? told : &h->reported[h->reported_count++]) = c.group[i];
+                *(reported ? reported : &h->reported[h->reported_count++]) = c.group[i];
                 memcpy(e->group, c.group[i].name, sizeof(e->group));
                 fill_role(&c, &c.group[i], &e->role);
                 return 1;

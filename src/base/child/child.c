@@ -187,18 +187,18 @@ static struct child *child_new(uv_loop_t *loop, child_exit_fn *on_exit, void *us
 static int spawn_in_thread(struct child *child, const struct child_setup *setup, const int *fd, size_t count)
 {
         char **environment = make_environment(setup);
-        struct async_spawn *birth = NULL;
-        int error = environment ? child_spawn_begin(setup->argv, environment, fd, count, &birth) : -ENOMEM;
+        struct async_spawn *spawn = NULL;
+        int error = environment ? child_spawn_begin(setup->argv, environment, fd, count, &spawn) : -ENOMEM;
 
         free(environment);
         if (error)
                 return error;
-        error = uv_poll_init(setup->loop, &child->spawn_poll, child_spawn_event_fd(birth));
+        error = uv_poll_init(setup->loop, &child->spawn_poll, child_spawn_event_fd(spawn));
         if (error) { /* This is very unlikely, because the descriptor is new. */
-                child_spawn_unref(birth);
+                child_spawn_unref(spawn);
                 return error;
         }
-        child->spawn = birth;
+        child->spawn = spawn;
         child->open_handles++;
         child->spawn_poll.data = child;
         uv_poll_start(&child->spawn_poll, UV_READABLE, on_spawned);

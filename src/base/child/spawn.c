@@ -132,7 +132,7 @@ static int start_thread(struct async_spawn *b)
 }
 
 int child_spawn_begin(char *const *argv, char *const *environment, const int *fd, size_t count,
-                      struct async_spawn **ret_birth)
+                      struct async_spawn **ret_spawn)
 {
         struct async_spawn *b = calloc(1, sizeof(*b));
         int error = 0;
@@ -158,7 +158,7 @@ int child_spawn_begin(char *const *argv, char *const *environment, const int *fd
         if (error)
                 child_spawn_unref(b);
         else
-                *ret_birth = b;
+                *ret_spawn = b;
         return error;
 }
 

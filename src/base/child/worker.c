@@ -91,7 +91,7 @@ static int start_worker(struct worker_thread *b)
         return error;
 }
 
-int worker_new(const struct worker_setup *setup, struct worker_thread **ret_beside)
+int worker_new(const struct worker_setup *setup, struct worker_thread **ret_worker)
 {
         struct worker_thread *b = calloc(1, sizeof(*b));
         int error;
@@ -106,7 +106,7 @@ int worker_new(const struct worker_setup *setup, struct worker_thread **ret_besi
                 destroy_worker(b);
                 return error;
         }
-        *ret_beside = b;
+        *ret_worker = b;
         return 0;
 }
 

@@ -139,15 +139,15 @@ static void log_arbiter_reply(struct cluster *c, const struct arbiter_reply *a, 
  * state. */
 static void record_highest_arbiter_state(struct cluster *c, const struct arbiter_reply *a)
 {
-        struct arbiter_watermark *told = &c->state.arbiter_watermark, was = *told;
+        struct arbiter_watermark *watermark = &c->state.arbiter_watermark, was = *watermark;
 
         if (a->state_lost)
-                *told = (struct arbiter_watermark){0};
-        else if (a->highest_term > told->term)
-                told->term = a->highest_term;
-        if (!a->state_lost && a->highest_term && version_compare(a->stored, told->version) > 0)
-                told->version = a->stored;
-        if (told->term != was.term || !version_equal(told->version, was.version))
+                *watermark = (struct arbiter_watermark){0};
+        else if (a->highest_term > watermark->term)
+                watermark->term = a->highest_term;
+        if (!a->state_lost && a->highest_term && version_compare(a->stored, watermark->version) > 0)
+                watermark->version = a->stored;
+        if (watermark->term != was.term || !version_equal(watermark->version, was.version))
                 cluster_request_save(c);
 }
 

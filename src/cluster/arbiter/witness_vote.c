@@ -52,13 +52,13 @@ void witness_state_copy(struct witness_state *to, const struct witness_state *fr
         memcpy(to, from, offsetof(struct witness_state, document) + from->document_size);
 }
 
-void witness_init(struct witness *w, const struct witness_state *kept, uint64_t life, instant now)
+void witness_init(struct witness *w, const struct witness_state *kept, uint64_t incarnation, instant now)
 {
-        assert(life != 0);
+        assert(incarnation != 0);
         memset(w, 0, offsetof(struct witness, state.document));
         if (kept->voter)
                 witness_state_copy(&w->state, kept);
-        w->run_id = life;
+        w->run_id = incarnation;
         w->started = now;
 }
 
@@ -207,12 +207,12 @@ enum witness_action witness_grant_or_deny(struct witness *w, instant now, const 
         struct witness_reply *a = ret_answer;
 
         assert(q->from != 0);
-        struct witness_requester *asker = find_or_add_requester(w, q->from);
-        if (is_stale_request(asker, q))
+        struct witness_requester *requester = find_or_add_requester(w, q->from);
+        if (is_stale_request(requester, q))
                 return WITNESS_IGNORE_STALE;
-        asker->incarnation = q->incarnation;
-        asker->seq = q->seq;
-        asker->at = now;
+        requester->incarnation = q->incarnation;
+        requester->seq = q->seq;
+        requester->at = now;
         finish_wait_after_state_loss(w, now, q);
         *a = (struct witness_reply){.to = q->from,
                                     .incarnation = q->incarnation,

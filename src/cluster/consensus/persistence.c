@@ -110,22 +110,22 @@ bool persistence_must_withhold_term(const struct cluster *c)
 static void log_disk_state_change(struct cluster *c, uint8_t node)
 {
         uint8_t error = node_disk_error(c, node);
-        struct logged_disk_state *told = &c->persistence.logged[node];
+        struct logged_disk_state *logged = &c->persistence.logged[node];
 
-        if (!peer_is_online(c, node) || (error != 0) == told->failed) {
-                told->since = INSTANT_LONG_AGO;
+        if (!peer_is_online(c, node) || (error != 0) == logged->failed) {
+                logged->since = INSTANT_LONG_AGO;
                 return;
         }
-        if (told->since.us == 0) {
-                told->since = c->now;
+        if (logged->since.us == 0) {
+                logged->since = c->now;
                 /* Stagger the candidacies by node index, so that the first node usually wins the election. */
                 if (error)
                         c->persistence.replace_leader_due =
                                 instant_add(c->now, span_multiply(c->timing.stagger, c->settings->self));
         }
-        if (!instant_reached(c->now, instant_add(told->since, c->timing.dead)))
+        if (!instant_reached(c->now, instant_add(logged->since, c->timing.dead)))
                 return;
-        told->failed = error != 0;
+        logged->failed = error != 0;
         if (error)
                 cluster_log(c, EVENT_DISK_DOWN, CODE_STATE_UNWRITABLE, cluster_node_name(c, node),
                             "node %s cannot write its state: %s; it cannot vote in leader elections until %s",

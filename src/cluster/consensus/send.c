@@ -270,12 +270,13 @@ void peer_record_reply(const struct cluster *c, struct peer *p, const struct sen
 static void schedule_retransmission(struct cluster *c, instant now, uint8_t to, const struct message *m)
 {
         struct peer *p = &c->peer[to];
-        bool hopes = m->wants_ack ? has_recent_ack(c, to, now) : instant_before(now, c->shared.lease_end);
+        bool expects_reply =
+                m->wants_ack ? has_recent_ack(c, to, now) : instant_before(now, c->shared.lease_end);
 
         if (!m->wants_ack && !m->wants_grant)
                 return;
         p->retransmit_due = INSTANT_NEVER;
-        if (timing_uses_retransmission(&c->timing) && hopes)
+        if (timing_uses_retransmission(&c->timing) && expects_reply)
                 p->retransmit_due =
                         instant_add(now, span_max(c->timing.retransmit, span_multiply(p->round_trip, 2)));
 }

@@ -149,7 +149,7 @@ void ownership_stop_group(struct cluster *c, uint8_t g, const char *why)
 
 void ownership_check_lease_expiry(struct cluster *c)
 {
-        bool told = false;
+        bool logged = false;
 
         if (has_lease(c) || c->shared.detached)
                 return;
@@ -162,12 +162,12 @@ void ownership_check_lease_expiry(struct cluster *c)
                         continue;
                 if (c->ownership[g].freezing.phase != FREEZE_NONE)
                         continue;
-                if (!told)
+                if (!logged)
                         cluster_log(
                                 c, EVENT_LEASE_LOST, CODE_LEASE_EXPIRED,
                                 cluster_node_name(c, c->settings->self),
                                 "this node stops or freezes its groups, because it lost contact with the cluster leader and could not renew its permission to run them (lease); check the quorum with 'haven status'");
-                told = true;
+                logged = true;
                 if (freeze_begin(c, g, "the node has lost contact with the cluster"))
                         continue;
                 ownership_stop_group(

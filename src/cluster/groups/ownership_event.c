@@ -54,26 +54,26 @@ static void on_eligibility_changed(struct cluster *c, uint8_t g, const struct cl
                                    const char *text)
 {
         struct group_ownership *t = &c->ownership[g];
-        bool unfit = !event->yes, unable = unfit && event->not_ready;
+        bool degraded = !event->yes, unable = degraded && event->not_ready;
 
-        text_copy(t->degraded_reason, sizeof(t->degraded_reason), unfit ? text : "");
-        t->files_missing = unfit && event->files_missing;
-        if (t->degraded == unfit && t->not_ready == unable)
+        text_copy(t->degraded_reason, sizeof(t->degraded_reason), degraded ? text : "");
+        t->files_missing = degraded && event->files_missing;
+        if (t->degraded == degraded && t->not_ready == unable)
                 return;
         if (t->not_ready && !unable && t->freezing.phase != FREEZE_NONE)
                 arbiter_wait_for_peer_heartbeats(c);
-        t->degraded = unfit;
+        t->degraded = degraded;
         t->not_ready = unable;
         c->changed = true;
-        cluster_log(c, EVENT_LINK, unfit ? CODE_GROUP_INELIGIBLE : CODE_GROUP_ELIGIBLE, group_name_at(c, g),
-                    "%s; this node %s the group %s%s", text,
-                    unable  ? "cannot run"
-                    : unfit ? "runs"
-                            : "can run",
+        cluster_log(c, EVENT_LINK, degraded ? CODE_GROUP_INELIGIBLE : CODE_GROUP_ELIGIBLE,
+                    group_name_at(c, g), "%s; this node %s the group %s%s", text,
+                    unable     ? "cannot run"
+                    : degraded ? "runs"
+                               : "can run",
                     group_name_at(c, g),
-                    unable  ? " until this changes"
-                    : unfit ? " only if no other node can"
-                            : " now");
+                    unable     ? " until this changes"
+                    : degraded ? " only if no other node can"
+                               : " now");
 }
 
 /* Stops the group because its primary database server has exited, or because its lock was released. The epoch

@@ -256,13 +256,13 @@ static void back_off_after_conflict(struct cluster *c, uint8_t g, uint8_t node)
 static void check_owner_for_failure(struct cluster *c, uint8_t g, const struct assignment *a)
 {
         struct group_report h = cluster_group_report(c, a->owner, g);
-        bool blamed = a->failed & 1ULL << a->owner;
+        bool failed_on_owner = a->failed & 1ULL << a->owner;
 
         if (h.state == OWNERSHIP_STARTED && epoch_equal(h.epoch, a->epoch))
                 c->tracking[g].refusals = 0;
-        if (h.state == OWNERSHIP_FAILED && epoch_equal(h.epoch, a->epoch) && !blamed)
+        if (h.state == OWNERSHIP_FAILED && epoch_equal(h.epoch, a->epoch) && !failed_on_owner)
                 failure_policy_apply(c, g, a->owner);
-        if (!blamed && failure_policy_fences_failed_stop(c, g, a->owner))
+        if (!failed_on_owner && failure_policy_fences_failed_stop(c, g, a->owner))
                 leader_record_failure(c, g, a->owner, "failed to stop on");
         if (!group_report_is_released(&h, a->epoch) || !epoch_equal(h.sealed, a->epoch))
                 return;
@@ -270,7 +270,7 @@ static void check_owner_for_failure(struct cluster *c, uint8_t g, const struct a
                 replication_record_primary_exit(c, g, a);
         else if (h.refused && !instant_before(c->now, c->tracking[g].refused_until))
                 back_off_after_conflict(c, g, a->owner);
-        else if (h.start_failed && !blamed)
+        else if (h.start_failed && !failed_on_owner)
                 leader_record_failure(c, g, a->owner, "failed to start on");
 }
 

@@ -42,10 +42,10 @@ static bool has_failed_on(const struct assignment *a, uint8_t node)
         return a && a->failed & 1ULL << node;
 }
 
-bool eligibility_any_group_failed(const struct cluster *c, uint64_t company, uint8_t node)
+bool eligibility_any_group_failed(const struct cluster *c, uint64_t colocated, uint8_t node)
 {
-        for (; company; company &= company - 1) {
-                uint32_t id = c->settings->group[__builtin_ctzll(company)].id;
+        for (; colocated; colocated &= colocated - 1) {
+                uint32_t id = c->settings->group[__builtin_ctzll(colocated)].id;
                 if (has_failed_on(document_find_group_const(&c->state.document, id), node))
                         return true;
         }

@@ -101,13 +101,13 @@ static bool should_await_ready_nodes(struct cluster *c, const struct placement_q
 {
         const struct cluster_group *lead = &c->settings->group[p->main_group];
         instant *since = &c->tracking[p->main_group].ready_since;
-        uint8_t seat = group_assignment(c, p->main_group)->owner;
+        uint8_t main_owner = group_assignment(c, p->main_group)->owner;
 
         if (p->reason == PLACEMENT_NO_NODE_READY)
                 *since = INSTANT_NEVER;
-        else if (p->to == seat)
+        else if (p->to == main_owner)
                 *since = INSTANT_LONG_AGO;
-        if (p->to == seat || p->to == NODE_NONE || since->us == INSTANT_LONG_AGO.us)
+        if (p->to == main_owner || p->to == NODE_NONE || since->us == INSTANT_LONG_AGO.us)
                 return false;
         *since = instant_min(*since, c->now);
         if (instant_reached(c->now, instant_add(*since, span_min(c->timing.dead, PREFERRED_NODE_READY_WAIT))))
@@ -115,8 +115,8 @@ static bool should_await_ready_nodes(struct cluster *c, const struct placement_q
         for (uint8_t i = 0; i < lead->node_count && lead->node[i] != p->to; i++)
                 if (eligibility_is_not_ready(placement_eligibility_for_groups(q, p->unit, lead->node[i])))
                         return true;
-        return seat != NODE_NONE &&
-               eligibility_is_not_ready(placement_eligibility_for_groups(q, p->unit, seat));
+        return main_owner != NODE_NONE &&
+               eligibility_is_not_ready(placement_eligibility_for_groups(q, p->unit, main_owner));
 }
 
 /* Returns whether the group must leave its node even if it cannot move to its target yet: it cannot stay, or
@@ -263,18 +263,18 @@ static void update_assignments(struct cluster *c)
 {
         struct placement_query q;
         struct placement placement[CLUSTER_GROUPS_MAX];
-        uint64_t tended = 0;
+        uint64_t handled = 0;
 
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
                 const struct assignment *a = is_lock(c, g) ? NULL : leader_find_or_add_group(c, g);
                 if (a && leader_reconcile_group(c, g, a) && detach_blocking_node(c, g) == NODE_NONE)
-                        tended |= 1ULL << g;
+                        handled |= 1ULL << g;
         }
         placement_build_query(c, &q);
         placement_compute(&q, placement);
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
                 uint64_t unit = placement[g].unit;
-                if (__builtin_ctzll(unit) == g && !(unit & ~tended) && !maintenance_is_suspended(c, g))
+                if (__builtin_ctzll(unit) == g && !(unit & ~handled) && !maintenance_is_suspended(c, g))
                         place_colocated_groups(c, &q, unit, &placement[g]);
         }
 }

@@ -141,16 +141,16 @@ uint32_t placement_node_load(const struct placement_query *q, uint64_t groups, u
 }
 
 bool placement_groups_fit_on_node(const struct placement_query *q, uint64_t unit, uint64_t others,
-                                  uint8_t node, uint8_t *ret_stranger)
+                                  uint8_t node, uint8_t *ret_conflict)
 {
         const struct cluster_settings *s = q->settings;
-        uint64_t strangers = 0;
+        uint64_t conflicts = 0;
 
         for (uint64_t left = unit; left; left &= left - 1)
-                strangers |= s->group[__builtin_ctzll(left)].apart & others;
-        if (ret_stranger)
-                *ret_stranger = strangers ? (uint8_t)__builtin_ctzll(strangers) : CLUSTER_GROUPS_MAX;
-        if (strangers)
+                conflicts |= s->group[__builtin_ctzll(left)].apart & others;
+        if (ret_conflict)
+                *ret_conflict = conflicts ? (uint8_t)__builtin_ctzll(conflicts) : CLUSTER_GROUPS_MAX;
+        if (conflicts)
                 return false;
         return s->capacity[node] == 0 || placement_node_load(q, unit | others, node) <= s->capacity[node];
 }
@@ -306,7 +306,7 @@ static int32_t preference_score(const struct placement_context *s, const struct 
 }
 
 static uint8_t find_best_node(const struct placement_context *s, const struct colocation_unit *u,
-                              enum eligibility wanted, capacity_check_fn *room)
+                              enum eligibility wanted, capacity_check_fn *has_capacity)
 {
         const struct cluster_group *lead = &s->q->settings->group[u->main_group];
         uint8_t best = NODE_NONE;
@@ -315,7 +315,7 @@ static uint8_t find_best_node(const struct placement_context *s, const struct co
                 if ((best == NODE_NONE || preference_score(s, lead, i) > preference_score(s, lead, best)) &&
                     eligibility_rank(placement_eligibility_for_groups(s->q, u->groups, lead->node[i])) ==
                             eligibility_rank(wanted) &&
-                    room(s, u, lead->node[i]))
+                    has_capacity(s, u, lead->node[i]))
                         best = i;
         return best == NODE_NONE ? NODE_NONE : lead->node[best];
 }
@@ -325,8 +325,8 @@ static uint8_t find_best_node(const struct placement_context *s, const struct co
 static uint8_t failback_target(const struct placement_context *s, const struct colocation_unit *u)
 {
         const struct cluster_group *lead = &s->q->settings->group[u->main_group];
-        const uint8_t *seat = memchr(lead->node, u->owner, lead->node_count);
-        uint8_t own = seat ? (uint8_t)(seat - lead->node) : lead->node_count, best = own;
+        const uint8_t *owner_entry = memchr(lead->node, u->owner, lead->node_count);
+        uint8_t own = owner_entry ? (uint8_t)(owner_entry - lead->node) : lead->node_count, best = own;
 
         if (lead->failback == FAILBACK_NEVER || u->in_maintenance)
                 return NODE_NONE;

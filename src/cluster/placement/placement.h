@@ -105,8 +105,8 @@ enum eligibility placement_eligibility_for_groups(const struct placement_query *
                                                   uint8_t node);
 /* Returns whether the node's capacity and the setting `apart` allow the groups in the mask `unit` to run on
  * `node` next to the groups in `others`. If not, *ret_stranger is the group that conflicts by `apart`, or
- * CLUSTER_GROUPS_MAX if capacity is lacking. `ret_stranger` may be NULL. */
+ * CLUSTER_GROUPS_MAX if capacity is lacking. `ret_conflict` may be NULL. */
 bool placement_groups_fit_on_node(const struct placement_query *q, uint64_t unit, uint64_t others,
-                                  uint8_t node, uint8_t *ret_stranger);
+                                  uint8_t node, uint8_t *ret_conflict);
 /* Returns the capacity that `groups` use on the node, together with the groups that run everywhere. */
 uint32_t placement_node_load(const struct placement_query *q, uint64_t groups, uint8_t node);

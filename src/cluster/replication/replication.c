@@ -199,9 +199,9 @@ static uint64_t find_caught_up_replicas(const struct cluster *c, uint8_t g)
 
         /* Consider only replicas that haven-data has already been told about. For a replica that began to
          * join in this step, the entry in `join_revision` still belongs to an earlier attempt. */
-        uint64_t told = k->joining & k->instructions.may_join;
+        uint64_t announced = k->joining & k->instructions.may_join;
 
-        for (uint64_t left = told & k->report.awaited & k->report.caught_up; left; left &= left - 1) {
+        for (uint64_t left = announced & k->report.awaited & k->report.caught_up; left; left &= left - 1) {
                 uint8_t node = (uint8_t)__builtin_ctzll(left);
                 if (k->report.revision >= k->join_revision[node] &&
                     version_equal(c->peer[node].status.committed, c->committed.version))
@@ -317,10 +317,10 @@ void replication_update_groups(struct cluster *c)
  * discard writes that it has confirmed to the new one. */
 static uint8_t choose_upstream_node(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
-        const struct replication_instructions *said = &c->replication[g].instructions;
+        const struct replication_instructions *instructions = &c->replication[g].instructions;
 
         if (version_compare(c->saved_version, c->committed.version) < 0)
-                return said->revision ? said->upstream : NODE_NONE;
+                return instructions->revision ? instructions->upstream : NODE_NONE;
         if (a->from != NODE_NONE && !is_self(c, a->from) && peer_holds_epoch(c, a->from, g, a->from_epoch))
                 return a->from;
         return is_self(c, a->owner) ? NODE_NONE : a->owner;
@@ -470,8 +470,8 @@ instant replication_deadline(const struct cluster *c)
                         continue;
                 for (uint64_t left = without_self(c, k->request.requested); left; left &= left - 1) {
                         uint8_t node = (uint8_t)__builtin_ctzll(left);
-                        instant well = instant_min(k->responded_at[node], c->peer[node].silent_from);
-                        instant over = instant_add(well, c->timing.dead);
+                        instant last_healthy = instant_min(k->responded_at[node], c->peer[node].silent_from);
+                        instant over = instant_add(last_healthy, c->timing.dead);
                         if (instant_before(c->last_step, over))
                                 due = instant_min(due, over);
                 }

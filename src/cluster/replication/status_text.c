@@ -116,19 +116,19 @@ static void explain_latest_data_unknown(const struct cluster *c, uint8_t g, char
 /* Explains why a group waits when it has not been decided yet which node's data the group starts with. */
 static enum reason_code explain_no_initial_data(const struct cluster *c, uint8_t g, char *text, size_t size)
 {
-        uint64_t unheard = 0, with = 0;
+        uint64_t unreachable = 0, with = 0;
 
         for (uint64_t left = group_node_mask(c, g); left; left &= left - 1) {
                 uint8_t node = (uint8_t)__builtin_ctzll(left);
                 enum replica_data_state state = replication_node_report(c, node, g).state;
                 if (!peer_is_online(c, node) || state == REPLICA_DATA_UNKNOWN)
-                        unheard |= 1ULL << node;
+                        unreachable |= 1ULL << node;
                 else if (state != REPLICA_DATA_NONE)
                         with |= 1ULL << node;
         }
-        if (unheard) {
+        if (unreachable) {
                 append_formatted(text, size, "the group has never been started; waiting for ");
-                append_nodes(c, unheard, text, size);
+                append_nodes(c, unreachable, text, size);
                 append_formatted(text, size, " to report any existing data");
                 return CODE_WAITING_FOR_DATA_REPORT;
         }

@@ -164,15 +164,15 @@ static void choose_initial_data(struct cluster *c, uint8_t g, const struct assig
  * current epoch, and each request is applied once (replication rules K2 and K6). */
 static void apply_sync_set_request(struct cluster *c, uint8_t g, const struct assignment *a)
 {
-        struct replica_report said = replication_node_report(c, a->owner, g);
+        struct replica_report report = replication_node_report(c, a->owner, g);
 
-        if (!epoch_equal(said.epoch, a->epoch) || said.serial <= a->serial ||
-            !(said.requested & node_bit(a->owner)))
+        if (!epoch_equal(report.epoch, a->epoch) || report.serial <= a->serial ||
+            !(report.requested & node_bit(a->owner)))
                 return;
-        uint64_t gone = a->sync_set & ~said.requested, new = said.requested & ~a->sync_set;
+        uint64_t gone = a->sync_set & ~report.requested, new = report.requested & ~a->sync_set;
         struct assignment *now = edit_assignment(c, g);
-        now->sync_set = said.requested;
-        now->serial = said.serial;
+        now->sync_set = report.requested;
+        now->serial = report.serial;
         for (; gone; gone &= gone - 1)
                 cluster_log(
                         c, EVENT_REPLICATION, CODE_REPLICA_OUT_OF_SYNC, c->settings->group[g].name,

@@ -49,7 +49,7 @@ static void explain_node(const struct cluster *c, const struct placement_query *
         uint32_t capacity = c->settings->capacity[node];
         enum eligibility own = (enum eligibility)q->eligibility[g][node],
                          all = placement_eligibility_for_groups(q, unit, node);
-        uint8_t stranger;
+        uint8_t conflict;
 
         for (uint8_t i = 0; i < c->settings->group_count; i++)
                 others |= p[i].to == node && !(unit & 1ULL << i) ? 1ULL << i : 0;
@@ -63,10 +63,10 @@ static void explain_node(const struct cluster *c, const struct placement_query *
                 append_formatted(text, size,
                                  ", preference lowered by %u because a node health check is failing",
                                  q->penalty[node]);
-        if (!placement_groups_fit_on_node(q, unit, others, node, &stranger) && stranger < CLUSTER_GROUPS_MAX)
+        if (!placement_groups_fit_on_node(q, unit, others, node, &conflict) && conflict < CLUSTER_GROUPS_MAX)
                 append_formatted(text, size,
                                  ", but group %s runs there, and the two groups must be kept apart",
-                                 c->settings->group[stranger].name);
+                                 c->settings->group[conflict].name);
         else if (capacity && !c->settings->group[g].everywhere)
                 append_formatted(text, size, ", %u of %u capacity units used by other groups, %u needed",
                                  placement_node_load(q, others, node), capacity,

@@ -21,15 +21,15 @@ void delay_stats_record(struct delay_stats *p, uint8_t source, uint8_t node, spa
 
 static void add_sample_to_period(struct delay_source *s, uint32_t at)
 {
-        struct delay_period *spell = &s->period[at];
+        struct delay_period *period = &s->period[at];
 
-        spell->rounds++;
-        spell->sum += s->worst;
-        spell->squares += (uint64_t)s->worst * s->worst;
-        if (s->worst > spell->worst) {
-                spell->worst = s->worst;
-                spell->node = s->node;
-                spell->when = s->when;
+        period->rounds++;
+        period->sum += s->worst;
+        period->squares += (uint64_t)s->worst * s->worst;
+        if (s->worst > period->worst) {
+                period->worst = s->worst;
+                period->node = s->node;
+                period->when = s->when;
         }
         s->worst = 0;
 }
@@ -74,16 +74,16 @@ static struct delay_period merge_delay_periods(const struct delay_source *s, uin
         struct delay_period all = {.worst = s->worst, .node = s->node, .when = s->when};
 
         for (unsigned i = 0; i < DELAY_PERIOD_COUNT; i++) {
-                const struct delay_period *spell = &s->period[i];
-                if (i > at && spell->rounds == 0)
+                const struct delay_period *period = &s->period[i];
+                if (i > at && period->rounds == 0)
                         break; /* The later periods are unused too. */
-                all.rounds += spell->rounds;
-                all.sum += spell->sum;
-                all.squares += spell->squares;
-                if (spell->worst > all.worst) {
-                        all.worst = spell->worst;
-                        all.node = spell->node;
-                        all.when = spell->when;
+                all.rounds += period->rounds;
+                all.sum += period->sum;
+                all.squares += period->squares;
+                if (period->worst > all.worst) {
+                        all.worst = period->worst;
+                        all.node = period->node;
+                        all.when = period->when;
                 }
         }
         return all;
@@ -162,11 +162,11 @@ span tuning_shortest_timeout(span needs, span least, span most, bool repeats)
         return most;
 }
 
-span tuning_next_timeout(span now, span needs, bool calm, span least, span most, bool repeats)
+span tuning_next_timeout(span now, span needs, bool stable, span least, span most, bool repeats)
 {
         if (now.us < least.us || !timeout_tolerates_delay(now, needs, repeats))
                 return span_max(now, tuning_shortest_timeout(needs, least, most, repeats));
-        if (!calm)
+        if (!stable)
                 return now;
         span enough = tuning_shortest_timeout(needs, least, most, repeats), shorter = enough;
         if (enough.us >= now.us)

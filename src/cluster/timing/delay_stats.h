@@ -88,6 +88,6 @@ bool tuning_tolerates_delay(const struct timing *t, span late);
 span tuning_shortest_timeout(span needs, span least, span most, bool repeats);
 /* Returns the next failure timeout, given the current one (`now`) and the worst expected delay (`needs`). The
  * timeout rises at once as far as necessary. It falls by one step at a time, only if the caller allows that
- * with `calm`, and only if the lower value tolerates `needs` plus 25%. A new value is always between `least`
- * and `most`. */
-span tuning_next_timeout(span now, span needs, bool calm, span least, span most, bool repeats);
+ * with `stable`, and only if the lower value tolerates `needs` plus 25%. A new value is always between
+ * `least` and `most`. */
+span tuning_next_timeout(span now, span needs, bool stable, span least, span most, bool repeats);

@@ -154,15 +154,15 @@ void tuning_fill_report(struct cluster *c, instant now, uint8_t to, struct delay
 {
         struct peer *p = &c->peer[to];
         const struct tuning_state *g = &c->tuning;
-        bool stood = instant_before(p->delay_report_sent, g->stalled_at);
+        bool stalled = instant_before(p->delay_report_sent, g->stalled_at);
 
-        if (!is_tuning_enabled(c) || (!stood && instant_before(now, p->delay_report_due)))
+        if (!is_tuning_enabled(c) || (!stalled && instant_before(now, p->delay_report_due)))
                 return;
         *w = (struct delay_report){.present = true,
                                    .retransmits = true,
                                    .summary = g->own_summary,
                                    .worst_age = span_between(g->own_summary.when, now)};
-        if (stood)
+        if (stalled)
                 w->stall = g->stall;
         p->delay_report_sent = now;
         p->delay_report_due = instant_add(now, REPORT_INTERVAL);
@@ -247,7 +247,8 @@ static struct cluster_tuning_status worst_reported_delay(const struct cluster *c
                 const struct peer *p = &c->peer[i];
                 if (is_self(c, i) || !peer_is_online(c, i))
                         continue;
-                bool young = all.worst.too_few_rounds || !p->reports_delays || p->delays.too_few_rounds;
+                bool too_few_rounds =
+                        all.worst.too_few_rounds || !p->reports_delays || p->delays.too_few_rounds;
                 if (p->reports_delays && p->delays.expected_max.us > all.worst.expected_max.us) {
                         span without = span_max(all.worst.expected_max, p->delays.without_worst);
                         all.worst = p->delays;
@@ -256,7 +257,7 @@ static struct cluster_tuning_status worst_reported_delay(const struct cluster *c
                 } else if (p->reports_delays) {
                         all.worst.without_worst = span_max(all.worst.without_worst, p->delays.expected_max);
                 }
-                all.worst.too_few_rounds = young;
+                all.worst.too_few_rounds = too_few_rounds;
         }
         return all;
 }
@@ -343,16 +344,16 @@ void tuning_update_as_leader(struct cluster *c)
                 return;
         struct cluster_tuning_status p = worst_reported_delay(c);
         bool done = t->dead.us == g->dead.us && t->lease_dead.us == g->dead.us;
-        bool calm = done && !p.worst.too_few_rounds &&
-                    instant_reached(c->now,
-                                    instant_add(g->changed, span_multiply(c->settings->tuning_round,
-                                                                          SAMPLES_BEFORE_LOWERING_TIMEOUT)));
+        bool stable = done && !p.worst.too_few_rounds &&
+                      instant_reached(c->now, instant_add(g->changed,
+                                                          span_multiply(c->settings->tuning_round,
+                                                                        SAMPLES_BEFORE_LOWERING_TIMEOUT)));
         struct timeout_floor limit = cluster_timeout_floor(c);
         if (g->dead.us > span_max(TUNING_TIMEOUT_MAX, limit.dead).us && awaits_restart_times(c))
                 return;
-        span before = g->dead,
-             dead = tuning_next_timeout(before, p.worst.expected_max, calm, span_max(p.min_dead, limit.dead),
-                                        span_max(TUNING_TIMEOUT_MAX, limit.dead), all_voters_retransmit(c));
+        span before = g->dead, dead = tuning_next_timeout(
+                                       before, p.worst.expected_max, stable, span_max(p.min_dead, limit.dead),
+                                       span_max(TUNING_TIMEOUT_MAX, limit.dead), all_voters_retransmit(c));
         if (dead.us == before.us)
                 return;
         g->dead = dead;

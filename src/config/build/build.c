@@ -199,7 +199,7 @@ bool config_build_check(struct config_tree *t, const struct config_entry *e, str
         struct setting_target to = {.object = k, .config = c};
         enum check_type kind;
         uint8_t bytes[CHECK_ENCODED_MAX];
-        size_t rhythm;
+        size_t common_size;
 
         if (config_check_type_parse(e->title ? e->title : "", &kind) != 0) {
                 report_unknown_check_type(t, e);
@@ -214,7 +214,7 @@ bool config_build_check(struct config_tree *t, const struct config_entry *e, str
                 k->quick = k->interval;
         if (!k->name[0])
                 text_copy(k->name, sizeof(k->name), e->title);
-        if (config_check_encode(k, bytes, &rhythm) == -E2BIG)
+        if (config_check_encode(k, bytes, &common_size) == -E2BIG)
                 config_error(
                         t, e->place,
                         "check %s: the values in this check section are too long; shorten them to at most %d characters in total",

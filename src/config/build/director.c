@@ -26,7 +26,7 @@ static void build_real_server(struct config_tree *t, const struct config_entry *
 {
         struct config_real_server *r = &p->server[p->server_count];
         struct setting_target to = {.object = r, .config = c};
-        struct config_real_server said = {0};
+        struct config_real_server explicit = {0};
 
         r->place = e->place;
         if (!e->title || ip_parse_endpoint(e->title, &r->ip, &r->port) < 0) {
@@ -43,15 +43,15 @@ static void build_real_server(struct config_tree *t, const struct config_entry *
                                                 "remove one of the two definitions");
                         return;
                 }
-        said = *r;
+        explicit = *r;
         config_build_settings(t, e, "real", NULL, &to);
         /* The server inherits from its pool every setting that it does not set itself. */
         const struct config_real_server own = *r;
         *r = p->server_defaults;
-        memcpy(r->name, said.name, sizeof(r->name));
-        r->place = said.place;
-        r->ip = said.ip;
-        r->port = said.port;
+        memcpy(r->name, explicit.name, sizeof(r->name));
+        r->place = explicit.place;
+        r->ip = explicit.ip;
+        r->port = explicit.port;
         r->hooks = own.hooks;
         if (config_entry_find(e, "forward"))
                 r->forward = own.forward;
@@ -104,10 +104,10 @@ static void build_pool_check(struct config_tree *t, const struct config_entry *e
         k->check = config_xcalloc(p->server_count + 1, sizeof(*k->check));
         p->check_count++;
         for (size_t i = 0; i < p->server_count && good; i++) {
-                size_t mistakes = t->error_count;
+                size_t errors_before = t->error_count;
                 struct config_entry *mine = clone_check_for_server(e, &p->server[i]);
                 k->check[i] = config_xcalloc(1, sizeof(**k->check));
-                good = config_build_check(t, mine, k->check[i], c) && t->error_count == mistakes &&
+                good = config_build_check(t, mine, k->check[i], c) && t->error_count == errors_before &&
                        !config_error_limit_reached(t);
                 config_entry_free(mine);
         }

@@ -158,9 +158,9 @@ void config_report_unknown_entry(struct config_tree *t, const struct config_entr
                 return;
         }
         const char *home = find_section_accepting_entry(name, e),
-                   *meant = config_suggest_spelling(e->keyword, known, count);
-        if (meant)
-                snprintf(advice, sizeof(advice), "; did you mean %s?", meant);
+                   *suggestion = config_suggest_spelling(e->keyword, known, count);
+        if (suggestion)
+                snprintf(advice, sizeof(advice), "; did you mean %s?", suggestion);
         else if (home && strcmp(home, section->keyword) != 0)
                 snprintf(advice, sizeof(advice), "; this setting belongs in the section %s { }", home);
         if (section->keyword[0] == '\0')

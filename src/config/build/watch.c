@@ -177,10 +177,10 @@ static void build_service_check(struct config_tree *t, const struct config_entry
         /* pointers: NOLINTNEXTLINE(bugprone-sizeof-expression) */
         k->check = config_xcalloc(w->host_count + 1, sizeof(*k->check));
         for (size_t h = 0; h < w->host_count && good; h++) {
-                size_t mistakes = t->error_count;
+                size_t errors_before = t->error_count;
                 struct config_entry *mine = config_clone_check_for_host(e, w->host[h], NULL);
                 k->check[h] = config_xcalloc(1, sizeof(**k->check));
-                good = config_build_check(t, mine, k->check[h], c) && t->error_count == mistakes &&
+                good = config_build_check(t, mine, k->check[h], c) && t->error_count == errors_before &&
                        !config_error_limit_reached(t);
                 config_entry_free(mine);
         }

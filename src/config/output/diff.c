@@ -520,7 +520,7 @@ static bool is_same_watchdog(const struct config_watchdog *a, const struct confi
                a->timeout.us == b->timeout.us && a->reset.us == b->reset.us;
 }
 
-bool config_can_reload(const struct config *old, const struct config *fresh, config_error_fn *on_mistake,
+bool config_can_reload(const struct config *old, const struct config *fresh, config_error_fn *on_error,
                        void *user)
 {
         const struct {
@@ -547,7 +547,7 @@ bool config_can_reload(const struct config *old, const struct config *fresh, con
                         text, sizeof(text),
                         "%s cannot be changed while the cluster is running; stop havend on all nodes, then start it again with the new configuration",
                         fixed[i].what);
-                on_mistake(user, fresh->path, 0, text);
+                on_error(user, fresh->path, 0, text);
                 possible = false;
         }
         return possible;

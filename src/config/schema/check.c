@@ -377,7 +377,7 @@ const struct config_setting schema_check_settings[] = {
          .default_value = "", .help = "password that the trap must contain"},
         {"check trap", "within", &value_type_span, .offset = CHECK_OFFSET(trap.within), .min = 0,
          .max = 8784 * HOUR, .default_value = "0s", .help = "maximum time between traps; 0s is unlimited"},
-        {"check trap", "lasts", &value_type_span, .offset = CHECK_OFFSET(trap.lasts), .min = 0,
+        {"check trap", "lasts", &value_type_span, .offset = CHECK_OFFSET(trap.duration), .min = 0,
          .max = 8784 * HOUR, .default_value = "0s",
          .help = "duration of a reported failure; 0s: until the next trap"},
 

@@ -113,7 +113,7 @@ static size_t max_vips_on_node(const struct config *c, const struct cluster_sett
 {
         /* least[n] is the smallest total load of any choice of groups that has exactly n addresses. */
         int64_t least[TOTAL_VIPS_MAX + 1] = {0};
-        int64_t room = s->capacity[node] ? remaining_capacity(s, node) : LOAD_INFINITE - 1;
+        int64_t remaining = s->capacity[node] ? remaining_capacity(s, node) : LOAD_INFINITE - 1;
         size_t all = 0;
 
         for (size_t n = 1; n <= TOTAL_VIPS_MAX; n++)
@@ -129,7 +129,7 @@ static size_t max_vips_on_node(const struct config *c, const struct cluster_sett
                             least[n - more] + total_load(s, unit) < least[n])
                                 least[n] = least[n - more] + total_load(s, unit);
         }
-        while (all > 0 && least[all] > room)
+        while (all > 0 && least[all] > remaining)
                 all--;
         return all;
 }

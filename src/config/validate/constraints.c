@@ -52,11 +52,11 @@ void config_validate_group_names(struct config_tree *t, const struct config *c, 
         for (; names && *names; names++) {
                 if (config_find_group(c, *names) >= 0)
                         continue;
-                const char *meant = config_suggest_spelling(*names, known, c->group_count);
+                const char *suggestion = config_suggest_spelling(*names, known, c->group_count);
                 config_error(t, config_setting_location(t, g, word),
                              "group %s: the '%s' setting refers to the unknown group '%s'%s%s%s", g->name,
-                             word, *names, meant ? "; did you mean " : "", meant ? meant : "",
-                             meant ? "?" : "");
+                             word, *names, suggestion ? "; did you mean " : "", suggestion ? suggestion : "",
+                             suggestion ? "?" : "");
         }
 }
 
@@ -110,8 +110,8 @@ static void validate_colocation(struct config_tree *t, const struct config *c,
                                 "node to the 'nodes' setting of both groups",
                                 group->name, c->group[o].name);
         }
-        for (uint64_t company = own->with_everywhere; company; company &= company - 1) {
-                const struct cluster_group *o = &s->group[__builtin_ctzll(company)];
+        for (uint64_t colocated = own->with_everywhere; colocated; colocated &= colocated - 1) {
+                const struct cluster_group *o = &s->group[__builtin_ctzll(colocated)];
                 for (uint8_t i = 0; i < own->node_count; i++)
                         if (!group_has_node(o, own->node[i]))
                                 config_error(

@@ -25,10 +25,12 @@ static int parse_nodes(const struct config_setting *w, const struct setting_targ
                 /* For the "did you mean" hint, first look for a node whose name differs only in its domain or
                  * case. */
                 int host = config_find_node_by_hostname(to->config, text);
-                const char *meant = host >= 0 ? known[host]
-                                              : config_suggest_spelling(text, known, to->config->node_count);
-                snprintf(why, size, "is not a node of this cluster%s%s%s", meant ? "; did you mean " : "",
-                         meant ? meant : "", meant ? "?" : "; add a node section for it");
+                const char *suggestion =
+                        host >= 0 ? known[host]
+                                  : config_suggest_spelling(text, known, to->config->node_count);
+                snprintf(why, size, "is not a node of this cluster%s%s%s",
+                         suggestion ? "; did you mean " : "", suggestion ? suggestion : "",
+                         suggestion ? "?" : "; add a node section for it");
                 return -EINVAL;
         }
         if (memchr(node, i, *count)) {

@@ -146,15 +146,15 @@ static int get_process_cgroup_path(pid_t pid, char *path, size_t size)
 
 bool cgroup_is_database_process(const char *path, pid_t pid)
 {
-        char proc[64], own[PATH_SIZE], beside[PATH_SIZE];
+        char proc[64], own[PATH_SIZE], database_cgroup[PATH_SIZE];
         const char *name = strrchr(path, '/');
 
         snprintf(proc, sizeof(proc), "/proc/%d/cgroup", (int)pid);
         char *text = name ? read_proc_file(proc, PROC_CGROUP_FILE_SIZE_MAX) : NULL;
         bool found = text && parse_cgroup_v2_path(text, own, sizeof(own)) &&
-                     (size_t)snprintf(beside, sizeof(beside), "%s" CGROUP_DATABASE_SUFFIX "/", name) <
-                             sizeof(beside) &&
-                     strstr(own, beside);
+                     (size_t)snprintf(database_cgroup, sizeof(database_cgroup),
+                                      "%s" CGROUP_DATABASE_SUFFIX "/", name) < sizeof(database_cgroup) &&
+                     strstr(own, database_cgroup);
         free(text);
         return found;
 }

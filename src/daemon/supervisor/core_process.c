@@ -222,11 +222,11 @@ static void handle_detach_exit(struct supervisor *s, instant now)
 /* Decides whether to fall back to the previous haven-core executable, because the new one has failed right
  * after `haven restart`. The previous one is known to work, and can still adopt the running resources while
  * the lease lasts. */
-static bool try_fallback_executable(struct supervisor *s, const char *how, bool young)
+static bool try_fallback_executable(struct supervisor *s, const char *how, bool exited_early)
 {
         if (s->fallback_core_fd == -1 || s->use_fallback)
                 return false;
-        if (!young) { /* The new executable has run long enough to be trusted. */
+        if (!exited_early) { /* The new executable has run long enough to be trusted. */
                 close(s->fallback_core_fd);
                 s->fallback_core_fd = -1;
                 return false;
@@ -241,13 +241,13 @@ static bool try_fallback_executable(struct supervisor *s, const char *how, bool 
 static void schedule_restart(struct supervisor *s, const char *how, instant now)
 {
         char delay[DURATION_TEXT_SIZE];
-        bool young = instant_before(now, instant_add(s->core_started, CORE_STABLE_UPTIME));
+        bool exited_early = instant_before(now, instant_add(s->core_started, CORE_STABLE_UPTIME));
 
-        if (try_fallback_executable(s, how, young)) {
+        if (try_fallback_executable(s, how, exited_early)) {
                 s->restart_at = now;
                 return;
         }
-        s->early_exits = young ? s->early_exits + 1 : 0;
+        s->early_exits = exited_early ? s->early_exits + 1 : 0;
         size_t last = ARRAY_SIZE(restart_delay_ms) - 1, step = s->early_exits ? s->early_exits - 1 : 0;
         span wait = span_ms(restart_delay_ms[step > last ? last : step]);
         s->restart_at = instant_add(now, wait);

@@ -63,13 +63,13 @@ void supervisor_acquire_protections(struct supervisor *s)
  * it is higher than any that a peer remembers (docs/rules.md, rule 6). */
 static uint64_t recreate_boot_count(const char *state_dir)
 {
-        char path[PATH_SIZE], aside[PATH_SIZE + 8];
+        char path[PATH_SIZE], backup[PATH_SIZE + 8];
         uint64_t boot = (uint64_t)time(NULL) + BOOT_COUNT_MARGIN_S;
 
         mkdir(state_dir, 0700);
         if (path_join(state_dir, PATH_CLUSTER_STATE, path) == 0) {
-                snprintf(aside, sizeof(aside), "%s.aside", path);
-                rename(path, aside);
+                snprintf(backup, sizeof(backup), "%s.aside", path);
+                rename(path, backup);
         }
         return state_write_boot_count(state_dir, boot) < 0 ? 0 : boot;
 }
@@ -108,16 +108,16 @@ int supervisor_setup_signals(struct supervisor *s)
 
 static int open_descriptors(struct supervisor *s)
 {
-        int life[2];
+        int liveness_pipe[2];
         int error = supervisor_setup_signals(s);
 
         if (error)
                 return error;
         s->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-        if (s->wake_fd == -1 || pipe2(life, O_CLOEXEC) == -1)
+        if (s->wake_fd == -1 || pipe2(liveness_pipe, O_CLOEXEC) == -1)
                 return -errno;
-        s->liveness_read = life[0];
-        s->liveness_write = life[1];
+        s->liveness_read = liveness_pipe[0];
+        s->liveness_write = liveness_pipe[1];
         return prctl(PR_SET_CHILD_SUBREAPER, 1) == -1 ? -errno : 0;
 }
 

@@ -215,7 +215,7 @@ static void send_keepalive(struct supervisor *s, instant now)
                 handle_device_error(s, "cannot send a keepalive", errno, now);
                 return;
         }
-        instant bites = instant_add(s->last_keepalive, span_s(s->shared->watchdog_armed_s));
+        instant resets_at = instant_add(s->last_keepalive, span_s(s->shared->watchdog_armed_s));
         s->last_keepalive = now;
         s->watchdog_due = instant_add(now, keepalive_interval(s));
         s->keepalives_stopped = false;
@@ -224,12 +224,12 @@ static void send_keepalive(struct supervisor *s, instant now)
          * wrongly postponed the reset, so schedule a reset for the time at which the watchdog would have
          * fired without it. */
         if (!may_send_keepalive(s, instant_now()))
-                s->reset_at = instant_min(s->reset_at, bites);
+                s->reset_at = instant_min(s->reset_at, resets_at);
 }
 
 static void withhold_keepalive(struct supervisor *s, instant now)
 {
-        instant bites = instant_add(s->last_keepalive, span_s(s->shared->watchdog_armed_s));
+        instant resets_at = instant_add(s->last_keepalive, span_s(s->shared->watchdog_armed_s));
         char left[DURATION_TEXT_SIZE];
 
         if (!s->keepalives_stopped)
@@ -238,7 +238,7 @@ static void withhold_keepalive(struct supervisor *s, instant now)
                         atomic_load(&s->shared->reset_wanted)
                                 ? "a reset was requested"
                                 : "this node's permission to run groups (lease) expired before all resources were stopped",
-                        duration_format(span_ms(span_to_ms(span_between(now, bites))), left));
+                        duration_format(span_ms(span_to_ms(span_between(now, resets_at))), left));
         s->keepalives_stopped = true;
         /* Check again soon, so that the keepalives resume if all resources stop before the watchdog fires. */
         s->watchdog_due = instant_add(now, span_ms(100));

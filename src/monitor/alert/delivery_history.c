@@ -64,10 +64,11 @@ static void merge_adjacent_entries(struct delivery_history *s)
         size_t best = 0;
 
         for (size_t i = 0; i + 1 < s->count; i++) {
-                int64_t way = (s->entry[i + 1].wall_us - s->entry[i].wall_us) / 1000 * s->entry[i].messages;
+                int64_t merge_cost =
+                        (s->entry[i + 1].wall_us - s->entry[i].wall_us) / 1000 * s->entry[i].messages;
 
-                if (way < least) {
-                        least = way;
+                if (merge_cost < least) {
+                        least = merge_cost;
                         best = i;
                 }
         }

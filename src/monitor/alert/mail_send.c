@@ -78,13 +78,13 @@ static void handle_reply_line(struct smtp_transfer *t, const char *line, size_t 
                 t->error_code = 0;
         }
         if (t->awaiting_rcpt_reply && code >= 400) {
-                const char *whom = json_string_value(json_array_get(t->to, (size_t)t->rcpt));
+                const char *recipient = json_string_value(json_array_get(t->to, (size_t)t->rcpt));
                 size_t used = strlen(t->rejected);
                 text_format(t->rejected + used, sizeof(t->rejected) - used, "%s%s: %s", used > 0 ? "; " : "",
-                            mail_format_envelope_address(whom, address), t->error_reply);
+                            mail_format_envelope_address(recipient, address), t->error_reply);
                 used = strlen(t->deferred);
                 if (code < 500)
-                        text_format(t->deferred + used, sizeof(t->deferred) - used, "%s\n", whom);
+                        text_format(t->deferred + used, sizeof(t->deferred) - used, "%s\n", recipient);
         }
         t->awaiting_rcpt_reply = false;
 }
@@ -135,14 +135,14 @@ static void get_local_fqdn(const struct alert_message *m, char name[static 256])
 static void configure_tls(const struct alert_message *m, const char *url)
 {
         const char *tls = alert_get_string(m, "tls");
-        bool look = strcmp(tls, "require") == 0 || strncmp(url, "smtps:", 6) == 0;
+        bool require_tls = strcmp(tls, "require") == 0 || strncmp(url, "smtps:", 6) == 0;
 
         curl_easy_setopt(m->curl, CURLOPT_USE_SSL,
                          strcmp(tls, "off") == 0 ? (long)CURLUSESSL_NONE
-                         : look                  ? (long)CURLUSESSL_ALL
+                         : require_tls           ? (long)CURLUSESSL_ALL
                                                  : (long)CURLUSESSL_TRY);
-        curl_easy_setopt(m->curl, CURLOPT_SSL_VERIFYPEER, look ? 1L : 0L);
-        curl_easy_setopt(m->curl, CURLOPT_SSL_VERIFYHOST, look ? 2L : 0L);
+        curl_easy_setopt(m->curl, CURLOPT_SSL_VERIFYPEER, require_tls ? 1L : 0L);
+        curl_easy_setopt(m->curl, CURLOPT_SSL_VERIFYHOST, require_tls ? 2L : 0L);
 }
 
 static CURLcode perform_transfer(struct alert_message *m, struct smtp_transfer *t)
@@ -161,7 +161,7 @@ static CURLcode perform_transfer(struct alert_message *m, struct smtp_transfer *
  * password hashes. */
 static CURLcode perform_with_auth_fallback(struct alert_message *m, struct smtp_transfer *t)
 {
-        static const char *const ways[] = {"AUTH=PLAIN", "AUTH=LOGIN"};
+        static const char *const mechanisms[] = {"AUTH=PLAIN", "AUTH=LOGIN"};
         CURLcode r = perform_transfer(m, t);
         struct smtp_transfer first = *t;
         char error[CURL_ERROR_SIZE];
@@ -169,8 +169,8 @@ static CURLcode perform_with_auth_fallback(struct alert_message *m, struct smtp_
         if (r != CURLE_LOGIN_DENIED)
                 return r;
         memcpy(error, m->error, sizeof(error));
-        for (size_t i = 0; i < ARRAY_SIZE(ways) && r == CURLE_LOGIN_DENIED; i++) {
-                curl_easy_setopt(m->curl, CURLOPT_LOGIN_OPTIONS, ways[i]);
+        for (size_t i = 0; i < ARRAY_SIZE(mechanisms) && r == CURLE_LOGIN_DENIED; i++) {
+                curl_easy_setopt(m->curl, CURLOPT_LOGIN_OPTIONS, mechanisms[i]);
                 /* For PLAIN, send the credentials together with the AUTH command (a SASL "initial
                  * response"). */
                 curl_easy_setopt(m->curl, CURLOPT_SASL_IR, i == 0 ? 1L : 0L);

@@ -66,13 +66,13 @@ void *check_map_next(const struct check_map *t, uint32_t *id)
 
 static int grow_bucket(struct check_map_bucket *s)
 {
-        uint32_t room = s->capacity == 0 ? 8 : s->capacity * 2;
-        struct check_map_entry *entry = reallocarray(s->entry, room, sizeof(*entry));
+        uint32_t capacity = s->capacity == 0 ? 8 : s->capacity * 2;
+        struct check_map_entry *entry = reallocarray(s->entry, capacity, sizeof(*entry));
 
         if (entry == NULL)
                 return -ENOMEM;
         s->entry = entry;
-        s->capacity = room;
+        s->capacity = capacity;
         return 0;
 }
 

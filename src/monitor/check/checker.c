@@ -36,13 +36,13 @@ static void free_last_trap(struct probe_outcome *past)
 
 /* Stores the last result that an outside program sent to a passive (`trap`) check. If allocation fails, the
  * previous result is kept. */
-static void set_last_trap(struct checker_entry *w, instant told, int detail, const char *message)
+static void set_last_trap(struct checker_entry *w, instant received_at, int detail, const char *message)
 {
         struct probe_outcome *past = calloc(1, sizeof(*past));
 
         if (past == NULL)
                 return;
-        past->trap_at = told;
+        past->trap_at = received_at;
         past->detail = detail;
         past->message = message == NULL ? NULL : strdup(message);
         free_last_trap(w->last_trap);
@@ -109,20 +109,20 @@ static void discard_unsent_stop_packets(struct checker *c)
  * their earlier probe results. */
 static void mark_all_checks_unknown(struct checker *c, int error)
 {
-        bool hopeless = supervised_next_restart_delay(&c->helper).us == CHECKER_RESTART_BACKOFF.max.us;
+        bool at_max_backoff = supervised_next_restart_delay(&c->helper).us == CHECKER_RESTART_BACKOFF.max.us;
         instant now = instant_now();
         struct checker_entry *w;
 
         for (uint32_t id = 0; (w = check_map_next(&c->checks, &id)) != NULL; id++) {
                 bool changed = w->health.state != CHECK_STATE_UNKNOWN;
-                bool said = w->outcome.reason == REASON_NO_CHECKER && w->outcome.detail == error &&
-                            (!hopeless || w->health.inconclusive_count >= w->fall);
+                bool reported = w->outcome.reason == REASON_NO_CHECKER && w->outcome.detail == error &&
+                                (!at_max_backoff || w->health.inconclusive_count >= w->fall);
 
                 w->health = changed ? check_health_new(now) : check_health_new(w->health.since);
-                w->health.inconclusive_count = hopeless ? CHECK_HISTORY_MAX : 0;
+                w->health.inconclusive_count = at_max_backoff ? CHECK_HISTORY_MAX : 0;
                 set_outcome(w, &(struct probe_outcome){.reason = REASON_NO_CHECKER, .detail = error}, NULL);
                 w->start_sent = w->needs_stop = false;
-                if (changed || !said)
+                if (changed || !reported)
                         deliver_result(c, w, changed);
         }
         c->first_unsent_id = 0;
@@ -441,8 +441,8 @@ static int new_check_entry(uint32_t id, const struct config_check *check, struct
         uint8_t bytes[CHECK_ENCODED_MAX];
         char target[CHECK_TARGET_SIZE];
         struct checker_entry *w;
-        size_t rhythm;
-        int n = config_check_encode(check, bytes, &rhythm);
+        size_t common_size;
+        int n = config_check_encode(check, bytes, &common_size);
 
         if (n < 0)
                 return n;
@@ -461,7 +461,7 @@ static int new_check_entry(uint32_t id, const struct config_check *check, struct
         }
         memcpy(w->check, bytes, (size_t)n);
         w->check_size = (size_t)n;
-        w->timing_size = rhythm;
+        w->timing_size = common_size;
         w->timeout = check->timeout;
         w->fall = check->fall;
         w->outcome.reason = REASON_PENDING;
@@ -562,13 +562,14 @@ int checker_start_check(struct checker *c, uint32_t id, const struct config_chec
         return start_check(as_user ? c->user_checker : c, id, check);
 }
 
-void checker_restore_trap(struct checker *c, uint32_t id, instant told, int detail, const char *message)
+void checker_restore_trap(struct checker *c, uint32_t id, instant received_at, int detail,
+                          const char *message)
 {
         struct checker_entry *w = check_map_find(&c->checks, id);
 
         if (w != NULL && !w->start_sent &&
-            (w->last_trap == NULL || instant_before(w->last_trap->trap_at, told)))
-                set_last_trap(w, told, detail, message);
+            (w->last_trap == NULL || instant_before(w->last_trap->trap_at, received_at)))
+                set_last_trap(w, received_at, detail, message);
 }
 
 void checker_report_each_failure(struct checker *c, uint32_t id, int failures)

@@ -64,11 +64,12 @@ void checker_free(struct checker *c);
  * checks. */
 int checker_start_check(struct checker *c, uint32_t id, const struct config_check *check);
 /* Gives a passive (`trap`) check the last result that it received before a restart or on another node.
- * `told`, `detail` and `message` come from the fields `trap_at`, `detail` and `message` of an earlier struct
- * check_result. Call this directly after checker_start_check(). If the check already has a newer result, the
- * call has no effect. If haven-checker is restarted, this module passes the result to the new process
- * automatically. */
-void checker_restore_trap(struct checker *c, uint32_t id, instant told, int detail, const char *message);
+ * `received_at`, `detail` and `message` come from the fields `trap_at`, `detail` and `message` of an earlier
+ * struct check_result. Call this directly after checker_start_check(). If the check already has a newer
+ * result, the call has no effect. If haven-checker is restarted, this module passes the result to the new
+ * process automatically. */
+void checker_restore_trap(struct checker *c, uint32_t id, instant received_at, int detail,
+                          const char *message);
 /* Makes the check report each failed probe individually, until `failures` probes in a row have failed.
  * Otherwise repeated failures with the same reason are reported only occasionally, so a caller could not
  * count them. The default is 0. */

@@ -55,13 +55,14 @@ struct probe_ops {
         bool (*supports)(const struct config_check *check);
         /* Creates the state that all checks of the type share, when the first one runs. `open` and `close`
          * may be NULL. */
-        int (*open)(const struct probe_context *house, void **ret_shared);
+        int (*open)(const struct probe_context *probe_context, void **ret_shared);
         void (*close)(void *shared); /* Called after the last probe has ended. */
 
         /* Starts a probe. `check` outlives the probe, and the probe is invalid once `on_done` is called.
          * Returns 0, or a negative errno if the probe could not be started; `on_done` is then not called. */
-        int (*start)(void *shared, const struct probe_context *house, const struct config_check *check,
-                     probe_done_fn *on_done, void *user, struct probe **ret_probe);
+        int (*start)(void *shared, const struct probe_context *probe_context,
+                     const struct config_check *check, probe_done_fn *on_done, void *user,
+                     struct probe **ret_probe);
         /* Aborts and frees the probe without calling `on_done`. This is called when the probe times out or
          * the check is stopped. Stores in `ret_ending` the result to report for a timeout, which usually says
          * what the probe was still waiting for. The caller has zeroed `ret_ending`. */

@@ -185,46 +185,46 @@ static void notify_failure(const struct notify_context *s, struct watch_target *
                            bool acknowledged)
 {
         const struct config_alert *a = &s->w->config->alert[alert];
-        struct watch_notify_state *told = &t->notify_state[alert];
-        bool blind = t->state == WATCH_TARGET_UNCHECKABLE;
+        struct watch_notify_state *notified = &t->notify_state[alert];
+        bool uncheckable = t->state == WATCH_TARGET_UNCHECKABLE;
         instant now = s->time->now;
 
-        if (blind && (a->on & ALERT_UNKNOWN) == 0)
+        if (uncheckable && (a->on & ALERT_UNKNOWN) == 0)
                 return;
         /* Notify the alert if it has not been told of this failure yet. Also notify it again if it was told
          * "unknown" and the service is now known to be down. */
-        bool changed = !told->notified || (told->uncheckable && !blind);
+        bool changed = !notified->notified || (notified->uncheckable && !uncheckable);
         if (acknowledged) {
-                if (told->notified && !told->ack_notified) {
+                if (notified->notified && !notified->ack_notified) {
                         send_notification(s, t, alert, ALERT_ACKNOWLEDGED, t->since_wall_us);
-                        told->ack_notified = t->changed = true;
+                        notified->ack_notified = t->changed = true;
                 }
                 return;
         }
         if (!period_list_contains(a->period, a->period_count, s->time->weekday, s->time->minute))
                 return;
         if (changed && is_alert_due(a, t, now)) {
-                send_notification(s, t, alert, blind ? ALERT_UNKNOWN : ALERT_DOWN, t->since_wall_us);
-                *told = (struct watch_notify_state){
-                        .notified = true, .uncheckable = blind, .notified_at = now};
+                send_notification(s, t, alert, uncheckable ? ALERT_UNKNOWN : ALERT_DOWN, t->since_wall_us);
+                *notified = (struct watch_notify_state){
+                        .notified = true, .uncheckable = uncheckable, .notified_at = now};
                 t->changed = true;
         } else if (!changed && a->every.us > 0 &&
-                   instant_reached(now, instant_add(told->notified_at, a->every))) {
-                told->reminder_count++;
+                   instant_reached(now, instant_add(notified->notified_at, a->every))) {
+                notified->reminder_count++;
                 send_notification(s, t, alert, ALERT_FAILING, t->since_wall_us);
-                told->notified_at = now;
+                notified->notified_at = now;
                 t->changed = true;
         }
 }
 
 static void notify_recovery(const struct notify_context *s, struct watch_target *t, int alert)
 {
-        struct watch_notify_state *told = &t->notify_state[alert];
+        struct watch_notify_state *notified = &t->notify_state[alert];
 
-        if (!told->notified)
+        if (!notified->notified)
                 return;
         send_notification(s, t, alert, ALERT_UP, t->since_wall_us);
-        *told = (struct watch_notify_state){0};
+        *notified = (struct watch_notify_state){0};
         t->changed = true;
 }
 

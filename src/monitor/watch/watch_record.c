@@ -33,13 +33,13 @@
  * that for a service without a result. */
 enum { FLAG_FLAPPING = 1, FLAG_UNCHECKABLE = 2, FLAG_ACK_NOTIFIED = 1 };
 
-/* Returns the hash that identifies this alert's entry in a service's record. `blind` means that the alert was
- * told that the service cannot be checked. */
-static uint32_t alert_entry_id(const struct config_alert *a, bool blind)
+/* Returns the hash that identifies this alert's entry in a service's record. `uncheckable` means that the
+ * alert was told that the service cannot be checked. */
+static uint32_t alert_entry_id(const struct config_alert *a, bool uncheckable)
 {
         char name[sizeof(ENTRY_UNCHECKABLE) + NAME_SIZE];
 
-        snprintf(name, sizeof(name), "%s%s", blind ? ENTRY_UNCHECKABLE : "", a->name);
+        snprintf(name, sizeof(name), "%s%s", uncheckable ? ENTRY_UNCHECKABLE : "", a->name);
         return text_hash(name);
 }
 
@@ -69,11 +69,11 @@ size_t watch_encode_target(const struct watches *w, size_t i, uint8_t bytes[stat
         const struct watch_target *t = &w->targets[i];
         char name[WATCH_TARGET_NAME_SIZE];
         struct writer out;
-        bool told = false;
+        bool notified = false;
 
         for (int a = 0; a < ALERTS_MAX; a++)
-                told |= t->notify_state[a].notified;
-        if (!watch_target_is_failing(t) && !t->flapping && !told && t->transition_count == 0)
+                notified |= t->notify_state[a].notified;
+        if (!watch_target_is_failing(t) && !t->flapping && !notified && t->transition_count == 0)
                 return 0;
         writer_init(&out, bytes, WATCH_RECORD_MAX);
         writer_put_u8(&out, RECORD_VERSION);

@@ -96,10 +96,10 @@ int vip_write_to_kernel(struct address *a, instant now)
                 a->refresh_at = a->kernel_lifetime_end = INSTANT_NEVER;
                 return 0;
         }
-        span life = span_s(wanted.valid_s);
-        a->refresh_at =
-                instant_add(now, span_us(life.us / 2 - next_stagger_offset(t, lifetime_extension(a)).us / 4));
-        a->kernel_lifetime_end = instant_add(now, span_sub(life, span_ms(KERNEL_EXPIRY_MARGIN_MS)));
+        span lifetime = span_s(wanted.valid_s);
+        a->refresh_at = instant_add(
+                now, span_us(lifetime.us / 2 - next_stagger_offset(t, lifetime_extension(a)).us / 4));
+        a->kernel_lifetime_end = instant_add(now, span_sub(lifetime, span_ms(KERNEL_EXPIRY_MARGIN_MS)));
         return 0;
 }
 

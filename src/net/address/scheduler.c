@@ -31,11 +31,11 @@ struct vip_scheduler {
         struct vip_work_queue urgent, normal;
 };
 
-static bool is_slice_used_up(struct vip_scheduler *s, instant now, span spell)
+static bool is_slice_used_up(struct vip_scheduler *s, instant now, span slice)
 {
         if (s->slice_start.us == INSTANT_LONG_AGO.us)
                 s->slice_start = now;
-        return instant_reached(now, instant_add(s->slice_start, spell));
+        return instant_reached(now, instant_add(s->slice_start, slice));
 }
 
 static bool must_defer_urgent_tasks(struct vip_scheduler *s, instant now)

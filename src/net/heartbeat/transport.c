@@ -80,12 +80,12 @@ static void count_packet(struct transport *t, enum packet_result why, int link, 
 static void reject_packet(struct transport *t, int node, int link, enum packet_result why,
                           const struct ip *from, instant at)
 {
-        instant *told = node == -1 ? &t->unknown_logged_at : &t->peer[node].logged_at[why];
+        instant *logged_at = node == -1 ? &t->unknown_logged_at : &t->peer[node].logged_at[why];
 
         count_packet(t, why, link, from, at);
-        if (told->us != 0 && !instant_reached(at, instant_add(*told, REJECTION_LOG_INTERVAL)))
+        if (logged_at->us != 0 && !instant_reached(at, instant_add(*logged_at, REJECTION_LOG_INTERVAL)))
                 return;
-        *told = at;
+        *logged_at = at;
         if (t->hooks.on_rejected)
                 t->hooks.on_rejected(t->hooks.user, node, link, why, from);
 }
@@ -363,10 +363,10 @@ static size_t build_piggyback_packet(struct transport *t, int node, const struct
 
         if (post_n == 0)
                 return 0;
-        size_t laden = packet_append_piggyback(body, n, PACKET_BODY_MAX, post, post_n);
-        if (laden == n)
+        size_t total_size = packet_append_piggyback(body, n, PACKET_BODY_MAX, post, post_n);
+        if (total_size == n)
                 return 0;
-        int sealed = cipher_encrypt(seal, body, laden, t->extended, sizeof(t->extended));
+        int sealed = cipher_encrypt(seal, body, total_size, t->extended, sizeof(t->extended));
         assert(sealed > 0);
         return (size_t)sealed;
 }
@@ -408,18 +408,19 @@ int transport_send(struct transport *t, int node, const struct message *message)
         int n = cipher_encrypt(seal, body, (size_t)length, t->packet, sizeof(t->packet));
         assert(n > 0);
         struct size_test_section test = {0};
-        size_t laden = prepare_size_test_section(t, node, message, &test)
-                               ? (size_t)cipher_encrypt(seal, body,
-                                                        size_test_append_section(body, (size_t)length, &test),
-                                                        t->extended, sizeof(t->extended))
-                               : build_piggyback_packet(t, node, seal, body, (size_t)length);
+        size_t total_size =
+                prepare_size_test_section(t, node, message, &test)
+                        ? (size_t)cipher_encrypt(seal, body,
+                                                 size_test_append_section(body, (size_t)length, &test),
+                                                 t->extended, sizeof(t->extended))
+                        : build_piggyback_packet(t, node, seal, body, (size_t)length);
         for (int link = 0; link < t->link_count; link++) {
                 if (!is_link_shared(t, node, link))
                         continue;
                 struct medium *m = t->link[link].medium;
-                bool heavy = laden > 0 && t->link[link].allows_piggyback;
+                bool heavy = total_size > 0 && t->link[link].allows_piggyback;
                 int error = m->ops->send(m, node, link, heavy ? t->extended : t->packet,
-                                         heavy ? laden : (size_t)n);
+                                         heavy ? total_size : (size_t)n);
                 struct transport_link_stats *l = &t->peer[node].link[link];
                 if (error)
                         l->errors++;

@@ -216,7 +216,7 @@ static void close_socket(struct link_socket *d)
 }
 
 /* Starts polling the socket. Takes ownership of `fd`, and closes it on failure. */
-static int start_polling_socket(struct udp_link *l, int fd, struct link_socket **ret_door)
+static int start_polling_socket(struct udp_link *l, int fd, struct link_socket **ret_socket)
 {
         struct link_socket *d = calloc(1, sizeof(*d));
         int error = d ? uv_poll_init(l->links->loop, &d->poll, fd) : -ENOMEM;
@@ -232,7 +232,7 @@ static int start_polling_socket(struct udp_link *l, int fd, struct link_socket *
         l->links->handles++;
         error = uv_poll_start(&d->poll, UV_READABLE, on_readable);
         assert(error == 0); /* uv_poll_start() fails only for a handle that is closing. */
-        *ret_door = d;
+        *ret_socket = d;
         return 0;
 }
 

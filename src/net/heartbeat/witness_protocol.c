@@ -45,12 +45,12 @@ static void encode_replicated_state(struct writer *w, const uint8_t *bytes, size
         writer_end_part(w, content);
 }
 
-static void encode_watermark(struct writer *w, const struct arbiter_watermark *told)
+static void encode_watermark(struct writer *w, const struct arbiter_watermark *watermark)
 {
         uint8_t *content = writer_begin_field(w, FIELD_WATERMARK);
 
-        writer_put_u32(w, told->term);
-        version_put(w, told->version);
+        writer_put_u32(w, watermark->term);
+        version_put(w, watermark->version);
         writer_end_part(w, content);
 }
 
@@ -112,10 +112,10 @@ int witness_reply_encode(const struct witness_reply *a, uint8_t *body, size_t si
         return encoded_length(&w, body);
 }
 
-/* Reads the optional fields that follow the fixed part of a request or an answer. For an answer, `ret_told`
- * and `ret_version` are NULL, because an answer has no FIELD_WATERMARK, and its FIELD_DOCUMENT does not begin
- * with a version. */
-static enum packet_result decode_optional_fields(struct reader *r, struct arbiter_watermark *ret_told,
+/* Reads the optional fields that follow the fixed part of a request or an answer. For an answer,
+ * `ret_watermark` and `ret_version` are NULL, because an answer has no FIELD_WATERMARK, and its
+ * FIELD_DOCUMENT does not begin with a version. */
+static enum packet_result decode_optional_fields(struct reader *r, struct arbiter_watermark *ret_watermark,
                                                  struct version *ret_version, const uint8_t **ret_document,
                                                  size_t *ret_size)
 {
@@ -128,9 +128,9 @@ static enum packet_result decode_optional_fields(struct reader *r, struct arbite
                 reader_get_part(r, &content);
                 if (r->failed)
                         break;
-                if (tag == FIELD_WATERMARK && ret_told) {
-                        ret_told->term = reader_get_u32(&content);
-                        ret_told->version = version_get(&content);
+                if (tag == FIELD_WATERMARK && ret_watermark) {
+                        ret_watermark->term = reader_get_u32(&content);
+                        ret_watermark->version = version_get(&content);
                         r->failed = content.failed || reader_remaining(&content) > 0;
                         continue;
                 }

@@ -406,8 +406,8 @@ static void init_key_names(struct etcd_client *a, const char *key)
 
 int main(int argc, char **argv)
 {
-        static struct etcd_client asker; /* Too large for the stack. */
-        struct etcd_client *a = &asker;
+        static struct etcd_client client; /* Too large for the stack. */
+        struct etcd_client *a = &client;
         int type = 0;
         socklen_t size = sizeof(type);
 

@@ -84,9 +84,9 @@ static int read_password(struct fence_cache_entry *k)
 
 static int look_up_agent_user(struct fence_cache_entry *k)
 {
-        char room[4096];
+        char buffer[4096];
         struct passwd entry, *user = NULL;
-        int error = getpwnam_r(k->key.user, &entry, room, sizeof(room), &user);
+        int error = getpwnam_r(k->key.user, &entry, buffer, sizeof(buffer), &user);
 
         if (user) {
                 k->uid = user->pw_uid;

@@ -270,16 +270,16 @@ static bool has_password(const struct config_fence *f)
 
 static void configure_probe(struct device_probe *q, const struct config *c, const struct config_fence *f)
 {
-        int64_t askers = (int64_t)c->node_count - 1;
+        int64_t peer_count = (int64_t)c->node_count - 1;
 
         q->wanted = true;
         q->level = f->level;
         q->tests_device = f->confirm;
         q->may_omit = f->list_nodes;
         q->has_password = has_password(f);
-        q->check.interval = span_max(PROBE_INTERVAL,
-                                     span_multiply(DEVICE_QUERY_SPACING, askers * (int64_t)f->node_count));
-        q->cooldown = span_multiply(DEVICE_QUERY_SPACING, askers / 2);
+        q->check.interval = span_max(
+                PROBE_INTERVAL, span_multiply(DEVICE_QUERY_SPACING, peer_count * (int64_t)f->node_count));
+        q->cooldown = span_multiply(DEVICE_QUERY_SPACING, peer_count / 2);
 }
 
 /* Makes the check due immediately if the password or user has changed, or the agent has been installed. */

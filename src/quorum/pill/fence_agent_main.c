@@ -120,14 +120,14 @@ static bool read_parameters(struct pill_agent_params *t)
 /* --- Disk access --- */
 
 static enum disk_decode_result read_target_status(const struct pill_agent *g,
-                                                  struct pill_node_status *ret_life)
+                                                  struct pill_node_status *ret_status)
 {
         const struct pill_agent_params *t = g->params;
 
         if (disk_device_read(&g->device, pill_status_offset((uint8_t)t->slot), io_block, sizeof(io_block)) !=
             0)
                 return DISK_BAD_VALUE;
-        return pill_status_decode(io_block, g->header.uuid, (uint8_t)t->slot, &t->keys, ret_life);
+        return pill_status_decode(io_block, g->header.uuid, (uint8_t)t->slot, &t->keys, ret_status);
 }
 
 /* Stores `pill` as this node's pill for the target node. The same disk block holds this node's pills for all
@@ -332,20 +332,20 @@ static int run_status_action(const struct pill_agent *g)
 
 int main(void)
 {
-        static struct pill_agent_params told;
-        struct pill_agent g = {.params = &told};
+        static struct pill_agent_params params;
+        struct pill_agent g = {.params = &params};
         char why[DISK_ERROR_SIZE];
 
-        if (!read_parameters(&told))
+        if (!read_parameters(&params))
                 return print_result(
                         1, "haven-fence-disk is an internal helper of havend for fence { agent = disk "
                            "}; do not run it directly");
-        if (disk_device_open(&g.device, told.device, true, why) != 0 ||
-            disk_device_verify_header(&g.device, told.cluster, (uint8_t)told.nodes, &g.header, why) != 0)
-                return print_result(1, "%s %s", told.device, why);
-        if (strcmp(told.action, "off") == 0)
+        if (disk_device_open(&g.device, params.device, true, why) != 0 ||
+            disk_device_verify_header(&g.device, params.cluster, (uint8_t)params.nodes, &g.header, why) != 0)
+                return print_result(1, "%s %s", params.device, why);
+        if (strcmp(params.action, "off") == 0)
                 return run_off_action(&g);
-        if (strcmp(told.action, "status") == 0)
+        if (strcmp(params.action, "status") == 0)
                 return run_status_action(&g);
-        return print_result(1, "unsupported action '%s'; use 'off' or 'status'", told.action);
+        return print_result(1, "unsupported action '%s'; use 'off' or 'status'", params.action);
 }

@@ -105,7 +105,7 @@ void pill_status_encode(const struct pill_node_status *l, const uint8_t uuid[sta
 
 enum disk_decode_result pill_status_decode(const uint8_t block[static DISK_BLOCK_SIZE],
                                            const uint8_t uuid[static DISK_UUID_SIZE], uint8_t node,
-                                           const struct disk_keys *keys, struct pill_node_status *ret_life)
+                                           const struct disk_keys *keys, struct pill_node_status *ret_status)
 {
         struct pill_node_status l = {.node = node};
         struct reader r;
@@ -120,7 +120,7 @@ enum disk_decode_result pill_status_decode(const uint8_t block[static DISK_BLOCK
         l.written = reader_get_u64(&r);
         /* The reader cannot run out of input, because the fields take up less than one block. */
         assert(!r.failed);
-        *ret_life = l;
+        *ret_status = l;
         return DISK_OK;
 }
 

@@ -57,7 +57,7 @@ void pill_status_encode(const struct pill_node_status *l, const uint8_t uuid[sta
                         const struct disk_keys *keys, uint8_t block[static DISK_BLOCK_SIZE]);
 enum disk_decode_result pill_status_decode(const uint8_t block[static DISK_BLOCK_SIZE],
                                            const uint8_t uuid[static DISK_UUID_SIZE], uint8_t node,
-                                           const struct disk_keys *keys, struct pill_node_status *ret_life);
+                                           const struct disk_keys *keys, struct pill_node_status *ret_status);
 void pill_table_encode(const struct pill_table *p, const uint8_t uuid[static DISK_UUID_SIZE],
                        const struct disk_keys *keys, uint8_t block[static DISK_BLOCK_SIZE]);
 enum disk_decode_result pill_table_decode(const uint8_t block[static DISK_BLOCK_SIZE],

@@ -160,16 +160,16 @@ static int chown_state_files(struct witness_process *p)
 static void load_cluster_states(struct witness_process *p)
 {
         static struct witness_state kept; /* Static because it is large; only one thread runs this. */
-        uint64_t life;
+        uint64_t incarnation;
 
         for (size_t i = 0; i < p->served_count; i++) {
                 struct served_cluster *s = &p->served[i];
                 witness_file_load(p, s);
                 kept = s->witness.state;
                 do
-                        randombytes_buf(&life, sizeof(life));
-                while (life == 0);
-                witness_init(&s->witness, &kept, life, instant_now());
+                        randombytes_buf(&incarnation, sizeof(incarnation));
+                while (incarnation == 0);
+                witness_init(&s->witness, &kept, incarnation, instant_now());
                 s->refilled = instant_now();
                 log_info(
                         "%s: %s, election term %u", s->name,

@@ -345,19 +345,19 @@ static void send_observed_state(struct data_context *d)
 {
         static char last[DATA_MESSAGE_SIZE_MAX];
         static size_t last_n;
-        static uint64_t told;
+        static uint64_t reported_at;
         char text[DATA_MESSAGE_SIZE_MAX];
         size_t n = data_observed_state_encode(&d->settings, &d->observed, text, sizeof(text));
         uint64_t now = data_now_ms();
 
         if (n == 0 || (n == last_n && memcmp(text, last, n) == 0 &&
-                       now < told + REPORT_INTERVAL_MS - INSPECT_INTERVAL_MS / 2))
+                       now < reported_at + REPORT_INTERVAL_MS - INSPECT_INTERVAL_MS / 2))
                 return;
         if (send(d->ipc_fd, text, n, MSG_NOSIGNAL | MSG_DONTWAIT) != (ssize_t)n)
                 return;
         memcpy(last, text, n);
         last_n = n;
-        told = now;
+        reported_at = now;
 }
 
 static uint32_t next_backoff(uint32_t pause, uint32_t least, uint32_t most)

@@ -181,8 +181,8 @@ static void job_read_output(struct data_job *job)
         ssize_t n = 1;
 
         while (job->output_fd != -1 && (n = read(job->output_fd, more, sizeof(more))) > 0) {
-                size_t have = strlen(job->output_tail), room = sizeof(job->output_tail) - 1;
-                size_t lost = have + (size_t)n > room ? have + (size_t)n - room : 0;
+                size_t have = strlen(job->output_tail), capacity = sizeof(job->output_tail) - 1;
+                size_t lost = have + (size_t)n > capacity ? have + (size_t)n - capacity : 0;
 
                 memmove(job->output_tail, job->output_tail + lost, have - lost);
                 for (ssize_t i = 0; i < n; i++)

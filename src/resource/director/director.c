@@ -270,10 +270,10 @@ static int install_plan(struct director *d, struct director_plan *plan)
         struct director_plan *kept = malloc(sizeof(*kept));
         struct director_check_id *number = kept ? director_assign_check_ids(plan) : NULL;
         uint32_t *id = number ? director_check_ids_by_index(number, plan->check_count) : NULL;
-        unsigned char *told = id ? calloc(plan->service_count + 1, 1) : NULL;
+        unsigned char *fallback_state = id ? calloc(plan->service_count + 1, 1) : NULL;
         struct farm *farm = NULL;
 
-        if (told) {
+        if (fallback_state) {
                 *kept = *plan;
                 farm = farm_new(kept);
         }
@@ -283,7 +283,7 @@ static int install_plan(struct director *d, struct director_plan *plan)
                 free(kept);
                 free(number);
                 free(id);
-                free(told);
+                free(fallback_state);
                 return -ENOMEM;
         }
         *plan = (struct director_plan){0};
@@ -297,7 +297,7 @@ static int install_plan(struct director *d, struct director_plan *plan)
         d->farm = farm;
         d->checks_by_id = number;
         d->check_id = id;
-        director_ldirectord_compat_init(d, told);
+        director_ldirectord_compat_init(d, fallback_state);
         for (size_t i = 0; i < d->drains.count; i++)
                 farm_set_drained(farm, &d->drains.server[i].ip, d->drains.server[i].port,
                                  !d->drains.server[i].exception);

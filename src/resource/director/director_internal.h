@@ -192,8 +192,8 @@ void director_stop_removed_checks(struct director *d, const struct director_chec
 void director_save_check_results(struct director *d);
 
 /* Prepares the ldirectord features `maintenancedir` and `fallbackcommand` for a new plan. Takes ownership of
- * `told`, a zeroed array with one byte per service, which becomes `d->fallback_state`. */
-void director_ldirectord_compat_init(struct director *d, unsigned char *told);
+ * `fallback_state`, a zeroed array with one byte per service, which becomes `d->fallback_state`. */
+void director_ldirectord_compat_init(struct director *d, unsigned char *fallback_state);
 void director_ldirectord_compat_free(struct director *d);
 /* Rereads ldirectord's `maintenancedir` directories if that is due. A real server is out of use while a file
  * in such a directory names it. */

@@ -147,8 +147,8 @@ static void report_maintenance_change(const struct director *d, const struct pla
 }
 
 /* Takes real servers into or out of maintenance, according to the last known contents of the maintenance
- * directories. With `tell`, reports each change to operators. Returns whether any server changed. */
-static bool apply_maintenance_state(struct director *d, bool tell)
+ * directories. With `report`, reports each change to operators. Returns whether any server changed. */
+static bool apply_maintenance_state(struct director *d, bool report)
 {
         bool any = false;
 
@@ -161,7 +161,7 @@ static bool apply_maintenance_state(struct director *d, bool tell)
                         bool is = is_in_maintenance(closed, &p->server[j]);
                         if (!farm_set_maintenance(d->farm, i, j, is))
                                 continue;
-                        if (tell)
+                        if (report)
                                 report_maintenance_change(d, &p->server[j], is);
                         any = true;
                 }
@@ -234,10 +234,10 @@ void director_scan_maintenance_dirs(struct director *d)
         worker_request_run(d->maintenance->worker);
 }
 
-void director_ldirectord_compat_init(struct director *d, unsigned char *told)
+void director_ldirectord_compat_init(struct director *d, unsigned char *fallback_state)
 {
         free(d->fallback_state);
-        d->fallback_state = told;
+        d->fallback_state = fallback_state;
         d->maintenance_due = INSTANT_NEVER;
         d->has_fallback_commands = false;
         for (size_t i = 0; i < d->plan->service_count; i++) {
@@ -276,13 +276,14 @@ static void on_fallback_command_exit(void *user, int status)
         director_schedule_update(d);
 }
 
-static void run_fallback_command(struct director *d, const struct plan_service *p, enum fallback_state told)
+static void run_fallback_command(struct director *d, const struct plan_service *p,
+                                 enum fallback_state fallback_state)
 {
         static char *environment[] = {CHILD_PATH_VARIABLE, (char *)"LANG=C", NULL};
         char *line, *argv[] = {(char *)"/bin/sh", (char *)"-c", NULL, NULL};
 
-        if (asprintf(&line, "%s %s %s", p->fallback_command, told == FALLBACK_STARTED ? "start" : "stop",
-                     p->fallback_args) == -1)
+        if (asprintf(&line, "%s %s %s", p->fallback_command,
+                     fallback_state == FALLBACK_STARTED ? "start" : "stop", p->fallback_args) == -1)
                 return;
         argv[2] = line;
         const struct child_setup setup = {.loop = d->setup.loop,
@@ -305,11 +306,11 @@ void director_run_fallback_commands(struct director *d)
         for (size_t i = 0; d->has_fallback_commands && i < d->plan->service_count && !d->fallback_child;
              i++) {
                 const struct plan_service *p = &d->plan->service[i];
-                enum fallback_state told =
+                enum fallback_state fallback_state =
                         farm_is_service_up(d->farm, i) ? FALLBACK_STOPPED : FALLBACK_STARTED;
-                if (!p->fallback_command || d->fallback_state[i] == told)
+                if (!p->fallback_command || d->fallback_state[i] == fallback_state)
                         continue;
-                d->fallback_state[i] = (unsigned char)told;
-                run_fallback_command(d, p, told);
+                d->fallback_state[i] = (unsigned char)fallback_state;
+                run_fallback_command(d, p, fallback_state);
         }
 }

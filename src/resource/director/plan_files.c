@@ -117,14 +117,14 @@ static bool is_file_unchanged(const struct plan_file_state *s, const struct stat
 
 bool plan_file_has_changed(struct plan_file *f)
 {
-        struct ldirectord_error mistake;
+        struct ldirectord_error parse_error;
         uint32_t now = f->last_seen_digest;
         struct stat st = {0};
         char *text = NULL;
 
         int error = stat(f->path, &st);
         if (error || !is_file_unchanged(&f->state, &st)) {
-                plan_read_file(f->path, &text, &now, &mistake);
+                plan_read_file(f->path, &text, &now, &parse_error);
                 free(text);
         }
         f->state = (struct plan_file_state){.known = !error && is_ctime_reliable(&st),
@@ -277,14 +277,14 @@ static void append_error(const char *path, const struct ldirectord_error *m, int
 
 int plan_load_ldirectord_files(struct director_plan *to, char *const *paths, char why[static PLAN_ERROR_SIZE])
 {
-        struct ldirectord_error mistake;
+        struct ldirectord_error parse_error;
         int worst = 0;
 
         why[0] = '\0';
         for (; paths && *paths; paths++) {
-                int error = load_file(to, *paths, &mistake);
+                int error = load_file(to, *paths, &parse_error);
                 if (error)
-                        append_error(*paths, &mistake, error, why);
+                        append_error(*paths, &parse_error, error, why);
                 /* Return -ENOENT only if no other error occurs. Callers treat a missing file as less serious,
                  * because the file might exist on another node. */
                 if (!worst || worst == -ENOENT)

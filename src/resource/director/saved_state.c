@@ -156,9 +156,9 @@ static int append_drain(const char *path, struct drain_list *d, const struct dra
  * them. */
 int director_save_drain(const char *path, struct drain_list *d, const struct drain_entry *server, bool drain)
 {
-        bool anew = d->lines >= 2 * d->count + COMPACTION_MARGIN_LINES;
+        bool compact = d->lines >= 2 * d->count + COMPACTION_MARGIN_LINES;
 
-        if (anew || append_drain(path, d, server, drain) < 0)
+        if (compact || append_drain(path, d, server, drain) < 0)
                 return rewrite_drain_file(path, d);
         d->lines++;
         return 0;

@@ -170,9 +170,9 @@ void farm_free(struct farm *f)
 /* Returns a server's state after a check result. Slow start applies only to a server that was down, because a
  * server in the unknown state has been receiving connections all along. */
 static enum server_state next_server_state(const struct plan_service *p, enum server_state before,
-                                           enum check_state said)
+                                           enum check_state state)
 {
-        switch (said) {
+        switch (state) {
         case CHECK_STATE_DOWN: return SERVER_DOWN;
         case CHECK_STATE_UNKNOWN: return before;
         case CHECK_STATE_UP: break;
@@ -186,16 +186,16 @@ static enum server_state next_server_state(const struct plan_service *p, enum se
  * checks are up. */
 static enum check_state combine_check_results(const struct farm *f, const struct plan_server *s)
 {
-        enum check_state said = CHECK_STATE_UP;
+        enum check_state state = CHECK_STATE_UP;
 
         for (size_t k = 0; k < s->check_count; k++) {
                 enum check_state one = f->check_state[s->check[k]];
                 if (one == CHECK_STATE_DOWN)
                         return CHECK_STATE_DOWN;
                 if (one == CHECK_STATE_UNKNOWN)
-                        said = CHECK_STATE_UNKNOWN;
+                        state = CHECK_STATE_UNKNOWN;
         }
-        return said;
+        return state;
 }
 
 static bool update_server_from_checks(struct farm *f, const struct check_binding *u, instant now)

@@ -231,9 +231,9 @@ void engine_set_standby_readiness(struct engine *e, int group, bool ready, bool 
 }
 
 void engine_set_replication(struct engine *e, int group, const struct replication_instructions *instructions,
-                            bool rests)
+                            bool shut_down)
 {
-        resource_group_set_replication(group_at(e, group), instructions, rests);
+        resource_group_set_replication(group_at(e, group), instructions, shut_down);
 }
 
 void engine_set_replica_placement(struct engine *e, int group, const struct replica_placement *placement)

@@ -216,10 +216,10 @@ bool engine_in_maintenance(const struct engine *e, int group);
  * if it was an earlier haven-core that started the group. The call is idempotent. */
 void engine_set_standby_readiness(struct engine *e, int group, bool ready, bool held);
 /* Sets the desired state of this node's copy of the group's replicated data. Call it before each start and
- * whenever the state changes. `instructions` is NULL if this node is to have no copy. If `rests` is true, the
- * database is not to serve clients and is shut down. The call is idempotent. */
+ * whenever the state changes. `instructions` is NULL if this node is to have no copy. If `shut_down` is true,
+ * the database is not to serve clients and is shut down. The call is idempotent. */
 void engine_set_replication(struct engine *e, int group, const struct replication_instructions *instructions,
-                            bool rests);
+                            bool shut_down);
 /* Tells the group's mirrors which node owns the group (-1 for none), and under which epoch. `planned` means
  * that the node that holds the group is healthy, so a move is a switchover. Call this function on every node
  * that the group lists. The call is idempotent. */

@@ -148,11 +148,11 @@ struct resource_ops {
          * being removed or havend is shutting down. destroy() is called afterward. May be NULL. */
         void (*teardown)(struct resource *r);
         /* For replicated data: sets the desired state of this node's copy, even while the group is on another
-         * node. `wish` is NULL if this node is to have no copy. `rests` means that no clients are to be
-         * served. `closes` means that the local resources that use the data are stopping. Called repeatedly.
-         * May be NULL. */
-        void (*set_replication)(struct resource *r, const struct replication_instructions *wish, bool rests,
-                                bool closes);
+         * node. `instructions` is NULL if this node is to have no copy. `shut_down` means that no clients are
+         * to be served. `closes` means that the local resources that use the data are stopping. Called
+         * repeatedly. May be NULL. */
+        void (*set_replication)(struct resource *r, const struct replication_instructions *instructions,
+                                bool shut_down, bool closes);
         /* Tells a mirror which node owns its group. `owner` can be this node, and is -1 if there is no owner.
          * See engine_set_group_owner(). Called repeatedly on the nodes of the group. May be NULL. */
         void (*set_owner)(struct resource *r, int owner, struct engine_epoch epoch, bool planned);

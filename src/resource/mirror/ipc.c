@@ -33,7 +33,7 @@ size_t mirror_desired_state_encode(const struct mirror_desired_state *w, char *t
 {
         return json_encode_and_release(
                 json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:b, s:I, s:I, s:I, s:I}", "want",
-                          goal_names[w->goal], "heir", w->heir, "others", w->others, "peers", w->peers,
+                          goal_names[w->goal], "heir", w->successor, "others", w->others, "peers", w->peers,
                           "epoch", w->epoch, "owner", w->owner, "begin", (int)w->begin, "settle_ms",
                           (json_int_t)w->settle_ms, "rate", (json_int_t)w->rate, "loss_ms",
                           (json_int_t)w->loss_ms, "order", (json_int_t)w->order),
@@ -57,18 +57,18 @@ size_t mirror_status_encode(const struct mirror_status *s, char *text, size_t si
                 json_array_append_new(list, json_pack("{s:s, s:I, s:I}", "node", s->replicas[i].node,
                                                       "unfinished", (json_int_t)s->replicas[i].unfinished,
                                                       "behind_ms", (json_int_t)s->replicas[i].behind_ms));
-        json_t *json = json_pack("{s:s, s:I, s:s, s:I, s:I, s:b, s:I, s:I, s:I, s:s, s:s, s:o}", "role",
-                                 role_names[s->role], "order", (json_int_t)s->order, "mark",
-                                 tree_state_names[s->mark], "line", (json_int_t)s->line, "version",
-                                 (json_int_t)s->version, "chosen", (int)s->chosen, "unfinished",
-                                 (json_int_t)s->unfinished, "behind_ms", (json_int_t)s->behind_ms, "aside",
-                                 (json_int_t)s->aside, "text", s->text, "lacks", s->lacks, "receivers", list);
+        json_t *json = json_pack(
+                "{s:s, s:I, s:s, s:I, s:I, s:b, s:I, s:I, s:I, s:s, s:s, s:o}", "role", role_names[s->role],
+                "order", (json_int_t)s->order, "mark", tree_state_names[s->mark], "line", (json_int_t)s->line,
+                "version", (json_int_t)s->version, "chosen", (int)s->chosen, "unfinished",
+                (json_int_t)s->unfinished, "behind_ms", (json_int_t)s->behind_ms, "aside",
+                (json_int_t)s->quarantined_count, "text", s->text, "lacks", s->lacks, "receivers", list);
         json_object_set_new(json, "opened", json_integer((json_int_t)s->opened));
         json_object_set_new(json, "damaged", json_boolean(s->reboot.damaged));
         json_object_set_new(json, "unpublished", json_boolean(s->reboot.unpublished));
         json_object_set_new(json, "last_line", json_integer((json_int_t)s->handover.line));
         json_object_set_new(json, "last_version", json_integer((json_int_t)s->handover.version));
-        json_object_set_new(json, "heir_has_last", json_boolean(s->handover.heir));
+        json_object_set_new(json, "heir_has_last", json_boolean(s->handover.successor));
         json_object_set_new(json, "all_have_last", json_boolean(s->handover.all));
         json_object_set_new(json, "connected", json_boolean(s->connected));
         json_object_set_new(json, "sent_ms", json_integer(s->sent_ms));
@@ -115,8 +115,8 @@ bool mirror_desired_state_decode(const char *text, size_t n, struct mirror_desir
                 ret->others[0] = '\0';
         if (!json_copy_string(json, "peers", ret->peers, sizeof(ret->peers)))
                 ret->peers[0] = '\0';
-        if (!json_copy_string(json, "heir", ret->heir, sizeof(ret->heir)))
-                ret->heir[0] = '\0';
+        if (!json_copy_string(json, "heir", ret->successor, sizeof(ret->successor)))
+                ret->successor[0] = '\0';
         ret->begin = json_is_true(json_object_get(json, "begin"));
         ret->settle_ms = (uint32_t)json_get_integer(json, "settle_ms");
         ret->rate = (uint64_t)json_get_integer(json, "rate");
@@ -180,7 +180,7 @@ bool mirror_status_decode(const char *text, size_t n, struct mirror_status *ret)
                 ret->reboot.unpublished = json_is_true(json_object_get(json, "unpublished"));
                 ret->handover.line = (uint64_t)json_get_integer(json, "last_line");
                 ret->handover.version = (uint64_t)json_get_integer(json, "last_version");
-                ret->handover.heir = json_is_true(json_object_get(json, "heir_has_last"));
+                ret->handover.successor = json_is_true(json_object_get(json, "heir_has_last"));
                 ret->handover.all = json_is_true(json_object_get(json, "all_have_last"));
                 ret->connected = json_is_true(json_object_get(json, "connected"));
                 ret->sent_ms = json_get_integer(json, "sent_ms");
@@ -189,7 +189,7 @@ bool mirror_status_decode(const char *text, size_t n, struct mirror_status *ret)
                 ret->chosen = json_is_true(json_object_get(json, "chosen"));
                 ret->unfinished = (uint64_t)json_get_integer(json, "unfinished");
                 ret->behind_ms = json_get_integer(json, "behind_ms");
-                ret->aside = (uint64_t)json_get_integer(json, "aside");
+                ret->quarantined_count = (uint64_t)json_get_integer(json, "aside");
                 text_copy(ret->text, sizeof(ret->text), json_string_value(json_object_get(json, "text")));
                 text_sanitize(ret->text);
                 if (json_copy_string(json, "lacks", ret->lacks, sizeof(ret->lacks)))

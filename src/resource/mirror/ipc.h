@@ -61,7 +61,7 @@ struct mirror_desired_state {
         uint32_t settle_ms; /* when leaving MIRROR_GOAL_PRIMARY: how long the replicas may take to catch up */
         /* when leaving MIRROR_GOAL_PRIMARY: the next primary or MIRROR_ANY_SUCCESSOR; "" if there is no
          * switchover */
-        char heir[64];
+        char successor[64];
         int64_t loss_ms; /* the setting `loss`: how far a replica may lag and still take over */
         uint64_t rate;   /* maximum bytes per second to each replica; 0 means no limit */
         char others
@@ -104,8 +104,8 @@ struct mirror_handover_result {
         /* the replication position (timeline and version) that includes all changes this node made as
          * primary; `line` is 0 if unknown */
         uint64_t line, version;
-        /* `heir`: the next primary has reached `line` and `version`; `all`: all other nodes have */
-        bool heir, all;
+        /* `successor`: the next primary has reached `line` and `version`; `all`: all other nodes have */
+        bool successor, all;
 };
 
 /* The result of comparing the files on disk with what this node last offered to replicas as the primary. The
@@ -147,7 +147,7 @@ struct mirror_status {
         int64_t received_ms;
         /* number of local files moved to quarantine, instead of being overwritten or deleted, since the
          * process started */
-        uint64_t aside;
+        uint64_t quarantined_count;
         char text[512];  /* a status message for operators */
         char lacks[512]; /* one of the files that this replica cannot get, with the reason, or "" */
         size_t replica_count;

@@ -83,7 +83,7 @@ static bool receive_desired_state(void)
                 atomic_store(&mirror_main.mirror.loss_ms, want.loss_ms);
                 mirror_server_set_rate_limit(mirror_main.mirror.server, want.rate);
                 mirror_server_set_nodes(mirror_main.mirror.server, want.others);
-                mirror_server_set_successor(mirror_main.mirror.server, want.heir);
+                mirror_server_set_successor(mirror_main.mirror.server, want.successor);
                 any = true;
         }
         return any;

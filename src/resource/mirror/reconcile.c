@@ -253,7 +253,7 @@ static void update_write_protection(void)
         if (t->root == -1 || mirror_main.running_role == MIRROR_GOAL_PRIMARY ||
             (on == mirror_main.write_protected && now < mirror_main.protect_check_at))
                 return;
-        bool looks = on && (!mirror_main.write_protected || mirror_main.writer[0]);
+        bool search = on && (!mirror_main.write_protected || mirror_main.writer[0]);
         int error = write_protect_set(t, on);
         if (on && (error == -EPERM || error == -EACCES) && !mirror_main.protect_denied) {
                 char cause[PRIVILEGE_TEXT_SIZE];
@@ -263,7 +263,7 @@ static void update_write_protection(void)
                         t->path, privilege_explain_error(CAP_SYS_ADMIN, error, cause));
                 mirror_main.protect_denied = true;
         }
-        if (!looks || !write_protect_find_writer(t, mirror_main.writer))
+        if (!search || !write_protect_find_writer(t, mirror_main.writer))
                 mirror_main.writer[0] = '\0';
         mirror_main.write_protected = on && !error;
         mirror_main.protect_check_at =

@@ -91,7 +91,7 @@ void mirror_send_status(void)
         s.unfinished = is.unfinished;
         s.behind_ms = age_ms(is.caught_up_ms);
         s.received_ms = is.received_ms;
-        s.aside = is.quarantined_count;
+        s.quarantined_count = is.quarantined_count;
         text_copy(s.text, sizeof(s.text),
                   mirror_main.error_text[0] ? mirror_main.error_text
                   : is.error_text[0]        ? is.error_text

@@ -10,13 +10,13 @@
 
 #define CRYPTTAB_PATH "/etc/crypttab"
 
-/* Returns true if the device-mapper UUID begins with `maker`, the prefix of the subsystem that created the
- * device. */
-static bool has_dm_uuid_prefix(const char *maker, dev_t device)
+/* Returns true if the device-mapper UUID begins with `prefix`, which identifies the subsystem that created
+ * the device. */
+static bool has_dm_uuid_prefix(const char *prefix, dev_t device)
 {
         char identity[NAME_MAX];
 
-        return strncmp(layers_dm_uuid(device, identity), maker, strlen(maker)) == 0;
+        return strncmp(layers_dm_uuid(device, identity), prefix, strlen(prefix)) == 0;
 }
 
 bool layers_describe_upper_device(dev_t number, char *text, size_t size)

@@ -25,11 +25,11 @@
 
 /* Builds the path of the file `name` in the same directory as `path`. Returns false if the result is too
  * long. */
-static bool build_sibling_path(const char *path, const char *name, char *beside, size_t size)
+static bool build_sibling_path(const char *path, const char *name, char *sibling, size_t size)
 {
         const char *slash = strrchr(path, '/');
 
-        return text_format(beside, size, "%.*s%s", slash ? (int)(slash - path) + 1 : 0, path, name) <
+        return text_format(sibling, size, "%.*s%s", slash ? (int)(slash - path) + 1 : 0, path, name) <
                size - 1;
 }
 
@@ -125,13 +125,13 @@ enum cli_status cli_connection_reconnect(struct control_connection *c, const cha
         return CLI_NO_DAEMON;
 }
 
-enum cli_status cli_report_connection_error(int error, int patience_s)
+enum cli_status cli_report_connection_error(int error, int timeout_s)
 {
         if (error == -EAGAIN)
                 return cli_fail(
                         "havend did not respond within %d s; the machine may be overloaded; see 'haven "
                         "events' and the system log",
-                        patience_s);
+                        timeout_s);
         if (error == -ENODATA || error == -ECONNRESET || error == -EPIPE) {
                 fprintf(stderr,
                         "haven: havend exited before it responded; run 'haven status' to see whether the "
@@ -201,7 +201,7 @@ static bool is_read_only_request(const json_t *request)
         return cli_has_word("status checks lvs explain events foresee", json_get_string(request, "command"));
 }
 
-enum cli_status cli_request(const char *socket, json_t *request, int patience_s, json_t **ret_answer)
+enum cli_status cli_request(const char *socket, json_t *request, int timeout_s, json_t **ret_answer)
 {
         struct control_connection c;
         json_t *answer = NULL;
@@ -215,7 +215,7 @@ enum cli_status cli_request(const char *socket, json_t *request, int patience_s,
                 json_decref(request);
                 return status;
         }
-        connection_set_timeout(&c, patience_s);
+        connection_set_timeout(&c, timeout_s);
         bool query = is_read_only_request(request);
         int error = connection_send(&c, request);
         if (!error || error == -EPIPE)
@@ -232,7 +232,7 @@ enum cli_status cli_request(const char *socket, json_t *request, int patience_s,
                         "invalid response on %s; check that this path is the control socket of havend",
                         socket);
         if (!answer)
-                return cli_report_connection_error(error, patience_s);
+                return cli_report_connection_error(error, timeout_s);
         if (json_is_true(json_object_get(answer, "ok"))) {
                 *ret_answer = answer;
                 return CLI_OK;

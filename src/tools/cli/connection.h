@@ -16,15 +16,15 @@ enum cli_status cli_connection_reconnect(struct control_connection *c, const cha
 /* Prints on stderr why havend has refused a request. Returns CLI_FAILED. */
 enum cli_status cli_report_refusal(const json_t *answer);
 /* Explains an error of connection_read_into_buffer() on stderr, and returns the exit status. */
-enum cli_status cli_report_connection_error(int error, int patience_s);
+enum cli_status cli_report_connection_error(int error, int timeout_s);
 
 /* Connects, sends one request, and stores the response in *ret_answer as a new reference. Releases the
- * caller's reference to `request`. `patience_s` is the timeout in seconds. On failure, prints the reason on
+ * caller's reference to `request`. `timeout_s` is the timeout in seconds. On failure, prints the reason on
  * stderr and returns the exit status, which is CLI_FAILED if havend refuses the request.
  *
  * Callers may pass the result of json_pack() unchecked. It is NULL only if an argument is not valid UTF-8, so
  * a NULL request is reported as that error. */
-enum cli_status cli_request(const char *socket, json_t *request, int patience_s, json_t **ret_answer);
+enum cli_status cli_request(const char *socket, json_t *request, int timeout_s, json_t **ret_answer);
 
 /* Sends a command without arguments, and returns the response as a new reference. Returns NULL, without a
  * message, if there is no response. */

@@ -143,10 +143,10 @@ static void simulate_node_failure(struct cluster_model *p, uint8_t node, struct 
         place_until_stable(p, c);
 }
 
-static struct prove_scenario simulate_two_failures(const struct cluster_model *well, uint8_t first,
+static struct prove_scenario simulate_two_failures(const struct cluster_model *healthy, uint8_t first,
                                                    uint8_t second)
 {
-        struct cluster_model p = *well;
+        struct cluster_model p = *healthy;
         struct prove_scenario c = {0};
 
         simulate_node_failure(&p, first, &c);
@@ -164,22 +164,22 @@ static bool has_same_placement(const struct prove_scenario *a, const struct prov
 
 void prove_simulate_failures(const struct cluster_settings *settings, prove_scenario_fn *on_case, void *user)
 {
-        struct cluster_model well, p;
+        struct cluster_model healthy, p;
         struct prove_scenario c = {0};
 
-        init_cluster_model(&well, settings);
-        place_until_stable(&well, &c);
+        init_cluster_model(&healthy, settings);
+        place_until_stable(&healthy, &c);
         on_case(user, &c);
         for (uint8_t i = 0; i < settings->node_count; i++) {
-                p = well;
+                p = healthy;
                 c = (struct prove_scenario){0};
                 simulate_node_failure(&p, i, &c);
                 on_case(user, &c);
         }
         for (uint8_t i = 0; i < settings->node_count; i++)
                 for (uint8_t j = (uint8_t)(i + 1); j < settings->node_count; j++) {
-                        struct prove_scenario a = simulate_two_failures(&well, i, j),
-                                              b = simulate_two_failures(&well, j, i);
+                        struct prove_scenario a = simulate_two_failures(&healthy, i, j),
+                                              b = simulate_two_failures(&healthy, j, i);
                         a.order_independent = has_same_placement(&a, &b, settings->group_count);
                         on_case(user, &a);
                         if (!a.order_independent)

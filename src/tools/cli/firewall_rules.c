@@ -44,9 +44,9 @@ static size_t collect_node_addresses(const struct config *c, int node, sa_family
                 const struct ip *own = all ? config_link_local_ip(c, l, node) : config_link_ip(c, l, node);
                 if (own)
                         count = add_unique_address(list, count, own, family);
-                struct ip told = config_link_mcast_or_bcast_address(c, l, node);
-                if (own && all && told.family)
-                        count = add_unique_address(list, count, &told, family);
+                struct ip destination = config_link_mcast_or_bcast_address(c, l, node);
+                if (own && all && destination.family)
+                        count = add_unique_address(list, count, &destination, family);
         }
         return count;
 }

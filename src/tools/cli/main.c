@@ -71,10 +71,10 @@ enum cli_status cli_fail(const char *format, ...)
 
 static enum cli_status report_unknown_command(const char *name)
 {
-        const char *meant = command_find_similar(name);
+        const char *suggestion = command_find_similar(name);
 
         fprintf(stderr, "haven: unknown command '%s'%s%s%s; 'haven --help' lists the commands\n", name,
-                meant ? " (did you mean '" : "", meant ? meant : "", meant ? "'?)" : "");
+                suggestion ? " (did you mean '" : "", suggestion ? suggestion : "", suggestion ? "'?)" : "");
         return CLI_USAGE;
 }
 

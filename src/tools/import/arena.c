@@ -123,11 +123,11 @@ static void grow_map(struct arena_map *n)
         *n = larger;
 }
 
-void arena_map_put(struct arena_map *n, const char *name, void *thing)
+void arena_map_put(struct arena_map *n, const char *name, void *value)
 {
         if (2 * (n->count + 1) > n->size)
                 grow_map(n);
         struct arena_map_slot *s = find_slot(n, name);
         n->count += !s->name;
-        *s = (struct arena_map_slot){name, thing};
+        *s = (struct arena_map_slot){name, value};
 }

@@ -44,6 +44,6 @@ struct arena_map {
 
 /* Returns the pointer that is stored under `name`, or NULL. */
 void *arena_map_get(const struct arena_map *n, const char *name);
-/* Stores `thing` under `name`, replacing any previous entry. `name` is not copied, and must outlive the
+/* Stores `value` under `name`, replacing any previous entry. `name` is not copied, and must outlive the
  * table. */
-void arena_map_put(struct arena_map *n, const char *name, void *thing);
+void arena_map_put(struct arena_map *n, const char *name, void *value);

@@ -119,13 +119,13 @@ void directive_mark_all_used(struct directive *d)
 }
 
 /* Appends the keyword of `d` to `text`, the list of input keywords that haven does not need. The import
- * report prints that list as one message. `told` holds the keywords that are already listed. */
-static void add_unneeded_keyword(struct import *im, const struct directive *root, struct arena_map *told,
+ * report prints that list as one message. `listed` holds the keywords that are already listed. */
+static void add_unneeded_keyword(struct import *im, const struct directive *root, struct arena_map *listed,
                                  struct arena_string *text, const struct directive *d)
 {
-        if (arena_map_get(told, directive_word(d, 0)))
+        if (arena_map_get(listed, directive_word(d, 0)))
                 return;
-        arena_map_put(told, directive_word(d, 0), im);
+        arena_map_put(listed, directive_word(d, 0), im);
         arena_string_append(text, "%s%s (line %d%s%s)", text->text ? ", " : "", directive_word(d, 0),
                             d->location.line, d->location.file == root->location.file ? "" : " of ",
                             d->location.file == root->location.file ? "" : d->location.file);
@@ -134,7 +134,7 @@ static void add_unneeded_keyword(struct import *im, const struct directive *root
 void directive_report_unused(struct import *im, struct directive *root, const struct skip_reason *reasons)
 {
         struct arena_string needless = {.arena = &im->arena};
-        struct arena_map told = {.arena = &im->arena};
+        struct arena_map listed = {.arena = &im->arena};
 
         for (struct directive *d = root->first, *next; d; d = next) {
                 const struct skip_reason *r = reasons;
@@ -154,7 +154,7 @@ void directive_report_unused(struct import *im, struct directive *root, const st
                         import_add_remark(im, REMARK_NOT_IMPORTED, d->location, NULL, "%s: %s", r->keyword,
                                           r->explanation);
                 else
-                        add_unneeded_keyword(im, root, &told, &needless, d);
+                        add_unneeded_keyword(im, root, &listed, &needless, d);
         }
         if (needless.text)
                 import_add_remark(im, REMARK_NOT_IMPORTED, (struct input_location){root->location.file, 0},

@@ -265,7 +265,7 @@ static void print_rejected_inputs(const struct import *im, FILE *to)
 
 enum import_result import_finish(struct import *im, const char *name, FILE *to, FILE *report)
 {
-        struct output_validation judge = {im, name, false};
+        struct output_validation validation = {im, name, false};
         char *text = NULL;
         size_t size = 0;
 
@@ -278,11 +278,11 @@ enum import_result import_finish(struct import *im, const char *name, FILE *to, 
                 abort();
         print_items(&(struct config_printer){memory, 1}, &im->root, 0);
         fclose(memory);
-        config_free(config_parse(text, name, on_config_error, &judge));
+        config_free(config_parse(text, name, on_config_error, &validation));
         fwrite(text, 1, size, to);
         free(text);
         print_remarks(im, name, report);
         for (const struct remark *r = im->remark; r; r = r->next)
-                judge.has_errors |= r->type == REMARK_NEEDS_EDIT || r->type == REMARK_UNSAFE;
-        return judge.has_errors ? IMPORT_INCOMPLETE : IMPORT_OK;
+                validation.has_errors |= r->type == REMARK_NEEDS_EDIT || r->type == REMARK_UNSAFE;
+        return validation.has_errors ? IMPORT_INCOMPLETE : IMPORT_OK;
 }

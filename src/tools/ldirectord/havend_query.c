@@ -37,7 +37,7 @@ static bool probe_havend(int fd)
  * reply. `ret_runs` is set to whether havend is running. */
 static json_t *query_havend(const char *command, bool *ret_runs)
 {
-        struct timeval patience = {.tv_sec = REQUEST_TIMEOUT_S};
+        struct timeval timeout = {.tv_sec = REQUEST_TIMEOUT_S};
         struct control_connection c = {.fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0)};
         json_t *answer = NULL;
 
@@ -45,7 +45,7 @@ static json_t *query_havend(const char *command, bool *ret_runs)
         if (c.fd == -1)
                 return NULL;
         /* The send timeout also limits connect(). */
-        setsockopt(c.fd, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof(patience));
+        setsockopt(c.fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof(timeout));
         *ret_runs = probe_havend(c.fd);
         if (*ret_runs)
                 answer = connection_request(&c, json_pack("{s:s}", "command", command), REQUEST_TIMEOUT_S);
@@ -62,9 +62,9 @@ static bool uses_config_file(const json_t *director, const char *config)
 
         json_array_foreach(json_object_get(director, "files"), i, file)
         {
-                char *its = realpath(json_string_value(file), NULL);
-                found |= real && its && strcmp(real, its) == 0;
-                free(its);
+                char *resolved = realpath(json_string_value(file), NULL);
+                found |= real && resolved && strcmp(real, resolved) == 0;
+                free(resolved);
         }
         free(real);
         return found;

@@ -31,8 +31,8 @@ struct ldirectord_instance {
 };
 
 /* Reads the configuration file, and replaces `file`, `plan` and `digest`. Returns 0, or -EINVAL with nothing
- * changed. Errors go to standard error if `loud` is set, and otherwise to the log. */
-int ldirectord_load_config(struct ldirectord_instance *s, bool loud);
+ * changed. Errors go to standard error if `to_stderr` is set, and otherwise to the log. */
+int ldirectord_load_config(struct ldirectord_instance *s, bool to_stderr);
 /* Returns a hash of the configuration file's current contents, or 0 if the file is unreadable. */
 uint32_t ldirectord_config_digest(const struct ldirectord_instance *s);
 /* Runs the daemon, and returns its exit status. `ready` is a pipe to the parent process, or -1. One byte is

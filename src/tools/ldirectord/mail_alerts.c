@@ -23,7 +23,7 @@ static struct {
         struct lb_service_key service;
         struct ip ip;
         uint16_t port;
-        instant told;
+        instant notified_at;
 } down_servers[DOWN_SERVERS_MAX];
 static size_t down_count;
 
@@ -129,7 +129,7 @@ static bool update_down_servers(const struct ldirectord_service *v, const struct
         down_servers[i].service = key;
         down_servers[i].ip = server->ip;
         down_servers[i].port = server->port;
-        down_servers[i].told = instant_now();
+        down_servers[i].notified_at = instant_now();
         return was;
 }
 
@@ -193,8 +193,8 @@ void ldirectord_mail_reminders(uv_loop_t *loop, const struct ldirectord_file *f,
                         down_servers[i] = down_servers[--down_count];
                         continue;
                 }
-                if (every.us && span_between(down_servers[i].told, instant_now()).us >= every.us) {
-                        down_servers[i].told = instant_now();
+                if (every.us && span_between(down_servers[i].notified_at, instant_now()).us >= every.us) {
+                        down_servers[i].notified_at = instant_now();
                         snprintf(subject, sizeof(subject), "Inaccessible real server: %s (%s)",
                                  lb_endpoint_format(&down_servers[i].ip, down_servers[i].port, endpoint),
                                  ldirectord_format_service(&down_servers[i].service, virtual));

@@ -141,29 +141,29 @@ uint32_t ldirectord_config_digest(const struct ldirectord_instance *s)
         return digest;
 }
 
-int ldirectord_load_config(struct ldirectord_instance *s, bool loud)
+int ldirectord_load_config(struct ldirectord_instance *s, bool to_stderr)
 {
-        struct diagnostic_context reader = {.instance = s, .to_stderr = loud};
+        struct diagnostic_context reader = {.instance = s, .to_stderr = to_stderr};
         const struct ldirectord_callbacks lookup = {.resolve_host = resolve_host,
                                                     .resolve_port = plan_parser_callbacks("").resolve_port,
                                                     .check_writable = check_appendable,
                                                     .warn = on_warning,
                                                     .user = &reader};
-        struct ldirectord_error mistake;
+        struct ldirectord_error parse_error;
         struct ldirectord_file file = {0};
         struct director_plan plan = {0};
         uint32_t digest;
         char *text;
-        int error = plan_read_file(s->config, &text, &digest, &mistake);
+        int error = plan_read_file(s->config, &text, &digest, &parse_error);
 
         if (!error)
-                error = ldirectord_parse(text, &lookup, &file, &mistake);
+                error = ldirectord_parse(text, &lookup, &file, &parse_error);
         if (!error)
-                error = ldirectord_build_plan(&file, &lookup, &plan, &mistake);
+                error = ldirectord_build_plan(&file, &lookup, &plan, &parse_error);
         free(text);
         if (error) {
-                print_diagnostic(&reader, "Error", mistake.line,
-                                 mistake.text[0] ? mistake.text : strerror(-error));
+                print_diagnostic(&reader, "Error", parse_error.line,
+                                 parse_error.text[0] ? parse_error.text : strerror(-error));
                 ldirectord_free(&file);
                 return -EINVAL;
         }

@@ -229,9 +229,9 @@ static bool receive_secret_updates(struct web_server *s)
  * file has exited. */
 static bool wait_for_users_file(struct web_server *s)
 {
-        struct pollfd news = {.fd = s->secrets_fd, .events = POLLIN};
+        struct pollfd update = {.fd = s->secrets_fd, .events = POLLIN};
 
-        while (s->web.logins_enabled && !s->users_file_read && poll(&news, 1, USERS_FILE_TIMEOUT_MS) == 1)
+        while (s->web.logins_enabled && !s->users_file_read && poll(&update, 1, USERS_FILE_TIMEOUT_MS) == 1)
                 if (!receive_secret_updates(s))
                         return false;
         return true;

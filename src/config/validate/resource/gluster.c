@@ -43,10 +43,10 @@ static void validate_volume(struct config_tree *t, const struct config *c, const
 }
 
 static void reject_shared_path(struct config_tree *t, const struct config_resource *o,
-                               const struct config_resource *r, const char *word, const char *its,
+                               const struct config_resource *r, const char *word, const char *other_value,
                                const char *own)
 {
-        if (own[0] && strcmp(own, its) == 0)
+        if (own[0] && strcmp(own, other_value) == 0)
                 config_error(t, r->place,
                              "gluster %s: %s %s is already used by gluster %s; choose a different directory",
                              r->name, word, own, o->name);

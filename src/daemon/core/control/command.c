@@ -47,10 +47,10 @@ static enum cluster_command_type command_type_for_request(const struct request *
 }
 
 static void format_unknown_name(const struct core *core, const char *what, const char *name,
-                                const char *meant, char *text, size_t size)
+                                const char *suggestion, char *text, size_t size)
 {
         snprintf(text, size, "there is no %s '%s' in %s%s%s%s", what, name, core->config->path,
-                 meant ? ": did you mean " : "", meant ? meant : "", meant ? "?" : "");
+                 suggestion ? ": did you mean " : "", suggestion ? suggestion : "", suggestion ? "?" : "");
 }
 
 int core_find_group(const struct core *core, const char *name, char *text, size_t size)

@@ -28,11 +28,11 @@ static void on_command_received(void *user, const struct request *r, const struc
         core_access_log_command(user, r, by);
 }
 
-/* Opens a control socket. The socket is read-only if `looks` is true. */
-static int open_api_socket(struct core *core, const char *path, bool looks)
+/* Opens a control socket. The socket is read-only if `read_only` is true. */
+static int open_api_socket(struct core *core, const char *path, bool read_only)
 {
-        const struct api_hooks hooks = {.get_access = looks ? core_access_get_rights : get_control_rights,
-                                        .read_only = looks,
+        const struct api_hooks hooks = {.get_access = read_only ? core_access_get_rights : get_control_rights,
+                                        .read_only = read_only,
                                         .view = core_build_status_view,
                                         .explain = core_explain_group,
                                         .command = core_handle_command,
@@ -41,11 +41,11 @@ static int open_api_socket(struct core *core, const char *path, bool looks)
                                         .lvs = core_lvs_to_json,
                                         .simulate = core_simulate,
                                         .gather_events = core_collect_cluster_events};
-        struct api **api = looks ? &core->readonly_api : &core->api;
+        struct api **api = read_only ? &core->readonly_api : &core->api;
         int error = api_new(core->loop, path, &hooks, core, core->journal, api);
 
         if (!error)
-                api_set_world_accessible(*api, looks || core->config->operator_count > 0);
+                api_set_world_accessible(*api, read_only || core->config->operator_count > 0);
         return error;
 }
 

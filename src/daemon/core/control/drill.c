@@ -259,13 +259,13 @@ void core_handle_drill_command(struct core *core, const struct request *c, struc
 }
 
 /* Simulates a failure of the group on this node for `haven drill`. Called after the leader has chosen the
- * node `taker` as the group's new owner. */
-static void inject_group_failure(struct core *core, struct failover_drill *d, int group, uint8_t taker)
+ * node `successor` as the group's new owner. */
+static void inject_group_failure(struct core *core, struct failover_drill *d, int group, uint8_t successor)
 {
         struct api_reply *reply = d->reply;
 
         d->reply = NULL;
-        text_copy(d->new_owner, sizeof(d->new_owner), core->config->node[taker].name);
+        text_copy(d->new_owner, sizeof(d->new_owner), core->config->node[successor].name);
         core_dispatch_event(core, &(struct cluster_event){.type = CLUSTER_EV_FAILED,
                                                           .group = (uint8_t)group,
                                                           .epoch = d->epoch,

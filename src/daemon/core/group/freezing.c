@@ -57,10 +57,10 @@ void core_freezing_update(struct core *core)
 }
 
 static void describe_freeze_obstacle(const struct core *core, int group, uint8_t node,
-                                     struct freeze_prediction outlook, char *text, size_t size)
+                                     struct freeze_prediction prediction, char *text, size_t size)
 {
         text[0] = '\0';
-        switch (outlook.obstacle) {
+        switch (prediction.obstacle) {
         case FREEZE_OBSTACLE_NONE: break;
         case FREEZE_OBSTACLE_CONFIG:
                 config_find_freeze_blocker(&core->config->group[group], text, size);
@@ -75,12 +75,12 @@ static void describe_freeze_obstacle(const struct core *core, int group, uint8_t
                 break;
         case FREEZE_OBSTACLE_DEPENDENCY:
                 text_format(text, size, "it depends on group %s, which cannot be frozen",
-                            core->config->group[outlook.other].name);
+                            core->config->group[prediction.other].name);
                 break;
         case FREEZE_OBSTACLE_OLD_VERSION:
                 text_format(text, size,
                             "%s runs an earlier release of haven, or its release is not known yet",
-                            core->config->node[outlook.other].name);
+                            core->config->node[prediction.other].name);
                 break;
         }
 }
@@ -101,11 +101,11 @@ static uint8_t choose_node_for_freeze_status(const struct core *core, int group)
 void core_freezing_view(const struct core *core, int group, struct view_freeze_forecast *ret_view)
 {
         uint8_t node = choose_node_for_freeze_status(core, group);
-        struct freeze_prediction outlook = cluster_predict_freeze(core->cluster, (uint8_t)group, node);
+        struct freeze_prediction prediction = cluster_predict_freeze(core->cluster, (uint8_t)group, node);
 
-        ret_view->configured = outlook.obstacle != FREEZE_OBSTACLE_CONFIG;
-        ret_view->possible = outlook.obstacle == FREEZE_OBSTACLE_NONE;
-        describe_freeze_obstacle(core, group, node, outlook, ret_view->text, sizeof(ret_view->text));
+        ret_view->configured = prediction.obstacle != FREEZE_OBSTACLE_CONFIG;
+        ret_view->possible = prediction.obstacle == FREEZE_OBSTACLE_NONE;
+        describe_freeze_obstacle(core, group, node, prediction, ret_view->text, sizeof(ret_view->text));
 }
 
 /* Appends a line for each other node of the group that has found it cannot freeze the group. */
@@ -115,12 +115,12 @@ static void explain_freezing_on_other_nodes(const struct core *core, int group, 
         char why[PROBLEM_TEXT_SIZE];
 
         for (size_t i = 0; i < g->node_count; i++) {
-                struct freeze_prediction outlook =
+                struct freeze_prediction prediction =
                         cluster_predict_freeze(core->cluster, (uint8_t)group, g->node[i]);
-                if (outlook.obstacle != FREEZE_OBSTACLE_NODE ||
+                if (prediction.obstacle != FREEZE_OBSTACLE_NODE ||
                     g->node[i] == choose_node_for_freeze_status(core, group))
                         continue;
-                describe_freeze_obstacle(core, group, g->node[i], outlook, why, sizeof(why));
+                describe_freeze_obstacle(core, group, g->node[i], prediction, why, sizeof(why));
                 append_formatted(text, size, "freezing after a move to %s: not possible: %s\n",
                                  core->config->node[g->node[i]].name, why);
         }

@@ -205,7 +205,7 @@ static void evaluate_node_checks(struct core *core, const char *text)
         const struct config_node *n = &core->config->node[core->self];
         char unused[REASON_TEXT_SIZE];
         struct check_result result;
-        bool unwell = false;
+        bool unhealthy = false;
         int penalty = 0;
 
         for (size_t i = 0; core->checker && i < n->check_count; i++) {
@@ -213,7 +213,7 @@ static void evaluate_node_checks(struct core *core, const char *text)
                     result.state != CHECK_STATE_DOWN)
                         continue;
                 penalty += n->check[i].penalty;
-                unwell |= n->check[i].penalty == 0;
+                unhealthy |= n->check[i].penalty == 0;
         }
         penalty = penalty > UINT16_MAX ? UINT16_MAX : penalty;
         if (penalty != core->penalty) {
@@ -222,9 +222,9 @@ static void evaluate_node_checks(struct core *core, const char *text)
                                                                   .penalty = core->penalty,
                                                                   .text = text});
         }
-        if (unwell == core->unhealthy)
+        if (unhealthy == core->unhealthy)
                 return;
-        core->unhealthy = unwell;
+        core->unhealthy = unhealthy;
         report_all_eligibility(core, text);
 }
 

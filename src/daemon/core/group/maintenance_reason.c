@@ -53,7 +53,7 @@ static void write_maintenance_reason(struct monitoring *w, const struct request 
 void core_maintenance_record_reason(struct core *core, const struct request *c)
 {
         char text[sizeof(c->who) + sizeof(c->text) + sizeof(c->resource) + SPAN_TEXT_SIZE + 80],
-                lasts[SPAN_TEXT_SIZE];
+                duration[SPAN_TEXT_SIZE];
         struct monitoring *w = core->monitoring;
 
         if (w && c->on)
@@ -65,7 +65,7 @@ void core_maintenance_record_reason(struct core *core, const struct request *c)
                 file_saver_mark_dirty(w->saver);
         snprintf(text, sizeof(text), "maintenance%s%s is %s%s%s, by %s%s%s",
                  c->resource[0] ? " of resource " : "", c->resource, c->on ? "on" : "off",
-                 c->duration.us ? " for " : "", c->duration.us ? duration_format(c->duration, lasts) : "",
+                 c->duration.us ? " for " : "", c->duration.us ? duration_format(c->duration, duration) : "",
                  c->who[0] ? c->who : "an unknown user", c->text[0] ? ": " : "", c->text);
         core_log_event(core, "order", c->on ? CODE_MAINTENANCE_STARTED : CODE_MAINTENANCE_ENDED,
                        c->group[0] ? c->group : c->node, 0, text);

@@ -230,18 +230,18 @@ static void fill_replica_lag(const struct core *core, int group, int node, uint6
                              struct view_replica *c)
 {
         const struct replica_view *own = engine_get_replica_view(core->engine, group);
-        bool told = own && own->status.role == DATA_ROLE_PRIMARY &&
-                    own->status.reported_replicas >> node & 1 &&
-                    own->status.replica[node].stream != DATA_STREAM_DISCONNECTED;
+        bool reported = own && own->status.role == DATA_ROLE_PRIMARY &&
+                        own->status.reported_replicas >> node & 1 &&
+                        own->status.replica[node].stream != DATA_STREAM_DISCONNECTED;
         /* A MariaDB primary knows what a replica has received, but not how much of it the replica has
          * applied. While such a replica is still applying changes, use the reported log positions instead. */
-        bool unapplied = told && own->status.replica[node].behind_seconds > 0 &&
+        bool unapplied = reported && own->status.replica[node].behind_seconds > 0 &&
                          config_replicated_resource(&core->config->group[group])->kind == RESOURCE_MARIADB;
 
-        c->behind = told && !unapplied            ? (int64_t)own->status.replica[node].behind_bytes
+        c->behind = reported && !unapplied        ? (int64_t)own->status.replica[node].behind_bytes
                     : c->position > 0 && most > 0 ? (int64_t)(most > c->position ? most - c->position : 0)
                                                   : -1;
-        c->behind_seconds = told ? (int64_t)own->status.replica[node].behind_seconds : -1;
+        c->behind_seconds = reported ? (int64_t)own->status.replica[node].behind_seconds : -1;
 }
 
 /* Returns an upper bound on the age of the data on this node's replica in microseconds, or -1 if it is

@@ -114,20 +114,20 @@ static void count_uncheckable_services(const struct monitoring *w, int count[sta
                         watches_get_target(w->watches, i)->state == WATCH_TARGET_UNCHECKABLE;
 }
 
-/* Returns the service's state as far as this node knows it. `blind` is the result of
+/* Returns the service's state as far as this node knows it. `uncheckable` is the result of
  * count_uncheckable_services().
  *
  * If another node runs the watch, this node knows only which services are failing or cannot be checked, and
  * the total number in each state. Any other service is either up or has no result yet. It is shown as up if
  * the services that cannot be checked account for the whole "unknown" count. */
 static enum watch_target_state infer_service_state(const struct monitoring *w, const struct watch_target *t,
-                                                   const int *blind)
+                                                   const int *uncheckable)
 {
         struct watch_summary summary;
 
         if (watches_is_run_locally(w->watches, t->watch) || watch_target_is_failing(t))
                 return t->state;
-        return monitoring_get_watch_summary(w, t->watch, &summary) && summary.unknown <= blind[t->watch]
+        return monitoring_get_watch_summary(w, t->watch, &summary) && summary.unknown <= uncheckable[t->watch]
                        ? WATCH_TARGET_UP
                        : WATCH_TARGET_UNKNOWN;
 }
@@ -140,8 +140,8 @@ static bool has_current_details(const struct monitoring *w, const struct watch_t
         return watches_is_run_locally(w->watches, t->watch) || watch_target_is_failing(t);
 }
 
-static json_t *service_to_json(const struct monitoring *w, const struct watch_target *t, const int *blind,
-                               const struct watch_time *time)
+static json_t *service_to_json(const struct monitoring *w, const struct watch_target *t,
+                               const int *uncheckable, const struct watch_time *time)
 {
         const struct config_watch *c = &w->core->config->watch[t->watch];
         bool knows_age = has_current_details(w, t) && t->since.us != 0;
@@ -150,7 +150,7 @@ static json_t *service_to_json(const struct monitoring *w, const struct watch_ta
         set_json_string(one, "watch", c->name);
         set_json_string(one, "service", c->service[t->service].name);
         set_json_string(one, "host", c->host[t->host]);
-        set_json_string(one, "state", state_names[infer_service_state(w, t, blind)]);
+        set_json_string(one, "state", state_names[infer_service_state(w, t, uncheckable)]);
         json_object_set_new(one, "age_us",
                             json_integer(knows_age ? span_between(t->since, time->now).us : -1));
         json_object_set_new(one, "failures", json_integer(watch_target_failure_streak(t)));
@@ -187,15 +187,15 @@ json_t *core_watch_to_json(void *user)
         struct watch_time time = monitoring_now();
         json_t *report = json_object(), *watched = json_array(), *alerts = json_object();
         struct alert_queue_status queue;
-        int blind[WATCHES_MAX];
+        int uncheckable[WATCHES_MAX];
 
         json_object_set_new(report, "own", core_health_to_json(core));
         if (!w)
                 return report;
-        count_uncheckable_services(w, blind);
+        count_uncheckable_services(w, uncheckable);
         for (size_t i = 0; i < watches_target_count(w->watches); i++)
-                json_array_append_new(watched,
-                                      service_to_json(w, watches_get_target(w->watches, i), blind, &time));
+                json_array_append_new(
+                        watched, service_to_json(w, watches_get_target(w->watches, i), uncheckable, &time));
         alert_queue_get_status(w->alert_queue, &queue);
         json_object_set_new(alerts, "waiting", json_integer((json_int_t)queue.waiting));
         json_object_set_new(alerts, "dropped", json_integer((json_int_t)queue.dropped));

@@ -214,9 +214,9 @@ static void decide_vote_from_etcd_value(struct etcd_arbiter *w)
 {
         size_t n;
 
-        enum cas_action verdict = cas_arbiter_grant_or_deny(&w->cas, instant_now(), w->current.requested_at,
-                                                            &w->current.q, &w->answer, w->request.bytes, &n);
-        if (verdict == CAS_ACTION_REPLY) {
+        enum cas_action action = cas_arbiter_grant_or_deny(&w->cas, instant_now(), w->current.requested_at,
+                                                           &w->current.q, &w->answer, w->request.bytes, &n);
+        if (action == CAS_ACTION_REPLY) {
                 deliver_arbiter_reply(w);
                 return;
         }
@@ -226,7 +226,7 @@ static void decide_vote_from_etcd_value(struct etcd_arbiter *w)
                 return;
         w->request.n = (uint32_t)n;
         w->request.revision = w->cas.revision;
-        send_request(w, verdict == CAS_ACTION_SWAP_QUIET ? ETCD_SWAP_QUIET : ETCD_SWAP);
+        send_request(w, action == CAS_ACTION_SWAP_QUIET ? ETCD_SWAP_QUIET : ETCD_SWAP);
 }
 
 /* Records the result of a write to etcd, and schedules the next periodic test of whether etcd accepts writes.

@@ -45,14 +45,14 @@ static void on_timer(uv_timer_t *timer)
 {
         struct runner *r = timer->data;
         uint64_t now = uv_now(r->loop), by_ms;
-        int looks = 0;
+        int probe_count = 0;
 
         runner_stalled_ms(r);
         r->now = INSTANT_NEVER;
         r->timer_ms = UINT64_MAX;
         for (struct timer_entry *d;
              (d = timer_heap_peek(&r->timers, &by_ms)) != NULL && d->earliest_ms <= now;) {
-                r->more_due = ++looks > PROBES_PER_ITERATION;
+                r->more_due = ++probe_count > PROBES_PER_ITERATION;
                 if (r->more_due)
                         break;
                 /* The cast is valid because `timer` is the first member of struct scheduled_check. */

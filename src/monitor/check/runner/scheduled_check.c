@@ -183,44 +183,44 @@ static void handle_probe_error(struct scheduled_check *l, int error)
 
 /* Makes the check use the given implementation of its check type. The implementation is initialized when the
  * first check uses it. */
-static int attach_backend(struct scheduled_check *l, const struct probe_ops *door)
+static int attach_backend(struct scheduled_check *l, const struct probe_ops *ops)
 {
         struct runner *r = l->runner;
-        struct probe_backend room = {.ops = door};
+        struct probe_backend backend = {.ops = ops};
         int e = 0;
 
         for (size_t i = 0; i < r->backend_count; i++)
-                if (r->backend[i].ops == door) {
+                if (r->backend[i].ops == ops) {
                         l->backend = &r->backend[i];
                         return 0;
                 }
-        if (door->open != NULL)
-                e = door->open(&r->context, &room.shared);
+        if (ops->open != NULL)
+                e = ops->open(&r->context, &backend.shared);
         if (e != 0)
                 return e;
         assert(r->backend_count < sizeof(r->backend) / sizeof(r->backend[0]));
-        r->backend[r->backend_count] = room;
+        r->backend[r->backend_count] = backend;
         l->backend = &r->backend[r->backend_count++];
         return 0;
 }
 
 static int ensure_probe_backend_loaded(struct scheduled_check *l)
 {
-        const struct probe_ops *door;
+        const struct probe_ops *ops;
         int e;
 
         if (l->backend != NULL)
                 return 0;
-        e = probe_find_ops(&l->check, l->runner->object_dir, &door);
-        return e != 0 ? e : attach_backend(l, door);
+        e = probe_find_ops(&l->check, l->runner->object_dir, &ops);
+        return e != 0 ? e : attach_backend(l, ops);
 }
 
 static int switch_to_plugin_backend(struct scheduled_check *l)
 {
-        const struct probe_ops *door;
-        int e = probe_find_plugin_ops(&l->check, l->runner->object_dir, &door);
+        const struct probe_ops *ops;
+        int e = probe_find_plugin_ops(&l->check, l->runner->object_dir, &ops);
 
-        return e != 0 ? e : attach_backend(l, door);
+        return e != 0 ? e : attach_backend(l, ops);
 }
 
 static void on_probe_done(void *user, const struct probe_result *result);

@@ -226,10 +226,10 @@ static void on_resolver_processed(void *user)
         if (p->done) {
                 struct probe_result e = p->result;
                 probe_done_fn *on_done = p->on_done;
-                void *look = p->user;
+                void *callback_user = p->user;
 
                 probe_free(p);
-                on_done(look, &e);
+                on_done(callback_user, &e);
                 return;
         }
         dns_loop_arm_timer(&p->ares);

@@ -453,14 +453,14 @@ static int start_probe(void *shared, const struct probe_context *context, const 
         if (check->icmp.packets > 1) {
                 /* Send all packets in the first half of the timeout, which leaves the second half for the
                  * replies. */
-                int64_t pace = span_to_ms(check->timeout) / (2 * check->icmp.packets) + 1;
+                int64_t interval_ms = span_to_ms(check->timeout) / (2 * check->icmp.packets) + 1;
 
                 p->send_timer = loop_timer_new(context->loop, on_send_timer, p);
                 if (p->send_timer == NULL) {
                         probe_free(p);
                         return -ENOMEM;
                 }
-                loop_timer_start(p->send_timer, span_ms(pace), span_ms(pace));
+                loop_timer_start(p->send_timer, span_ms(interval_ms), span_ms(interval_ms));
         }
         add_to_send_queue(p);
         *ret_probe = p;

@@ -228,7 +228,7 @@ static void on_transfer_done(void *user, CURL *easy, CURLcode code)
 {
         struct probe *p = user;
         probe_done_fn *on_done = p->on_done;
-        void *look = p->user;
+        void *callback_user = p->user;
         struct probe_result result = {0};
 
         if (code == CURLE_LOGIN_DENIED && p->offered != FALLBACK_NONE && p->used == FALLBACK_NONE) {
@@ -244,7 +244,7 @@ static void on_transfer_done(void *user, CURL *easy, CURLcode code)
         if (result.reason == REASON_OK && p->check->login.days > 0)
                 probe_curl_check_cert_expiry(easy, p->check->login.days, &result);
         probe_free(p);
-        on_done(look, &result);
+        on_done(callback_user, &result);
 }
 
 /* Stores the first FTP_FILE_SIZE_MAX bytes of an FTP file. Aborts the transfer as soon as the buffer is full,

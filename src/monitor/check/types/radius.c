@@ -46,11 +46,11 @@ static bool on_radius_response(void *user, const uint8_t *bytes, size_t n, struc
 static void on_request_done(void *user, const struct probe_result *e)
 {
         struct probe *p = user;
-        probe_done_fn *told = p->on_done;
-        void *whose = p->user;
+        probe_done_fn *on_done = p->on_done;
+        void *callback_user = p->user;
 
         free(p);
-        told(whose, e);
+        on_done(callback_user, e);
 }
 
 static void abort_probe(struct probe *p, struct probe_result *ret_result)
@@ -65,7 +65,7 @@ static void abort_probe(struct probe *p, struct probe_result *ret_result)
 }
 
 static int start_probe(void *shared, const struct probe_context *context, const struct config_check *check,
-                       probe_done_fn *told, void *user, struct probe **ret_probe)
+                       probe_done_fn *on_done, void *user, struct probe **ret_probe)
 {
         struct probe *p = calloc(1, sizeof(*p));
         const struct udp_request_setup setup = {
@@ -75,7 +75,7 @@ static int start_probe(void *shared, const struct probe_context *context, const 
         if (p == NULL)
                 return -ENOMEM;
         p->check = check;
-        p->on_done = told;
+        p->on_done = on_done;
         p->user = user;
         bool random = getrandom(p->request.authenticator, sizeof(p->request.authenticator), 0) ==
                               sizeof(p->request.authenticator) &&

@@ -50,12 +50,12 @@ static size_t format_options_request(const struct probe *p, const struct ip *fro
                                      char text[static SIP_REQUEST_SIZE_MAX])
 {
         const struct config_check *c = p->check;
-        char own[IP_TEXT_SIZE], whom[IP_TEXT_SIZE], address[IP_TEXT_SIZE + 16];
+        char own[IP_TEXT_SIZE], target[IP_TEXT_SIZE], address[IP_TEXT_SIZE + 16];
         const char *uri = c->sip.uri;
 
         if (!uri) {
                 snprintf(address, sizeof(address), c->ip.family == AF_INET6 ? "sip:[%s]:%u" : "sip:%s:%u",
-                         ip_format(&c->ip, whom), c->port);
+                         ip_format(&c->ip, target), c->port);
                 uri = address;
         }
         return (size_t)snprintf(text, SIP_REQUEST_SIZE_MAX,
@@ -126,10 +126,10 @@ static void finish_probe(void *user, const struct probe_result *e)
 {
         struct probe *p = user;
         probe_done_fn *on_done = p->on_done;
-        void *whose = p->user;
+        void *callback_user = p->user;
 
         probe_free(p);
-        on_done(whose, e);
+        on_done(callback_user, e);
 }
 
 static void finish_with_errno(struct probe *p, int error, bool connected)

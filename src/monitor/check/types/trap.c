@@ -232,7 +232,7 @@ static void evaluate_last_trap(const struct trap_state *t, instant now, struct p
                 e->reason = REASON_PENDING;
                 probe_set_message(e,
                                   "no trap (status report from an external program) has been received yet");
-        } else if (t->status == 0 || (c->lasts.us > 0 && age.us > c->lasts.us)) {
+        } else if (t->status == 0 || (c->duration.us > 0 && age.us > c->duration.us)) {
                 e->reason = REASON_OK;
                 probe_set_message(
                         e, "%s",
@@ -260,13 +260,13 @@ static void on_result_timer(uv_timer_t *timer)
 static int start_probe(void *shared, const struct probe_context *context, const struct config_check *check,
                        probe_done_fn *on_done, void *user, struct probe **ret_probe)
 {
-        struct trap_state *told = find_or_add_trap_state(shared, check);
-        int r = told == NULL ? -ENOMEM : ensure_listener(shared, context->loop, check);
+        struct trap_state *state = find_or_add_trap_state(shared, check);
+        int r = state == NULL ? -ENOMEM : ensure_listener(shared, context->loop, check);
         struct probe *p = r == 0 ? calloc(1, sizeof(*p)) : NULL;
 
         if (p == NULL)
                 return r == 0 ? -ENOMEM : r;
-        p->state = told;
+        p->state = state;
         p->on_done = on_done;
         p->user = user;
         uv_timer_init(context->loop, &p->timer);
@@ -284,14 +284,14 @@ static void abort_probe(struct probe *p, struct probe_result *ret_result)
 
 static void restore_last_trap(void *shared, const struct config_check *check, const struct probe_result *past)
 {
-        struct trap_state *told = find_or_add_trap_state(shared, check);
+        struct trap_state *state = find_or_add_trap_state(shared, check);
 
-        if (told == NULL || told->received)
+        if (state == NULL || state->received)
                 return;
-        told->received = true;
-        told->received_at = past->trap_at;
-        told->status = past->detail;
-        memcpy(told->summary, past->message, sizeof(told->summary));
+        state->received = true;
+        state->received_at = past->trap_at;
+        state->status = past->detail;
+        memcpy(state->summary, past->message, sizeof(state->summary));
 }
 
 /* Forgets the last trap of a check that is being removed, and closes the listening sockets that no other

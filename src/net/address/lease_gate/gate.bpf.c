@@ -85,7 +85,7 @@ static __noinline bool read_packet_bytes(struct __sk_buff *skb, __u32 offset, vo
 }
 
 static __always_inline bool is_address_blocked(struct __sk_buff *skb, const struct gate_key *key,
-                                               enum direction direction, enum packet_class matter)
+                                               enum direction direction, enum packet_class packet_class)
 {
         const struct gate_entry *e = bpf_map_lookup_elem(&gate_guarded, key);
 
@@ -94,7 +94,7 @@ static __always_inline bool is_address_blocked(struct __sk_buff *skb, const stru
         switch (e->mode) {
         case GATE_LEASED: return bpf_ktime_get_boot_ns() >= gate_shared.lease_end_ns;
         case GATE_REAL_SERVER:
-                if (matter == CLASS_TRAFFIC)
+                if (packet_class == CLASS_TRAFFIC)
                         return false;
                 /* fall through */
         case GATE_REMOVED:
@@ -109,28 +109,29 @@ static __always_inline bool is_address_blocked(struct __sk_buff *skb, const stru
 
 /* Returns true if the packet must be dropped because of the IPv4 address at `offset`. */
 static __always_inline bool is_ipv4_address_blocked(struct __sk_buff *skb, __u32 offset,
-                                                    enum direction direction, enum packet_class matter)
+                                                    enum direction direction, enum packet_class packet_class)
 {
         struct gate_key key = {.bytes = {[10] = 0xff, [11] = 0xff}};
 
         return read_packet_bytes(skb, offset, key.bytes + 12, 4) &&
-               is_address_blocked(skb, &key, direction, matter);
+               is_address_blocked(skb, &key, direction, packet_class);
 }
 
 static __always_inline bool is_ipv6_address_blocked(struct __sk_buff *skb, __u32 offset,
-                                                    enum direction direction, enum packet_class matter)
+                                                    enum direction direction, enum packet_class packet_class)
 {
         struct gate_key key;
 
         return read_packet_bytes(skb, offset, &key, sizeof(key)) &&
-               is_address_blocked(skb, &key, direction, matter);
+               is_address_blocked(skb, &key, direction, packet_class);
 }
 
-static __always_inline bool should_drop_ipv4(struct __sk_buff *skb, __u32 at, enum direction way)
+static __always_inline bool should_drop_ipv4(struct __sk_buff *skb, __u32 at, enum direction direction)
 {
         return is_ipv4_address_blocked(
-                skb, at + (way == INGRESS ? offsetof(struct iphdr, daddr) : offsetof(struct iphdr, saddr)),
-                way, CLASS_TRAFFIC);
+                skb,
+                at + (direction == INGRESS ? offsetof(struct iphdr, daddr) : offsetof(struct iphdr, saddr)),
+                direction, CLASS_TRAFFIC);
 }
 
 /* Returns true if the ARP packet at offset `at` must be dropped. The positions of its IP addresses are
@@ -174,21 +175,21 @@ static __always_inline bool find_icmpv6_header(struct __sk_buff *skb, __u32 at, 
         return false;
 }
 
-static __always_inline bool should_drop_ipv6(struct __sk_buff *skb, __u32 at, enum direction way)
+static __always_inline bool should_drop_ipv6(struct __sk_buff *skb, __u32 at, enum direction direction)
 {
         __u32 icmp;
         __u8 type;
 
-        if (is_ipv6_address_blocked(
-                    skb,
-                    at + (way == INGRESS ? offsetof(struct ipv6hdr, daddr) : offsetof(struct ipv6hdr, saddr)),
-                    way, CLASS_TRAFFIC))
+        if (is_ipv6_address_blocked(skb,
+                                    at + (direction == INGRESS ? offsetof(struct ipv6hdr, daddr)
+                                                               : offsetof(struct ipv6hdr, saddr)),
+                                    direction, CLASS_TRAFFIC))
                 return true;
         if (!find_icmpv6_header(skb, at, &icmp) || !read_packet_bytes(skb, icmp, &type, sizeof(type)))
                 return false;
         /* Check incoming solicitations and outgoing advertisements. */
-        return type == (way == INGRESS ? ND_SOLICITATION : ND_ADVERTISEMENT) &&
-               is_ipv6_address_blocked(skb, icmp + 8, way, CLASS_DISCOVERY);
+        return type == (direction == INGRESS ? ND_SOLICITATION : ND_ADVERTISEMENT) &&
+               is_ipv6_address_blocked(skb, icmp + 8, direction, CLASS_DISCOVERY);
 }
 
 /* Returns true if the frame is to or from a virtual MAC address that this node must not use, because the

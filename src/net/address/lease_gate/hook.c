@@ -25,11 +25,11 @@ static uint32_t tc_parent_for_direction(enum gate_direction direction)
         return TC_H_MAKE(TC_H_CLSACT, direction == GATE_INGRESS ? TC_H_MIN_INGRESS : TC_H_MIN_EGRESS);
 }
 
-static uint32_t make_filter_handle(uint32_t instance, uint32_t whose)
+static uint32_t make_filter_handle(uint32_t instance, uint32_t ownership)
 {
-        uint32_t handle = (instance & ~1U) | whose;
+        uint32_t handle = (instance & ~1U) | ownership;
 
-        return handle > 1 ? handle : 2 | whose; /* Handle 0 would make the kernel choose one. */
+        return handle > 1 ? handle : 2 | ownership; /* Handle 0 would make the kernel choose one. */
 }
 
 static struct nlmsghdr *begin_tc_request(struct netlink *n, void *buffer, uint16_t type, uint16_t flags,
@@ -154,12 +154,12 @@ static int replace_program_for_direction(struct netlink *n, unsigned ifindex, en
                         r = tcx_replace(ifindex, direction, old, program);
                 close(old);
         }
-        for (uint32_t whose = CLSACT_FOREIGN; whose <= CLSACT_OWNED && r == 0; whose++) {
-                if (get_tc_filter_program_id(n, ifindex, direction, make_filter_handle(instance, whose),
+        for (uint32_t ownership = CLSACT_FOREIGN; ownership <= CLSACT_OWNED && r == 0; ownership++) {
+                if (get_tc_filter_program_id(n, ifindex, direction, make_filter_handle(instance, ownership),
                                              &id) < 0)
                         continue;
                 found = true;
-                r = set_tc_filter(n, ifindex, direction, make_filter_handle(instance, whose), program);
+                r = set_tc_filter(n, ifindex, direction, make_filter_handle(instance, ownership), program);
         }
         return r < 0 ? r : found;
 }
@@ -176,7 +176,7 @@ int gate_hook_replace(struct netlink *n, unsigned ifindex, uint32_t instance,
 int gate_hook_attach_clsact(struct netlink *n, unsigned ifindex, uint32_t instance,
                             const int program[static GATE_DIRECTIONS])
 {
-        uint32_t whose = CLSACT_OWNED, id;
+        uint32_t ownership = CLSACT_OWNED, id;
         int r = clsact_request(n, RTM_NEWQDISC, NLM_F_CREATE | NLM_F_EXCL, ifindex);
 
         if (r == -EEXIST) {
@@ -186,10 +186,10 @@ int gate_hook_attach_clsact(struct netlink *n, unsigned ifindex, uint32_t instan
                         return -EMEDIUMTYPE;
                 if (get_tc_filter_program_id(n, ifindex, GATE_INGRESS,
                                              make_filter_handle(instance, CLSACT_OWNED), &id) < 0)
-                        whose = CLSACT_FOREIGN;
+                        ownership = CLSACT_FOREIGN;
         }
         for (enum gate_direction direction = 0; r == 0 && direction < GATE_DIRECTIONS; direction++)
-                r = set_tc_filter(n, ifindex, direction, make_filter_handle(instance, whose),
+                r = set_tc_filter(n, ifindex, direction, make_filter_handle(instance, ownership),
                                   program[direction]);
         return r;
 }
@@ -237,10 +237,10 @@ int gate_hook_detach_clsact(struct netlink *n, unsigned ifindex, uint32_t instan
 {
         int result = 0;
 
-        for (uint32_t whose = CLSACT_FOREIGN; whose <= CLSACT_OWNED; whose++) {
+        for (uint32_t ownership = CLSACT_FOREIGN; ownership <= CLSACT_OWNED; ownership++) {
                 bool was_there = false;
                 for (enum gate_direction direction = 0; direction < GATE_DIRECTIONS; direction++) {
-                        uint32_t id, handle = make_filter_handle(instance, whose);
+                        uint32_t id, handle = make_filter_handle(instance, ownership);
                         const struct tcmsg place = make_filter_tcmsg(ifindex, direction, handle);
                         char buffer[NETLINK_REQUEST_SIZE];
                         if (get_tc_filter_program_id(n, ifindex, direction, handle, &id) < 0)
@@ -252,7 +252,7 @@ int gate_hook_detach_clsact(struct netlink *n, unsigned ifindex, uint32_t instan
                         if (r < 0)
                                 result = r;
                 }
-                if (was_there && whose == CLSACT_OWNED && has_no_filters(n, ifindex))
+                if (was_there && ownership == CLSACT_OWNED && has_no_filters(n, ifindex))
                         /* A failure is ignored, because an empty qdisc is harmless. */
                         clsact_request(n, RTM_DELQDISC, 0, ifindex);
         }

@@ -50,13 +50,13 @@ static int bind_ndp(int fd, unsigned ifindex)
 int neighbor_socket_open(sa_family_t family, unsigned ifindex)
 {
         const struct filter_address_set none = {0};
-        const int room = SOCKET_BUFFER_SIZE, flags = SOCK_CLOEXEC | SOCK_NONBLOCK;
+        const int buffer_size = SOCKET_BUFFER_SIZE, flags = SOCK_CLOEXEC | SOCK_NONBLOCK;
         int fd = family == AF_INET ? socket(AF_PACKET, SOCK_DGRAM | flags, 0)
                                    : socket(AF_INET6, SOCK_RAW | flags, IPPROTO_ICMPV6);
 
         if (fd == -1)
                 return -errno;
-        setsockopt(fd, SOL_SOCKET, SO_RCVBUFFORCE, &room, sizeof(room));
+        setsockopt(fd, SOL_SOCKET, SO_RCVBUFFORCE, &buffer_size, sizeof(buffer_size));
         int error = socket_filter_attach(fd, family, &none, &none);
         if (error == 0)
                 error = family == AF_INET ? bind_arp(fd, ifindex) : bind_ndp(fd, ifindex);
@@ -67,7 +67,7 @@ int neighbor_socket_open(sa_family_t family, unsigned ifindex)
         return fd;
 }
 
-static int receive_arp(int fd, struct neighbor_packet *said)
+static int receive_arp(int fd, struct neighbor_packet *ret_packet)
 {
         uint8_t packet[ARP_BUFFER_SIZE];
         struct sockaddr_ll from = {0};
@@ -76,15 +76,15 @@ static int receive_arp(int fd, struct neighbor_packet *said)
 
         if (n == -1)
                 return -errno;
-        if (from.sll_pkttype == PACKET_OUTGOING || arp_decode(packet, (size_t)n, &said->arp) < 0)
+        if (from.sll_pkttype == PACKET_OUTGOING || arp_decode(packet, (size_t)n, &ret_packet->arp) < 0)
                 return 0;
-        said->subject = said->arp.sender_ip;
-        said->to = said->arp.target_ip;
-        said->to_us = from.sll_pkttype == PACKET_HOST;
+        ret_packet->subject = ret_packet->arp.sender_ip;
+        ret_packet->to = ret_packet->arp.target_ip;
+        ret_packet->to_us = from.sll_pkttype == PACKET_HOST;
         return 1;
 }
 
-static int receive_ndp(int fd, struct neighbor_packet *said)
+static int receive_ndp(int fd, struct neighbor_packet *ret_packet)
 {
         uint8_t packet[NDP_BUFFER_SIZE];
         _Alignas(struct cmsghdr) char
@@ -102,24 +102,24 @@ static int receive_ndp(int fd, struct neighbor_packet *said)
 
         if (n == -1)
                 return -errno;
-        said->to.family = AF_INET6;
+        ret_packet->to.family = AF_INET6;
         for (struct cmsghdr *c = CMSG_FIRSTHDR(&message); c; c = CMSG_NXTHDR(&message, c)) {
                 if (c->cmsg_level != IPPROTO_IPV6)
                         continue;
                 if (c->cmsg_type == IPV6_PKTINFO)
-                        memcpy(said->to.bytes, CMSG_DATA(c), sizeof(said->to.bytes));
+                        memcpy(ret_packet->to.bytes, CMSG_DATA(c), sizeof(ret_packet->to.bytes));
                 else if (c->cmsg_type == IPV6_HOPLIMIT)
                         memcpy(&hop_limit, CMSG_DATA(c), sizeof(hop_limit));
         }
-        if (hop_limit != NDP_HOP_LIMIT || ndp_decode(packet, (size_t)n, &said->ndp) < 0)
+        if (hop_limit != NDP_HOP_LIMIT || ndp_decode(packet, (size_t)n, &ret_packet->ndp) < 0)
                 return 0;
-        ip_from_sockaddr((struct sockaddr *)&from, &said->source);
-        said->subject = said->ndp.target;
+        ip_from_sockaddr((struct sockaddr *)&from, &ret_packet->source);
+        ret_packet->subject = ret_packet->ndp.target;
         return 1;
 }
 
-int neighbor_socket_receive(int fd, sa_family_t family, struct neighbor_packet *ret_said)
+int neighbor_socket_receive(int fd, sa_family_t family, struct neighbor_packet *ret_packet)
 {
-        *ret_said = (struct neighbor_packet){0};
-        return family == AF_INET ? receive_arp(fd, ret_said) : receive_ndp(fd, ret_said);
+        *ret_packet = (struct neighbor_packet){0};
+        return family == AF_INET ? receive_arp(fd, ret_packet) : receive_ndp(fd, ret_packet);
 }

@@ -20,6 +20,6 @@ struct neighbor_packet {
 /* Returns a non-blocking socket for the interface's ARP or NDP packets, or a negative errno. The socket
  * receives nothing until the caller replaces its initial drop-all filter (socket_filter.h). */
 int neighbor_socket_open(sa_family_t family, unsigned ifindex);
-/* Receives one packet. Returns 1 if it was stored in `*ret_said`, 0 if it is invalid or irrelevant, or a
+/* Receives one packet. Returns 1 if it was stored in `*ret_packet`, 0 if it is invalid or irrelevant, or a
  * negative errno. -EAGAIN means that no packet is waiting. */
-int neighbor_socket_receive(int fd, sa_family_t family, struct neighbor_packet *ret_said);
+int neighbor_socket_receive(int fd, sa_family_t family, struct neighbor_packet *ret_packet);

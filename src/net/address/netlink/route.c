@@ -30,19 +30,19 @@ static int change_route(struct netlink *n, const struct netlink_route *r, uint16
         char buffer[NETLINK_REQUEST_SIZE];
         struct nlmsghdr *request = netlink_begin_request(n, buffer, type, flags | NLM_F_ACK);
         struct rtmsg *head = mnl_nlmsg_put_extra_header(request, sizeof(*head));
-        const struct route *way = &r->route;
-        bool ipv6 = way->destination.family == AF_INET6;
-        uint32_t metric = way->metric == 0 && ipv6 ? IPV6_DEFAULT_METRIC : way->metric;
+        const struct route *route = &r->route;
+        bool ipv6 = route->destination.family == AF_INET6;
+        uint32_t metric = route->metric == 0 && ipv6 ? IPV6_DEFAULT_METRIC : route->metric;
 
-        head->rtm_family = (uint8_t)way->destination.family;
-        head->rtm_dst_len = way->prefix_length;
+        head->rtm_family = (uint8_t)route->destination.family;
+        head->rtm_dst_len = route->prefix_length;
         head->rtm_protocol = PROTOCOL_HAVEN;
-        head->rtm_scope = way->via.family || ipv6 ? RT_SCOPE_UNIVERSE : RT_SCOPE_LINK;
+        head->rtm_scope = route->via.family || ipv6 ? RT_SCOPE_UNIVERSE : RT_SCOPE_LINK;
         head->rtm_type = RTN_UNICAST;
-        if (way->prefix_length > 0)
-                put_ip(request, RTA_DST, &way->destination);
-        if (way->via.family)
-                put_ip(request, RTA_GATEWAY, &way->via);
+        if (route->prefix_length > 0)
+                put_ip(request, RTA_DST, &route->destination);
+        if (route->via.family)
+                put_ip(request, RTA_GATEWAY, &route->via);
         put_ip(request, RTA_PREFSRC, &r->source);
         mnl_attr_put_u32(request, RTA_OIF, r->ifindex);
         mnl_attr_put_u32(request, RTA_TABLE, r->table ? r->table : RT_TABLE_MAIN);

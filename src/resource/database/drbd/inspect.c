@@ -70,18 +70,18 @@ static void reply_to_fence_requests(struct data_context *d, struct drbd_engine *
         struct drbd_desired_state desired = drbd_build_desired_state(d, d->desired.goal);
         bool entered = epoch_equal(d->desired.epoch, d->persistent.led) && !d->persistent.left;
         bool waits = d->desired.goal == DATA_GOAL_PRIMARY && !desired.peer_removed;
-        int said = drbd_choose_fence_reply(&m->state, &desired, entered);
+        int reply = drbd_choose_fence_reply(&m->state, &desired, entered);
 
         m->peer_unreachable = d->desired.goal == DATA_GOAL_PRIMARY && m->state.connection == DRBD_CONNECTED &&
                               (m->peer_unreachable || (m->waited_for_peer && !waits));
         m->waited_for_peer = waits;
-        if (m->handler.pending_count > 0 && said != DRBD_FENCE_PENDING) {
-                if (said == DRBD_FENCE_PEER_OUTDATED)
+        if (m->handler.pending_count > 0 && reply != DRBD_FENCE_PENDING) {
+                if (reply == DRBD_FENCE_PEER_OUTDATED)
                         data_log_event(
                                 d,
                                 "continuing without %s, which is no longer a synchronous replica; writes are now stored on this node only",
                                 drbd_peer_name(d));
-                drbd_handler_reply_all(&m->handler, said);
+                drbd_handler_reply_all(&m->handler, reply);
                 m->suspended_since = data_now_ms();
         }
         if (!m->state.primary || !m->state.io_suspended || !desired.peer_removed ||

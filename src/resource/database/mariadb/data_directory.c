@@ -53,9 +53,9 @@ enum maria_datadir_state maria_classify_datadir(const struct data_settings *s,
                                                 char why[static DATA_TEXT_SIZE])
 {
         static const char *const passed_over[] = {".", "..", MARIA_PRIVATE_DIR, "lost+found", NULL};
-        static const char *const makers[] = {"mysql", "performance_schema", "sys", NULL};
+        static const char *const system_databases[] = {"mysql", "performance_schema", "sys", NULL};
         bool any = false, system = false, databases = false;
-        char stranger[256] = "";
+        char foreign_file[256] = "";
         /* The directory need not exist if the database user is allowed to create it. */
         if (mkdir(s->data, 0700) == -1 && errno != EEXIST) {
                 text_format(why, DATA_TEXT_SIZE,
@@ -76,9 +76,10 @@ enum maria_datadir_state maria_classify_datadir(const struct data_settings *s,
                 any = true;
                 if (strcmp(e->d_name, "mysql") == 0)
                         system = true;
-                else if (stranger[0] == '\0')
-                        text_copy(stranger, sizeof(stranger), e->d_name);
-                if (e->d_name[0] != '#' && !is_one_of(e->d_name, makers) && is_directory(s->data, e->d_name))
+                else if (foreign_file[0] == '\0')
+                        text_copy(foreign_file, sizeof(foreign_file), e->d_name);
+                if (e->d_name[0] != '#' && !is_one_of(e->d_name, system_databases) &&
+                    is_directory(s->data, e->d_name))
                         databases =
                                 databases || strcmp(e->d_name, "test") != 0 || has_tables(s->data, "test");
         }
@@ -90,7 +91,7 @@ enum maria_datadir_state maria_classify_datadir(const struct data_settings *s,
         text_format(
                 why, DATA_TEXT_SIZE,
                 "%s is not a MariaDB data directory and is not empty (it contains %s); empty it or correct the setting 'data'",
-                s->data, text_sanitize(stranger));
+                s->data, text_sanitize(foreign_file));
         return MARIA_DATADIR_NOT_DATABASE;
 }
 

@@ -48,18 +48,18 @@ static int add_entry_size(const char *path, const struct stat *st, int type, str
         return FTW_CONTINUE;
 }
 
-uint64_t maria_dir_size(const char *directory, const char *but)
+uint64_t maria_dir_size(const char *directory, const char *except)
 {
         total_bytes = 0;
-        excluded_name = but;
+        excluded_name = except;
         nftw(directory, add_entry_size, OPEN_DIRECTORIES_MAX, FTW_PHYS | FTW_MOUNT | FTW_ACTIONRETVAL);
         return total_bytes;
 }
 
-uint64_t maria_dir_size_without_logs(const char *directory, const char *but)
+uint64_t maria_dir_size_without_logs(const char *directory, const char *except)
 {
         exclude_logs = true;
-        uint64_t size = maria_dir_size(directory, but);
+        uint64_t size = maria_dir_size(directory, except);
         exclude_logs = false;
         return size;
 }

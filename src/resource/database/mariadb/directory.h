@@ -7,11 +7,12 @@
 /* Removes the contents of `directory`, but not the directory itself. Does not cross mount points. Returns 0,
  * also if the directory does not exist, or a negative errno. */
 int maria_dir_clear(const char *directory);
-/* Returns the disk usage of `directory` in bytes, excluding its top-level entry `but`, which may be NULL. */
-uint64_t maria_dir_size(const char *directory, const char *but);
+/* Returns the disk usage of `directory` in bytes, excluding its top-level entry `except`, which may be
+ * NULL. */
+uint64_t maria_dir_size(const char *directory, const char *except);
 /* Like maria_dir_size(), but also excludes the binary logs and relay logs, which mariadb-backup does not
  * copy. */
-uint64_t maria_dir_size_without_logs(const char *directory, const char *but);
+uint64_t maria_dir_size_without_logs(const char *directory, const char *except);
 /* Calls fsync() on a directory. Returns 0 or a negative errno. */
 int maria_dir_sync(const char *path);
 /* Splits an absolute path. Copies the directory to `ret_directory`, and returns the file name. */

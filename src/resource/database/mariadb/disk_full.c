@@ -18,12 +18,12 @@ void maria_count_disk_full_threads(struct data_context *d)
         MYSQL_RES *result = maria_query(m, "select count(*) from information_schema.processlist"
                                            " where state = 'Waiting for someone to free space'");
         MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
-        bool room = !data_disk_is_nearly_full(d->settings.data, NULL, false);
+        bool has_space = !data_disk_is_nearly_full(d->settings.data, NULL, false);
         if (row != NULL && row[0] != NULL) {
                 m->state.disk_full_threads = (uint32_t)atoi(row[0]);
-                m->disk_was_full = !room || m->state.disk_full_threads > 0;
+                m->disk_was_full = !has_space || m->state.disk_full_threads > 0;
         }
-        m->state.stuck_after_disk_full = room && m->state.disk_full_threads > 0;
+        m->state.stuck_after_disk_full = has_space && m->state.disk_full_threads > 0;
         mysql_free_result(result);
 }
 

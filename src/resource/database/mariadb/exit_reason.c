@@ -69,7 +69,7 @@ void maria_explain_exit(struct data_context *d, char why[static DATA_TEXT_SIZE])
                            log == m->log_path ? SEEK_SET : SEEK_END) == -1)
                         (void)fseek(file, 0, SEEK_SET);
                 while (fgets(line, sizeof(line), file) != NULL) {
-                        const char *trouble = extract_error_message(line);
+                        const char *error_text = extract_error_message(line);
 
                         line[strcspn(line, "\r\n")] = '\0';
                         text_copy(last, sizeof(last), line);
@@ -78,8 +78,8 @@ void maria_explain_exit(struct data_context *d, char why[static DATA_TEXT_SIZE])
                                 first[0] = '\0';
                                 m->damaged = m->keep_unacked = false;
                         }
-                        if (trouble != NULL && first[0] == '\0')
-                                text_copy(first, sizeof(first), trouble);
+                        if (error_text != NULL && first[0] == '\0')
+                                text_copy(first, sizeof(first), error_text);
                         /* Crash recovery failed, because the unacknowledged transactions include a statement
                          * that cannot be rolled back. The next start must keep them. */
                         if (strstr(line, "Cannot trim the binary log") != NULL ||

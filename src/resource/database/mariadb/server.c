@@ -209,23 +209,23 @@ void maria_kill_server(struct data_context *d)
  * can hang forever, waiting for a thread that has already exited. */
 enum data_step_result maria_stop_server(struct data_context *d)
 {
-        static pid_t told;
+        static pid_t signaled_pid;
         struct maria_engine *m = maria_get_engine(d);
         uint64_t now = data_now_ms();
 
         if (m->state.pid <= 0)
                 return DATA_STEP_DONE;
-        if (told != m->state.pid && !has_finished_starting(m)) {
+        if (signaled_pid != m->state.pid && !has_finished_starting(m)) {
                 m->transition_start = m->transition_start == 0 ? now : m->transition_start;
                 data_set_status(d, "waiting for the server to finish starting before shutting it down");
-        } else if (told != m->state.pid) {
+        } else if (signaled_pid != m->state.pid) {
                 maria_disconnect(m);
                 if (kill(m->state.pid, SIGTERM) == -1) {
                         data_set_status(d, "cannot stop the server (process %d): %s", (int)m->state.pid,
                                         strerror(errno));
                         return DATA_STEP_FAILED;
                 }
-                told = m->state.pid;
+                signaled_pid = m->state.pid;
                 m->transition_start = now;
         }
         if (now > m->transition_start +
@@ -323,16 +323,16 @@ bool maria_unlock_writes(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
         uint64_t begin = data_now_ms();
-        bool nobody;
+        bool drained;
 
         if (m->lock_conn == NULL)
                 return true;
         if (m->unlock_started_at == 0)
                 m->unlock_started_at = begin;
-        while (!(nobody = maria_connect(d) && drain_blocked_writers(m)) &&
+        while (!(drained = maria_connect(d) && drain_blocked_writers(m)) &&
                data_now_ms() < begin + UNLOCK_WAIT_MS)
                 usleep(1000);
-        if (nobody) {
+        if (drained) {
                 mysql_query(m->lock_conn, "unlock tables");
                 maria_close_lock_connection(m);
                 return true;

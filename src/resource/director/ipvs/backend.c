@@ -116,12 +116,12 @@ static void update_cached_table(struct director *d)
         d->actual = d->desired;
         d->desired = (struct lb_table){0};
         forget_unused_owned_services(d);
-        bool stands = !d->active && d->actual.count > 0;
-        if (stands && !d->preloaded)
+        bool preloaded = !d->active && d->actual.count > 0;
+        if (preloaded && !d->preloaded)
                 log_info(
                         "director: ready to take over; %zu virtual services are preloaded into the IPVS table",
                         d->actual.count);
-        d->preloaded = stands;
+        d->preloaded = preloaded;
 }
 
 /* Completes the task after all changes have been sent to the kernel. */
@@ -307,13 +307,13 @@ static void apply_change_batch(struct director *d)
  *   verification, or when they cause the kernel to reject one of the director's changes. */
 static void reset_task_state(struct director *d)
 {
-        bool stood = d->task == TASK_START && d->preloaded;
+        bool was_preloaded = d->task == TASK_START && d->preloaded;
         bool renews = d->task == TASK_VERIFY && d->active && d->plan_changed;
 
         lb_change_list_free(&d->ipvs.changes);
         d->ipvs.applied_count = d->ipvs.read_count = d->ipvs.rejected_count = 0;
         d->ipvs.rejection_text[0] = '\0';
-        d->ipvs.uses_cache = d->ipvs.cache_valid && (stood || renews);
+        d->ipvs.uses_cache = d->ipvs.cache_valid && (was_preloaded || renews);
         d->ipvs.cache_valid = false;
         d->ipvs.phase = d->ipvs.uses_cache ? PHASE_COMPARE : PHASE_READ_SERVICES;
         d->ipvs.task_serial = d->task_serial;

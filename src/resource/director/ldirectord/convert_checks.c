@@ -426,8 +426,8 @@ static size_t find_service_type(const struct ldirectord_service *f)
 /* Sets the check's target address, port and name, and verifies that haven-checker would accept the check. */
 static int complete_and_validate_check(const struct check_builder *m, size_t i, struct config_check *c)
 {
-        bool alike = !m->server->request && !m->server->receive && c->type != CHECK_COMMAND;
-        size_t rhythm, url = c->type == CHECK_HTTP ? strlen(c->http.url) : 1;
+        bool uses_defaults = !m->server->request && !m->server->receive && c->type != CHECK_COMMAND;
+        size_t common_size, url = c->type == CHECK_HTTP ? strlen(c->http.url) : 1;
         uint8_t bytes[CHECK_ENCODED_MAX];
         struct config_check taken;
 
@@ -440,15 +440,15 @@ static int complete_and_validate_check(const struct check_builder *m, size_t i, 
                                          "the real server has no port to check; add a port or set checkport");
         }
         text_copy(c->name, sizeof(c->name), config_check_type_name(c->type));
-        if (alike && url <= m->validated->url_length[i])
+        if (uses_defaults && url <= m->validated->url_length[i])
                 return 0;
-        int n = config_check_encode(c, bytes, &rhythm);
+        int n = config_check_encode(c, bytes, &common_size);
         if (n < 0 || config_check_decode(bytes, (size_t)n, &taken) < 0)
                 return set_error(
                         m, m->server->request ? 0 : m->service->request_line,
                         "cannot create the health check: a value is too large or too long, or contains an invalid character; check the values of 'request', 'receive', 'login' and 'passwd'");
         config_check_destroy(&taken);
-        if (alike)
+        if (uses_defaults)
                 m->validated->url_length[i] = url;
         return 0;
 }

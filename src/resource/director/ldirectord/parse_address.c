@@ -169,18 +169,18 @@ char *ldirectord_normalize_request(const char *text, size_t n)
  * start of the second. Returns NULL if there is no separator. */
 static const char *find_string_separator(const char *text, const char *end, const char **ret_two)
 {
-        const char *seam = NULL;
+        const char *separator = NULL;
 
         for (const char *at = text; at < end; at++) {
                 if (*at != '"' || (at[1] != ',' && at[1] != ' ' && at[1] != '\t'))
                         continue;
                 const char *next = at + 2 + whitespace_length(at + 2);
                 if (*next == '"' && next < end) {
-                        seam = at;
+                        separator = at;
                         *ret_two = next + 1;
                 }
         }
-        return seam;
+        return separator;
 }
 
 /* Parses "REQUEST", "RECEIVE", and advances `text` past the pair. */
@@ -188,14 +188,14 @@ static int parse_request_and_receive(const struct ldirectord_address_context *at
                                      struct ldirectord_server *s)
 {
         const char *one = *text + 1, *end = strrchr(*text, '"'), *two = NULL;
-        const char *seam = find_string_separator(one, end, &two);
+        const char *separator = find_string_separator(one, end, &two);
 
-        if (!seam)
+        if (!separator)
                 return set_error(
                         at,
                         "request and receive must be given together as \"request\", \"receive\", but the line has %s",
                         *text);
-        s->request = ldirectord_normalize_request(one, (size_t)(seam - one));
+        s->request = ldirectord_normalize_request(one, (size_t)(separator - one));
         s->receive = strndup(two, (size_t)(end - two));
         *text = end + 1;
         return s->request && s->receive ? 0 : -ENOMEM;

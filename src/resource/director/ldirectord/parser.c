@@ -336,15 +336,15 @@ static void strip_carriage_returns(struct ldirectord_parser *r, char *line)
 }
 
 int ldirectord_parse(const char *text, const struct ldirectord_callbacks *lookup,
-                     struct ldirectord_file *ret_file, struct ldirectord_error *ret_mistake)
+                     struct ldirectord_file *ret_file, struct ldirectord_error *ret_error)
 {
-        struct ldirectord_parser r = {.file = ret_file, .lookup = lookup, .error = ret_mistake};
+        struct ldirectord_parser r = {.file = ret_file, .lookup = lookup, .error = ret_error};
         int error = 0;
 
         static_assert(offsetof(struct ldirectord_common_settings, given) == 0, "bits enough");
         *ret_file = (struct ldirectord_file){
                 .common = {.checkinterval = 10, .checkcount = 1, .failurecount = 1, .cleanstop = true}};
-        *ret_mistake = (struct ldirectord_error){0};
+        *ret_error = (struct ldirectord_error){0};
         if (strncmp(text, BYTE_ORDER_MARK, strlen(BYTE_ORDER_MARK)) == 0)
                 text += strlen(BYTE_ORDER_MARK);
         for (int line = 1; *text && !error; line++) {

@@ -37,45 +37,45 @@ static void parse_ip(const struct nlattr *a, sa_family_t family, struct ip *to)
                 memcpy(to->bytes, mnl_attr_get_payload(a), ip_size(to));
 }
 
-static void parse_tuple_addresses(const struct nlattr *nest, struct conntrack_tuple *way)
+static void parse_tuple_addresses(const struct nlattr *nest, struct conntrack_tuple *ret_tuple)
 {
         const struct nlattr *a;
 
         mnl_attr_for_each_nested(a, nest)
         {
                 switch (mnl_attr_get_type(a)) {
-                case CTA_IP_V4_SRC: parse_ip(a, AF_INET, &way->from); break;
-                case CTA_IP_V4_DST: parse_ip(a, AF_INET, &way->to); break;
-                case CTA_IP_V6_SRC: parse_ip(a, AF_INET6, &way->from); break;
-                case CTA_IP_V6_DST: parse_ip(a, AF_INET6, &way->to); break;
+                case CTA_IP_V4_SRC: parse_ip(a, AF_INET, &ret_tuple->from); break;
+                case CTA_IP_V4_DST: parse_ip(a, AF_INET, &ret_tuple->to); break;
+                case CTA_IP_V6_SRC: parse_ip(a, AF_INET6, &ret_tuple->from); break;
+                case CTA_IP_V6_DST: parse_ip(a, AF_INET6, &ret_tuple->to); break;
                 }
         }
 }
 
-static void parse_tuple_ports(const struct nlattr *nest, struct conntrack_tuple *way)
+static void parse_tuple_ports(const struct nlattr *nest, struct conntrack_tuple *ret_tuple)
 {
         const struct nlattr *a;
 
         mnl_attr_for_each_nested(a, nest)
         {
                 switch (mnl_attr_get_type(a)) {
-                case CTA_PROTO_NUM: way->protocol = mnl_attr_get_u8(a); break;
-                case CTA_PROTO_SRC_PORT: way->from_port = ntohs(mnl_attr_get_u16(a)); break;
-                case CTA_PROTO_DST_PORT: way->to_port = ntohs(mnl_attr_get_u16(a)); break;
+                case CTA_PROTO_NUM: ret_tuple->protocol = mnl_attr_get_u8(a); break;
+                case CTA_PROTO_SRC_PORT: ret_tuple->from_port = ntohs(mnl_attr_get_u16(a)); break;
+                case CTA_PROTO_DST_PORT: ret_tuple->to_port = ntohs(mnl_attr_get_u16(a)); break;
                 }
         }
 }
 
-static void parse_tuple(const struct nlattr *tuple, struct conntrack_tuple *way)
+static void parse_tuple(const struct nlattr *tuple, struct conntrack_tuple *ret_tuple)
 {
         const struct nlattr *a;
 
         mnl_attr_for_each_nested(a, tuple)
         {
                 if (mnl_attr_get_type(a) == CTA_TUPLE_IP)
-                        parse_tuple_addresses(a, way);
+                        parse_tuple_addresses(a, ret_tuple);
                 else if (mnl_attr_get_type(a) == CTA_TUPLE_PROTO)
-                        parse_tuple_ports(a, way);
+                        parse_tuple_ports(a, ret_tuple);
         }
 }
 

@@ -129,16 +129,16 @@ static void on_all_processes_exited(void *user)
 static void schedule_health_check(struct program_resource *p)
 {
         span interval = p->ops->interval(p);
-        bool hurry = p->recheck_now;
+        bool recheck_now = p->recheck_now;
 
         p->step = PROGRAM_IDLE;
         if (interval.us > 0)
-                loop_timer_set(p->delay_timer, hurry ? SPAN_ZERO : interval);
-        if (interval.us > 0 && !hurry && !p->unscheduled_check && !p->exit_waiter &&
+                loop_timer_set(p->delay_timer, recheck_now ? SPAN_ZERO : interval);
+        if (interval.us > 0 && !recheck_now && !p->unscheduled_check && !p->exit_waiter &&
             liveness_cgroup_is_populated(p->cgroup))
                 p->exit_waiter = resource_cgroup_waiter_new(p->r.context->setup.loop, p->cgroup,
                                                             on_all_processes_exited, p);
-        p->unscheduled_check = hurry;
+        p->unscheduled_check = recheck_now;
         p->recheck_now = false;
 }
 

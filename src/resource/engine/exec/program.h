@@ -48,7 +48,7 @@ struct program_ops {
         span (*timeout)(const struct program_resource *p, enum program_action action);
         span (*interval)(const struct program_resource *p); /* The health check interval; 0 for no checks. */
         enum program_status (*evaluate_status)(const struct program_resource *p,
-                                               const struct action_result *look);
+                                               const struct action_result *result);
         /* Returns true if the wait status of a failed action means that a retry would not help. */
         bool (*is_permanent_failure)(const struct program_resource *p, int status);
         /* Describes the result for operators. Returns `text`. */

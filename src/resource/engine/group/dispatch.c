@@ -111,7 +111,7 @@ static bool are_data_users_stopping(const struct resource_group *g)
 }
 
 void resource_group_set_replication(struct resource_group *g,
-                                    const struct replication_instructions *instructions, bool rests)
+                                    const struct replication_instructions *instructions, bool shut_down)
 {
         if (!instructions && group_in_maintenance(g))
                 /* A reload has removed this node from the group. Its replica must not be shut down until
@@ -119,7 +119,7 @@ void resource_group_set_replication(struct resource_group *g,
                 return;
         for (size_t i = 0; i < g->count; i++)
                 if (g->resource[i]->ops->set_replication)
-                        g->resource[i]->ops->set_replication(g->resource[i], instructions, rests,
+                        g->resource[i]->ops->set_replication(g->resource[i], instructions, shut_down,
                                                              are_data_users_stopping(g));
 }
 

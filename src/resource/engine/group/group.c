@@ -143,14 +143,14 @@ static struct resource *next_resource_to_stop(const struct resource_group *g, si
 
 static void enter_up_state(struct resource_group *g)
 {
-        enum engine_report_type owed = g->pending_report;
+        enum engine_report_type pending = g->pending_report;
 
         group_set_state(g, GROUP_UP);
         g->was_fully_started = g->start_scope == ENGINE_START_ALL;
         g->pending_report = ENGINE_RESTARTED;
         /* This node holds the addresses now, so a later restart needs no duplicate address probe. */
         g->probe_addresses = false;
-        group_send_report(g, owed, owed == ENGINE_RESTARTED ? g->reason : "");
+        group_send_report(g, pending, pending == ENGINE_RESTARTED ? g->reason : "");
 }
 
 /* Returns true if a probe has found `r` not running, and the resources after `r` must therefore be restarted

@@ -57,7 +57,7 @@ void resource_group_set_standby_readiness(struct resource_group *g, bool ready, 
 void resource_group_teardown(struct resource_group *g);
 void resource_group_set_owner(struct resource_group *g, int owner, struct engine_epoch epoch, bool planned);
 void resource_group_set_replication(struct resource_group *g,
-                                    const struct replication_instructions *instructions, bool rests);
+                                    const struct replication_instructions *instructions, bool shut_down);
 /* Applies a reloaded configuration. Changed resources are replaced in place, and the resources after them are
  * restarted (reload.c). Returns 0, or a negative errno if nothing was changed because of an error. */
 int resource_group_reload(struct resource_group *g, const struct config_group *config);

@@ -382,7 +382,7 @@ int resource_group_reload(struct resource_group *g, const struct config_group *c
                 changed = changed || fresh[i];
                 apply_settings_without_restart(list[i], &config->resource[i]);
         }
-        bool was_unfit = has_ineligible_resource(g, RESOURCE_FILESYSTEM);
+        bool was_ineligible = has_ineligible_resource(g, RESOURCE_FILESYSTEM);
         bool was_lesser = is_less_preferred(g);
         bool disruptive = replace_resource_list(g, list, fresh, count);
         resource_group_mark_maintenance(g);
@@ -397,7 +397,7 @@ int resource_group_reload(struct resource_group *g, const struct config_group *c
                 begin_reloading(g);
         if (g->state == GROUP_PROBING || (g->state == GROUP_IDLE && g->stop_queue_count > 0))
                 group_probe_for_strays(g);
-        if (was_unfit && !has_ineligible_resource(g, RESOURCE_NONE))
+        if (was_ineligible && !has_ineligible_resource(g, RESOURCE_NONE))
                 group_send_report(g, ENGINE_ELIGIBLE,
                                   "a reload has replaced the file system that could not be mounted");
         if (was_lesser && !is_less_preferred(g))

@@ -60,9 +60,9 @@ void group_abandon_start_or_recovery(struct resource_group *g)
         group_send_report(g, ENGINE_FAILED, g->reason);
 }
 
-/* Restarts the resources from index `from` on, or gives up if the failure is `hopeless` or no restart is
+/* Restarts the resources from index `from` on, or gives up if the failure is `permanent` or no restart is
  * left. The reason must be in g->reason. */
-static void begin_recovery(struct resource_group *g, size_t from, bool hopeless)
+static void begin_recovery(struct resource_group *g, size_t from, bool permanent)
 {
         char text[sizeof(g->reason) + 96], window[SPAN_TEXT_SIZE];
 
@@ -72,7 +72,7 @@ static void begin_recovery(struct resource_group *g, size_t from, bool hopeless)
                 group_send_report(g, ENGINE_RESOURCE_FAILED, text);
                 return;
         }
-        if (hopeless || !consume_restart_attempt(g)) {
+        if (permanent || !consume_restart_attempt(g)) {
                 group_abandon_start_or_recovery(g);
                 return;
         }
@@ -84,7 +84,7 @@ static void begin_recovery(struct resource_group *g, size_t from, bool hopeless)
         group_send_report(g, ENGINE_RESOURCE_FAILED, text);
 }
 
-static void on_resource_failed(struct resource_group *g, struct resource *r, bool hopeless)
+static void on_resource_failed(struct resource_group *g, struct resource *r, bool permanent)
 {
         size_t i = find_resource_index(g, r);
 
@@ -100,7 +100,7 @@ static void on_resource_failed(struct resource_group *g, struct resource *r, boo
         }
         switch (g->state) {
         case GROUP_STARTING:
-        case GROUP_UP: begin_recovery(g, i, hopeless); break;
+        case GROUP_UP: begin_recovery(g, i, permanent); break;
         case GROUP_FREEZING:
         case GROUP_FROZEN: group_report_freeze_failure(g, g->reason); break;
         case GROUP_RECOVERING:

@@ -29,16 +29,16 @@ bool apply_is_stop_requested(const struct applier *c)
 
 /* --- Recovery and timeline changes --- */
 
-/* Calls `deal` for each file in one subdirectory of the work area. */
+/* Calls `visit` for each file in one subdirectory of the work area. */
 static void for_each_work_file(struct applier *c, enum work_dir part,
-                               void (*deal)(struct applier *c, const char *name))
+                               void (*visit)(struct applier *c, const char *name))
 {
         int own = openat(c->tree->work_fd[part], ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
         DIR *d = own == -1 ? NULL : fdopendir(own);
 
         for (struct dirent *e; d && (e = readdir(d));)
                 if (e->d_name[0] != '.')
-                        deal(c, e->d_name);
+                        visit(c, e->d_name);
         if (d)
                 closedir(d);
         else if (own != -1)
@@ -279,7 +279,7 @@ static int record_skipped_entry(struct applier *c, const struct queued_change *w
         return 0;
 }
 
-static int apply_directory(struct applier *c, const struct queued_change *w, uint64_t told)
+static int apply_directory(struct applier *c, const struct queued_change *w, uint64_t published)
 {
         c->unchanged += w->item.type == ITEM_SKIPPED;
         if (w->item.type == ITEM_SKIPPED)
@@ -290,7 +290,7 @@ static int apply_directory(struct applier *c, const struct queued_change *w, uin
         uint64_t number = c->next_work_number++;
         error = apply_stage_from_local(c, w, number);
         struct installed_file placed;
-        error = error ? error : apply_install_entry(c, w, number, -1, told, &placed);
+        error = error ? error : apply_install_entry(c, w, number, -1, published, &placed);
         if (!error)
                 apply_record_in_manifest(c, w, &placed);
         return error;
@@ -349,7 +349,7 @@ bool round_is_change_already_applied(struct applier *c, const struct queued_chan
         return own || here;
 }
 
-static int apply_directories(struct apply_round *r, uint64_t told)
+static int apply_directories(struct apply_round *r, uint64_t published)
 {
         struct applier *c = r->applier;
 
@@ -360,7 +360,7 @@ static int apply_directories(struct apply_round *r, uint64_t told)
                         const struct queued_change *w = &r->entries[i].change;
                         round_record_change_result(
                                 c, w,
-                                round_is_change_already_applied(c, w) ? 0 : apply_directory(c, w, told));
+                                round_is_change_already_applied(c, w) ? 0 : apply_directory(c, w, published));
                 }
         return r->error;
 }
@@ -389,7 +389,7 @@ static void restore_directory_mtimes(struct applier *c)
 
 /* --- Deletions --- */
 
-static int apply_deletions(struct apply_round *r, uint64_t told)
+static int apply_deletions(struct apply_round *r, uint64_t published)
 {
         struct applier *c = r->applier;
 
@@ -397,7 +397,7 @@ static int apply_deletions(struct apply_round *r, uint64_t told)
              r->count > 0 && !r->error && !apply_is_stop_requested(c);
              round_load_queued_changes(r, BATCH_DELETIONS))
                 for (size_t i = 0; i < r->count; i++) {
-                        int error = apply_remove_entry(c, &r->entries[i].change, told);
+                        int error = apply_remove_entry(c, &r->entries[i].change, published);
                         round_record_change_result(c, &r->entries[i].change, error == -EBUSY ? 0 : error);
                 }
         return r->error;
@@ -439,23 +439,23 @@ static bool limit_position_by_vanished_file(void *user, const struct content_rec
 
 /* Computes the replication position that the replica may report once the batch is on disk (mirror rule
  * M17). */
-static void compute_batch_position(struct applier *c, uint64_t told, uint64_t sight)
+static void compute_batch_position(struct applier *c, uint64_t published, uint64_t resolved)
 {
-        struct position_context r = {.applier = c, .position = apply_position_init(told)};
+        struct position_context r = {.applier = c, .position = apply_position_init(published)};
 
-        r.position.resolved_version = c->unfinished == 0 ? sight : 0;
+        r.position.resolved_version = c->unfinished == 0 ? resolved : 0;
         for (int part = 0; part <= BATCH_FILES; part++)
                 change_queue_for_each(c->manifest, (enum batch_phase)part, CHANGE_ATTEMPTED,
                                       limit_position_by_unapplied_change, &r);
         manifest_content_for_each(c->manifest, CONTENT_VANISHED, limit_position_by_vanished_file, &r);
         /* The replica now has every file version that the primary has announced, so clear the list of file
          * versions that this node had lost. */
-        if (r.position.applied_version == told)
+        if (r.position.applied_version == published)
                 manifest_content_prune(c->manifest, CONTENT_MISSING, INT64_MAX);
         apply_schedule_disk_flush(c, &r.position);
 }
 
-int apply_queued_changes(struct applier *c, uint64_t told, uint64_t sight)
+int apply_queued_changes(struct applier *c, uint64_t published, uint64_t resolved)
 {
         struct apply_round r = {
                 .applier = c,
@@ -472,9 +472,9 @@ int apply_queued_changes(struct applier *c, uint64_t told, uint64_t sight)
         manifest_begin(c->manifest);
         change_queue_begin_batch(c->manifest);
         backlog_pass_begin(BACKLOG_APPLY);
-        error = error ? error : apply_directories(&r, told);
-        error = error ? error : round_apply_files(&r, told);
-        error = error ? error : apply_deletions(&r, told);
+        error = error ? error : apply_directories(&r, published);
+        error = error ? error : round_apply_files(&r, published);
+        error = error ? error : apply_deletions(&r, published);
         if (!error && !apply_is_stop_requested(c))
                 rename_finish_pending(c, false);
         rename_end_batch(c);
@@ -483,7 +483,7 @@ int apply_queued_changes(struct applier *c, uint64_t told, uint64_t sight)
                 error = -ECANCELED;
         if (!error) {
                 backlog_pass_end(BACKLOG_APPLY);
-                compute_batch_position(c, told, sight);
+                compute_batch_position(c, published, resolved);
         }
         int failed = manifest_commit(c->manifest);
         c->needs_rescan |= failed != 0;

@@ -172,10 +172,10 @@ void small_files_begin(struct small_files *s, const struct applier *c);
 void small_files_add(struct small_files *s, const struct queued_change *w);
 void small_files_end(struct small_files *s);
 /* Applies as many as possible of the entries that the primary has sent (struct queued_change in
- * manifest/manifest.h). `told` is the version up to which the primary has published all changes. `sight` is
- * the version up to which the primary knows of each vanished file whether it was moved or deleted (mirror
- * rule M6). Returns 0, or a negative errno if the batch was aborted. */
-int apply_queued_changes(struct applier *c, uint64_t told, uint64_t sight);
+ * manifest/manifest.h). `published` is the version up to which the primary has published all changes.
+ * `resolved` is the version up to which the primary knows of each vanished file whether it was moved or
+ * deleted (mirror rule M6). Returns 0, or a negative errno if the batch was aborted. */
+int apply_queued_changes(struct applier *c, uint64_t published, uint64_t resolved);
 /* Returns true if applied changes may not be on disk yet, so that the replication position cannot advance
  * before the file system has been flushed. */
 bool apply_has_unsynced_changes(const struct applier *c);
@@ -277,10 +277,10 @@ int apply_file_mtime(int fd, int64_t mtime);
 void apply_start_writeback(int fd, uint64_t size, uint64_t *out);
 /* Moves a staged file, link or directory into the mirrored directory. The entry that it replaces is
  * discarded, kept temporarily or quarantined. `file` is the descriptor of a new file that has no name yet, or
- * -1. `told` is the version up to which the primary has sent all changes. After success, the caller must pass
- * `*ret_placed` to apply_record_in_manifest(). */
+ * -1. `published` is the version up to which the primary has sent all changes. After success, the caller must
+ * pass `*ret_placed` to apply_record_in_manifest(). */
 int apply_install_entry(struct applier *c, const struct queued_change *w, uint64_t number, int file,
-                        uint64_t told, struct installed_file *ret_placed);
+                        uint64_t published, struct installed_file *ret_placed);
 /* Records in the manifest an entry that has just been put into the mirrored directory. */
 void apply_record_in_manifest(struct applier *c, const struct queued_change *w,
                               const struct installed_file *s);
@@ -294,7 +294,7 @@ int small_files_take(struct small_files *s, struct small_file *f);
  * version becomes VERSION_SKIPPED, so that this primary can later replace it without causing a quarantine. */
 bool apply_keep_skipped_file(struct applier *c, const struct queued_change *w, const char *path);
 /* Removes an entry from the tree. Returns 0 or a negative errno. */
-int apply_remove_entry(struct applier *c, const struct queued_change *w, uint64_t told);
+int apply_remove_entry(struct applier *c, const struct queued_change *w, uint64_t published);
 /* Moves `file` from the work area's subdirectory `part` into quarantine, where it is kept for the operator
  * under the name `path`. */
 void apply_quarantine_file(struct applier *c, enum work_dir part, const char *file, const char *path);

@@ -189,7 +189,7 @@ static int prepare_for_install(struct apply_round *r)
         return error ? error : apply_sync_staged_files(r->applier, number, count);
 }
 
-static int install_entry(struct apply_round *r, struct round_entry *p, int not_ready, uint64_t told)
+static int install_entry(struct apply_round *r, struct round_entry *p, int not_ready, uint64_t published)
 {
         int file =
                 p->state == STAGE_SMALL_FILE ? small_files_take(&r->applier->small_files, p->small_file) : -1;
@@ -199,7 +199,7 @@ static int install_entry(struct apply_round *r, struct round_entry *p, int not_r
         if (not_ready && file == -1)
                 apply_remove_staged_file(r->applier, p->work_number);
         int error = not_ready ? not_ready
-                              : apply_install_entry(r->applier, &p->change, p->work_number, file, told,
+                              : apply_install_entry(r->applier, &p->change, p->work_number, file, published,
                                                     &p->installed);
         if (file != -1)
                 close(file);
@@ -209,7 +209,7 @@ static int install_entry(struct apply_round *r, struct round_entry *p, int not_r
 /* Moves all staged files of `r` into the mirrored directory, and only then records them in the manifest. In
  * this order, applications see the new files without waiting for manifest updates. Recording them earlier
  * would gain nothing, because the rows are committed only after all these files have been processed. */
-static void install_staged_files(struct apply_round *r, int not_ready, uint64_t told)
+static void install_staged_files(struct apply_round *r, int not_ready, uint64_t published)
 {
         for (size_t i = 0; i < r->count; i++) {
                 struct round_entry *p = &r->entries[i];
@@ -219,7 +219,7 @@ static void install_staged_files(struct apply_round *r, int not_ready, uint64_t 
                                                                      &p->update);
                 if (p->state != STAGE_READY && p->state != STAGE_SMALL_FILE)
                         continue;
-                int error = install_entry(r, p, not_ready, told);
+                int error = install_entry(r, p, not_ready, published);
                 p->state = error ? STAGE_NONE : STAGE_INSTALLED;
                 if (error)
                         round_record_change_result(r->applier, &p->change, error);
@@ -236,7 +236,7 @@ static void install_staged_files(struct apply_round *r, int not_ready, uint64_t 
                 }
 }
 
-int round_apply_files(struct apply_round *r, uint64_t told)
+int round_apply_files(struct apply_round *r, uint64_t published)
 {
         struct applier *c = r->applier;
 
@@ -245,7 +245,7 @@ int round_apply_files(struct apply_round *r, uint64_t told)
              round_load_queued_changes(r, BATCH_FILES)) {
                 stage_files(r);
                 stage_hard_links(r);
-                install_staged_files(r, prepare_for_install(r), told);
+                install_staged_files(r, prepare_for_install(r), published);
                 int failed = manifest_commit(c->manifest);
                 manifest_begin(c->manifest);
                 c->needs_rescan |= failed != 0;

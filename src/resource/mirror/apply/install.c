@@ -96,12 +96,13 @@ bool apply_keep_skipped_file(struct applier *c, const struct queued_change *w, c
 }
 
 static int remove_file(struct applier *c, int fd, const char *name, const char *path,
-                       const struct manifest_row *old, uint64_t told);
+                       const struct manifest_row *old, uint64_t published);
 
 /* Removes the directory `name` in `fd`, whose path in the tree was `path`. Each file in it is handled as if
  * it were deleted on its own. Returns false if entries remain, such as local files that did not come from a
  * primary. */
-static bool remove_recursively(struct applier *c, int fd, const char *name, const char *path, uint64_t told)
+static bool remove_recursively(struct applier *c, int fd, const char *name, const char *path,
+                               uint64_t published)
 {
         int own = openat(fd, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
         char below[ITEM_PATH_SIZE];
@@ -112,8 +113,8 @@ static bool remove_recursively(struct applier *c, int fd, const char *name, cons
                 const struct manifest_row *r = &rows.row[i];
                 bool fits = item_path_join(path, r->name, below);
                 if (fits && r->item.type != ITEM_DIRECTORY)
-                        (void)remove_file(c, own, r->name, below, r, told);
-                else if (fits && remove_recursively(c, own, r->name, below, told))
+                        (void)remove_file(c, own, r->name, below, r, published);
+                else if (fits && remove_recursively(c, own, r->name, below, published))
                         deletions_trash_directory(c, below, &r->item);
                 manifest_delete(c->manifest, path, r->name);
         }
@@ -138,7 +139,7 @@ static bool may_be_corrupted_content(const struct item *old, const struct item *
  * that replaced it, or NULL after a deletion. */
 static void dispose_old_entry(struct applier *c, const char *file, uint64_t number, const char *path,
                               const struct manifest_row *old, const struct stat *before,
-                              const struct item *new, uint64_t told)
+                              const struct item *new, uint64_t published)
 {
         int at = c->tree->work_fd[WORK_DIR_SWAP];
         struct stat after;
@@ -146,7 +147,7 @@ static void dispose_old_entry(struct applier *c, const char *file, uint64_t numb
         if (tree_stat(c->tree, at, file, &after) == -1)
                 return;
         if (S_ISDIR(after.st_mode)) {
-                if (!remove_recursively(c, at, file, path, told))
+                if (!remove_recursively(c, at, file, path, published))
                         apply_quarantine_file(c, WORK_DIR_SWAP, file, path);
                 else if (old && old->item.type == ITEM_DIRECTORY)
                         deletions_trash_directory(c, path, &old->item);
@@ -173,7 +174,7 @@ static void dispose_old_entry(struct applier *c, const char *file, uint64_t numb
         case DISPOSAL_KEEP_TEMPORARILY: break;
         }
         assert(old); /* DISPOSAL_KEEP_TEMPORARILY is chosen only for a file that has a manifest row. */
-        struct held_file h = {.work_number = number, .release_version = told};
+        struct held_file h = {.work_number = number, .release_version = published};
         text_copy(h.path, sizeof(h.path), path);
         memcpy(h.hash, old->item.hash, MIRROR_HASH_SIZE);
         rename_record_held_file(c, number, &old->item);
@@ -270,7 +271,8 @@ static int link_staged_file(const struct applier *c, uint64_t number, int file, 
  * renamed into the work area (fs/cross_device.h). */
 static int dispose_old_entry_cross_device(struct applier *c, int fd, const char *name, uint64_t number,
                                           const char *path, const struct manifest_row *old,
-                                          const struct stat *before, const struct item *new, uint64_t told)
+                                          const struct stat *before, const struct item *new,
+                                          uint64_t published)
 {
         int at = c->tree->work_fd[WORK_DIR_SWAP];
         struct stat original, moved, as_known = *before;
@@ -279,7 +281,7 @@ static int dispose_old_entry_cross_device(struct applier *c, int fd, const char 
 
         if (tree_stat(c->tree, fd, name, &original) == -1)
                 return -errno;
-        if (S_ISDIR(original.st_mode) && remove_recursively(c, fd, name, path, told))
+        if (S_ISDIR(original.st_mode) && remove_recursively(c, fd, name, path, published))
                 return 0;
         int error = cross_device_move(fd, name, at, apply_work_file_name(number, file));
         if (tree_stat(c->tree, at, file, &moved) == -1)
@@ -290,7 +292,7 @@ static int dispose_old_entry_cross_device(struct applier *c, int fd, const char 
                 row.inode = as_known.st_ino = moved.st_ino;
         else
                 old = NULL;
-        dispose_old_entry(c, file, number, path, old ? &row : NULL, &as_known, new, told);
+        dispose_old_entry(c, file, number, path, old ? &row : NULL, &as_known, new, published);
         return error;
 }
 
@@ -323,7 +325,7 @@ static bool try_link_to_existing_file(void *user, const char *dir, const struct 
 /* Exchanges the new file, which has a temporary name in the target directory, with the old file. If the old
  * file cannot be moved to the work area yet, it keeps the temporary name, and the next scan finds it
  * there. */
-static int exchange_cross_device(struct cross_device_install *s, uint64_t number, uint64_t told)
+static int exchange_cross_device(struct cross_device_install *s, uint64_t number, uint64_t published)
 {
         const struct queued_change *w = s->change;
         struct applier *c = s->applier;
@@ -342,8 +344,9 @@ static int exchange_cross_device(struct cross_device_install *s, uint64_t number
         s->exchanged = true;
         int error = exchange_guard_verify(c, s->fd, s->name, s->fd, w->name);
         bool known = manifest_get(c->manifest, w->dir, w->name, &old);
-        c->needs_rescan |= dispose_old_entry_cross_device(c, s->fd, s->name, number, path,
-                                                          known ? &old : NULL, &before, &w->item, told) < 0;
+        c->needs_rescan |=
+                dispose_old_entry_cross_device(c, s->fd, s->name, number, path, known ? &old : NULL, &before,
+                                               &w->item, published) < 0;
         if (known)
                 manifest_row_destroy(&old);
         return error;
@@ -352,7 +355,7 @@ static int exchange_cross_device(struct cross_device_install *s, uint64_t number
 /* Installs a new file that cannot be renamed into the directory `fd` (EXDEV), by first copying it there under
  * a temporary name. */
 static int install_cross_device(struct applier *c, int fd, const struct queued_change *w, uint64_t number,
-                                int new, uint64_t told)
+                                int new, uint64_t published)
 {
         struct cross_device_install s = {.applier = c, .change = w, .fd = fd};
         int at = c->tree->work_fd[WORK_DIR_STAGING], kind = w->item.type == ITEM_DIRECTORY ? AT_REMOVEDIR : 0;
@@ -367,7 +370,8 @@ static int install_cross_device(struct applier *c, int fd, const struct queued_c
         if (error == -EEXIST)
                 return error;
         if (!error && (c->expected || renameat2(fd, s.name, fd, w->name, RENAME_NOREPLACE) == -1))
-                error = c->expected || errno == EEXIST ? exchange_cross_device(&s, number, told) : -errno;
+                error = c->expected || errno == EEXIST ? exchange_cross_device(&s, number, published)
+                                                       : -errno;
         bool unused = error && !s.exchanged;
         unlinkat(unused ? fd : at, unused ? s.name : file, kind);
         /* Record the file in the manifest at once, so that its other hard links, which may be installed next,
@@ -381,7 +385,7 @@ static int install_cross_device(struct applier *c, int fd, const struct queued_c
 
 /* Atomically exchanges the new entry with the one that already has its name (mirror rule M12). */
 static int swap_new_and_old_entry(struct applier *c, int fd, const struct queued_change *w, uint64_t number,
-                                  int new, const struct manifest_row *old, uint64_t told)
+                                  int new, const struct manifest_row *old, uint64_t published)
 {
         char file[WORK_NAME_SIZE], path[ITEM_PATH_SIZE];
         int at = c->tree->work_fd[WORK_DIR_SWAP], error = 0;
@@ -405,7 +409,7 @@ static int swap_new_and_old_entry(struct applier *c, int fd, const struct queued
                 return error;
         }
         error = exchange_guard_verify(c, at, file, fd, w->name);
-        dispose_old_entry(c, file, number, path, old, &before, &w->item, told);
+        dispose_old_entry(c, file, number, path, old, &before, &w->item, published);
         return error;
 }
 
@@ -432,7 +436,8 @@ static int check_unscanned_sqlite_log(struct applier *c, int fd, const struct qu
 /* Before an SQLite database is replaced, removes its -wal, -shm and -journal files if their deletion is
  * queued. Deletions normally come last (mirror rule M15), but an old journal or WAL would corrupt the new
  * database. */
-static int remove_sqlite_sidecars(struct applier *c, int fd, const struct queued_change *w, uint64_t told)
+static int remove_sqlite_sidecars(struct applier *c, int fd, const struct queued_change *w,
+                                  uint64_t published)
 {
         struct queued_change sidecar = {.item.type = ITEM_DELETED};
         int error = 0;
@@ -443,14 +448,14 @@ static int remove_sqlite_sidecars(struct applier *c, int fd, const struct queued
         for (size_t i = 0; !error && i < SQLITEDB_SIDECAR_COUNT; i++)
                 if (sqlitedb_sidecar_name(w->name, i, sidecar.name)) {
                         if (change_queue_has_deletion(c->manifest, w->dir, sidecar.name))
-                                error = apply_remove_entry(c, &sidecar, told);
+                                error = apply_remove_entry(c, &sidecar, published);
                         error = error ? error : check_unscanned_sqlite_log(c, fd, w, i, sidecar.name);
                 }
         return error;
 }
 
 int apply_install_entry(struct applier *c, const struct queued_change *w, uint64_t number, int file,
-                        uint64_t told, struct installed_file *ret_placed)
+                        uint64_t published, struct installed_file *ret_placed)
 {
         int fd = tree_open_directory(c->tree, w->dir);
         char name[WORK_NAME_SIZE];
@@ -459,17 +464,17 @@ int apply_install_entry(struct applier *c, const struct queued_change *w, uint64
         if (fd < 0)
                 return fd;
         path_set_add_dir(&c->modified_dirs, w->dir);
-        int error = remove_sqlite_sidecars(c, fd, w, told);
+        int error = remove_sqlite_sidecars(c, fd, w, published);
         if (!error)
                 error = c->expected ? -EEXIST : link_staged_file(c, number, file, fd, w->name);
         if (error == -EEXIST) {
                 bool known = manifest_get(c->manifest, w->dir, w->name, &old);
-                error = swap_new_and_old_entry(c, fd, w, number, file, known ? &old : NULL, told);
+                error = swap_new_and_old_entry(c, fd, w, number, file, known ? &old : NULL, published);
                 if (known)
                         manifest_row_destroy(&old);
         }
         if (error == -EXDEV)
-                error = install_cross_device(c, fd, w, number, file, told);
+                error = install_cross_device(c, fd, w, number, file, published);
         if (!error)
                 *ret_placed = stat_installed_file(c, fd, w->name);
         else
@@ -492,7 +497,7 @@ static int move_to_swap_dir(struct applier *c, int fd, const char *name, const c
 /* Removes a directory with its contents. Entries that did not come from a primary are quarantined. Returns
  * -EBUSY if the directory contains local or excluded entries, which must stay in place. */
 static int remove_directory(struct applier *c, int fd, const struct queued_change *w, const char *path,
-                            uint64_t told)
+                            uint64_t published)
 {
         char file[WORK_NAME_SIZE];
 
@@ -506,15 +511,15 @@ static int remove_directory(struct applier *c, int fd, const struct queued_chang
         if (renameat2(fd, w->name, c->tree->work_fd[WORK_DIR_SWAP], apply_work_file_name(number, file),
                       RENAME_NOREPLACE) == -1)
                 return errno == EXDEV ? dispose_old_entry_cross_device(c, fd, w->name, number, path, NULL,
-                                                                       &(struct stat){0}, NULL, told)
+                                                                       &(struct stat){0}, NULL, published)
                                       : -errno;
-        if (!remove_recursively(c, c->tree->work_fd[WORK_DIR_SWAP], file, path, told))
+        if (!remove_recursively(c, c->tree->work_fd[WORK_DIR_SWAP], file, path, published))
                 apply_quarantine_file(c, WORK_DIR_SWAP, file, path);
         return 0;
 }
 
 static int remove_file(struct applier *c, int fd, const char *name, const char *path,
-                       const struct manifest_row *old, uint64_t told)
+                       const struct manifest_row *old, uint64_t published)
 {
         char file[WORK_NAME_SIZE];
         uint64_t number = c->next_work_number++;
@@ -525,9 +530,9 @@ static int remove_file(struct applier *c, int fd, const char *name, const char *
                 return -errno;
         if (renameat2(fd, name, c->tree->work_fd[WORK_DIR_SWAP], file, RENAME_NOREPLACE) == -1)
                 return errno == EXDEV ? dispose_old_entry_cross_device(c, fd, name, number, path, old,
-                                                                       &before, NULL, told)
+                                                                       &before, NULL, published)
                                       : -errno;
-        dispose_old_entry(c, file, number, path, old, &before, NULL, told);
+        dispose_old_entry(c, file, number, path, old, &before, NULL, published);
         return 0;
 }
 
@@ -597,7 +602,7 @@ static int remove_skipped_path(struct applier *c, int fd, const struct queued_ch
         return 0;
 }
 
-int apply_remove_entry(struct applier *c, const struct queued_change *w, uint64_t told)
+int apply_remove_entry(struct applier *c, const struct queued_change *w, uint64_t published)
 {
         char path[ITEM_PATH_SIZE];
         struct manifest_row old;
@@ -614,9 +619,9 @@ int apply_remove_entry(struct applier *c, const struct queued_change *w, uint64_
         else if (old.item.type == ITEM_SKIPPED && old.item.size != ITEM_VM_IMAGE_MARKER)
                 error = remove_skipped_path(c, fd, w, path, &old);
         else if (old.item.type == ITEM_DIRECTORY)
-                error = remove_directory(c, fd, w, path, told);
+                error = remove_directory(c, fd, w, path, published);
         else
-                error = remove_file(c, fd, w->name, path, &old, told);
+                error = remove_file(c, fd, w->name, path, &old, published);
         if (fd >= 0)
                 close(fd);
         if (!error && old.item.type == ITEM_DIRECTORY)

@@ -50,4 +50,4 @@ bool round_is_change_already_applied(struct applier *c, const struct queued_chan
 void round_record_change_result(struct applier *c, const struct queued_change *w, int error);
 /* Applies all files and symbolic links of the batch. Returns 0, or a negative errno if the batch was
  * aborted. */
-int round_apply_files(struct apply_round *r, uint64_t told);
+int round_apply_files(struct apply_round *r, uint64_t published);

@@ -14,9 +14,9 @@ enum old_file_disposal apply_choose_old_file_disposal(const struct timelines *hi
         return r->has_content ? DISPOSAL_KEEP_TEMPORARILY : DISPOSAL_DISCARD;
 }
 
-struct batch_position apply_position_init(uint64_t told)
+struct batch_position apply_position_init(uint64_t published)
 {
-        return (struct batch_position){.received_version = told, .applied_version = told};
+        return (struct batch_position){.received_version = published, .applied_version = published};
 }
 
 static void limit_position(struct batch_position *r, uint64_t to)
@@ -34,9 +34,9 @@ void apply_cap_position_for_unapplied(struct batch_position *r, uint64_t line, s
                 limit_position(r, first > 0 ? first - 1 : 0);
 }
 
-void apply_cap_position_for_vanished(struct batch_position *r, uint64_t born)
+void apply_cap_position_for_vanished(struct batch_position *r, uint64_t created_version)
 {
-        limit_position(r, born > 0 ? born - 1 : 0);
+        limit_position(r, created_version > 0 ? created_version - 1 : 0);
 }
 
 bool apply_position_commit(const struct batch_position *r, const struct timelines *history, uint64_t line,

@@ -40,17 +40,17 @@ struct batch_position {
         uint64_t resolved_version;
 };
 
-struct batch_position apply_position_init(uint64_t told);
+struct batch_position apply_position_init(uint64_t published);
 /* Lowers the replication position because a change could not be applied. `held` is the timeline and version
  * of the local file with that name. If that file is from the primary's timeline `line`, the position is
  * limited to its version. Otherwise the position stays below `first`, the version in which the name
  * appeared. */
 void apply_cap_position_for_unapplied(struct batch_position *r, uint64_t line, struct version_stamp held,
                                       uint64_t first);
-/* Lowers the replication position to below `born`, the version in which a file's content appeared. Called if
- * the replica lacks that content and cannot fetch it, because the file has disappeared on the primary and
- * might have been renamed (mirror rule M6). */
-void apply_cap_position_for_vanished(struct batch_position *r, uint64_t born);
+/* Lowers the replication position to below `created_version`, the version in which a file's content appeared.
+ * Called if the replica lacks that content and cannot fetch it, because the file has disappeared on the
+ * primary and might have been renamed (mirror rule M6). */
+void apply_cap_position_for_vanished(struct batch_position *r, uint64_t created_version);
 /* Advances the replica's history `mine` to the replication position `r`, and returns true if `mine` has
  * changed. `line` is the primary's timeline, and `history` lists the earlier timelines whose changes the
  * primary has. A position before `floor`, the version at the end of the primary's first scan, is not valid

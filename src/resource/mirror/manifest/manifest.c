@@ -350,13 +350,13 @@ static int open_database(struct manifest *m, const char *path, bool write)
 
 static void remove_database_files(const char *path)
 {
-        char beside[ITEM_PATH_SIZE + 8];
+        char sibling[ITEM_PATH_SIZE + 8];
 
         unlink(path);
-        snprintf(beside, sizeof(beside), "%s-wal", path);
-        unlink(beside);
-        snprintf(beside, sizeof(beside), "%s-shm", path);
-        unlink(beside);
+        snprintf(sibling, sizeof(sibling), "%s-wal", path);
+        unlink(sibling);
+        snprintf(sibling, sizeof(sibling), "%s-shm", path);
+        unlink(sibling);
 }
 
 int manifest_open(const char *path, bool write, struct manifest **ret_manifest)

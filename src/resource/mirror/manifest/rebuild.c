@@ -98,9 +98,9 @@ static int erase_database(struct manifest *m)
 
 int manifest_begin_rebuild(struct manifest *m)
 {
-        struct named_values things = {0};
+        struct named_values values = {0};
 
-        read_named_values(m, &things);
+        read_named_values(m, &values);
         m->error = 0;
         int error = erase_database(m);
         if (!error)
@@ -108,8 +108,8 @@ int manifest_begin_rebuild(struct manifest *m)
         if (!error) {
                 manifest_set_damaged(false);
                 manifest_begin(m);
-                write_named_values(m, &things);
+                write_named_values(m, &values);
         }
-        free_named_values(&things);
+        free_named_values(&values);
         return error;
 }

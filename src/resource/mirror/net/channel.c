@@ -127,11 +127,11 @@ uint32_t channel_hello_mirror_id(const uint8_t hello[static CHANNEL_HELLO_SIZE])
 
 static void set_handshake_options(int fd)
 {
-        struct timeval patience = {.tv_sec = CHANNEL_TIMEOUT_S};
+        struct timeval timeout = {.tv_sec = CHANNEL_TIMEOUT_S};
         int one = 1;
 
-        setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof(patience));
-        setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof(patience));
+        setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof(timeout));
+        setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof(timeout));
         setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one));
 }
 

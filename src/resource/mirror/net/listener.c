@@ -110,11 +110,11 @@ static int receive_connection_fd(int from)
 static void *run_connection_thread(void *user)
 {
         struct accepted_connection g = *(struct accepted_connection *)user;
-        struct timeval patience = {.tv_sec = CHANNEL_TIMEOUT_S};
+        struct timeval timeout = {.tv_sec = CHANNEL_TIMEOUT_S};
         uint8_t hello[CHANNEL_HELLO_SIZE];
 
         free(user);
-        setsockopt(g.fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof(patience));
+        setsockopt(g.fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof(timeout));
         if (!g.handed_off && recv(g.fd, hello, sizeof(hello), MSG_PEEK | MSG_WAITALL) != sizeof(hello))
                 close(g.fd);
         else if (!g.handed_off && channel_hello_mirror_id(hello) != g.listener->id)

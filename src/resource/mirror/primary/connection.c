@@ -260,7 +260,7 @@ static void send_root_attributes(struct connection *c, bool all)
 static int send_changes(struct connection *c, const struct proto_changes_request *a)
 {
         struct mirror_server *s = c->server;
-        struct proto_changes_end told = {.full_listing = a->full_listing};
+        struct proto_changes_end changes_end = {.full_listing = a->full_listing};
 
         snapshot_reader_end_batch(&c->snapshots, a->unfinished == 0);
         pthread_mutex_lock(&s->lock);
@@ -271,10 +271,10 @@ static int send_changes(struct connection *c, const struct proto_changes_request
                 mirror_server_wait_ms(s, a->long_poll_ms < most ? a->long_poll_ms : most);
         /* Read `resolved_version` before reading the manifest. The value stays valid, because a file that
          * vanishes in between gets a later version. */
-        told.resolved_version = c->resolved_version = s->resolved_version;
+        changes_end.resolved_version = c->resolved_version = s->resolved_version;
         int64_t now = clock_now_ms(CLOCK_BOOTTIME), age = now - mirror_server_published_until(s, now);
-        told.unpublished_ms = age < UINT32_MAX ? (uint32_t)age : UINT32_MAX;
-        text_copy(told.unpublished_reason, sizeof(told.unpublished_reason),
+        changes_end.unpublished_ms = age < UINT32_MAX ? (uint32_t)age : UINT32_MAX;
+        text_copy(changes_end.unpublished_reason, sizeof(changes_end.unpublished_reason),
                   age >= REPORT_REASON_AFTER_MS ? s->unpublished_reason : "");
         c->sent_final_reply = s->draining;
         bool open = s->serving;
@@ -282,17 +282,17 @@ static int send_changes(struct connection *c, const struct proto_changes_request
         if (!open)
                 return -ESHUTDOWN;
         manifest_begin(c->manifest);
-        told.version = manifest_get_number(c->manifest, "version");
+        changes_end.version = manifest_get_number(c->manifest, "version");
         /* Send the list of all files if the manifest no longer has all deletions that the replica has missed.
          * Do the same if the replica is ahead, which happens when this machine was reverted to a snapshot. */
-        told.full_listing |= a->after_version < manifest_get_number(c->manifest, "pruned") ||
-                             a->after_version > told.version;
+        changes_end.full_listing |= a->after_version < manifest_get_number(c->manifest, "pruned") ||
+                                    a->after_version > changes_end.version;
         /* Send no file contents along with the list of all files, because the replica probably has most of
          * them already. */
-        c->inline_budget = told.full_listing ? 0 : a->inline_budget;
+        c->inline_budget = changes_end.full_listing ? 0 : a->inline_budget;
         if (c->features & PROTO_FEATURE_OWNER_NAMES)
                 id_map_send_changes(&c->id_map, c->channel, c->manifest);
-        if (told.full_listing)
+        if (changes_end.full_listing)
                 manifest_for_each_row(c->manifest, send_manifest_entry, c);
         else
                 manifest_for_each_change(
@@ -301,21 +301,21 @@ static int send_changes(struct connection *c, const struct proto_changes_request
                         send_manifest_entry, c);
         manifest_content_for_each(c->manifest, CONTENT_VANISHED, send_vanished_file_record, c->channel);
         if (!c->external) {
-                struct version_stamp after = {.timeline = told.full_listing ? 0 : c->timeline,
-                                              .version = told.full_listing ? 0 : a->after_version};
+                struct version_stamp after = {.timeline = changes_end.full_listing ? 0 : c->timeline,
+                                              .version = changes_end.full_listing ? 0 : a->after_version};
                 manifest_for_each_rename(c->manifest, after, send_rename, c->channel);
         }
         if (c->features & PROTO_FEATURE_PREFETCH && s->rate == 0 && !c->sent_final_reply)
                 upload_offer_for_prefetch(c->channel, c->tree, c->manifest);
         int error = manifest_commit(c->manifest);
-        if (told.full_listing)
+        if (changes_end.full_listing)
                 manifest_release_memory(c->manifest);
         if (error)
                 return error;
-        send_root_attributes(c, told.full_listing);
+        send_root_attributes(c, changes_end.full_listing);
         if (c->id_map.unresolved)
                 return -EAGAIN;
-        proto_send_changes_end(c->channel, &told);
+        proto_send_changes_end(c->channel, &changes_end);
         return channel_flush(c->channel);
 }
 

@@ -164,7 +164,7 @@ static bool scan_changed_paths_once(struct mirror_primary *l)
 {
         struct mirror *m = l->mirror;
         struct scan *k = &l->scan;
-        uint64_t before = k->version, sight = l->resolved_version;
+        uint64_t before = k->version, resolved = l->resolved_version;
         int64_t since = min_time(primary_oldest_unpublished_time(l), l->events_read_ms),
                 after = k->changes_since_ms;
         unsigned deferred = l->skip_deferred ? 0 : PENDING_RESCAN;
@@ -206,7 +206,7 @@ static bool scan_changed_paths_once(struct mirror_primary *l)
          * mark_vanished_files_resolved(), because the moved files that this scan found are not recorded. */
         if (manifest_commit(m->manifest) < 0) {
                 l->next_full_scan_ms = 0;
-                l->resolved_version = sight;
+                l->resolved_version = resolved;
         }
         if (k->errors > 0) {
                 text_copy(l->read_error, sizeof(l->read_error), k->error_text);
@@ -278,13 +278,15 @@ static bool on_full_scan_yield(void *user)
 static int64_t full_scan_pause_ms(const struct mirror_primary *l)
 {
         int64_t pause = SCAN_PAUSE_FACTOR * l->full_scan_duration_ms,
-                told = SCAN_PAUSE_FACTOR_WITH_EVENTS * l->full_scan_duration_ms;
+                pause_with_events = SCAN_PAUSE_FACTOR_WITH_EVENTS * l->full_scan_duration_ms;
 
         /* After a read error, use the shorter pause, because only the next full scan can clear the error from
          * the status. */
-        if (!l->mirror->file_events || l->scan.errors > 0 || told < pause)
+        if (!l->mirror->file_events || l->scan.errors > 0 || pause_with_events < pause)
                 return pause;
-        return told < SCAN_PAUSE_MAX_MS ? told : pause > SCAN_PAUSE_MAX_MS ? pause : SCAN_PAUSE_MAX_MS;
+        return pause_with_events < SCAN_PAUSE_MAX_MS ? pause_with_events
+               : pause > SCAN_PAUSE_MAX_MS           ? pause
+                                                     : SCAN_PAUSE_MAX_MS;
 }
 
 /* Returns the pause after a full scan with read errors. Replicas lag until a scan succeeds (mirror rule M20).
@@ -303,7 +305,7 @@ bool primary_scan_full(struct mirror_primary *l)
 {
         struct mirror *m = l->mirror;
         int64_t began = mirror_now_ms();
-        uint64_t before = l->scan.version, sight = l->resolved_version;
+        uint64_t before = l->scan.version, resolved = l->resolved_version;
         int64_t since = min_time(l->unscanned_ms, l->events_read_ms);
 
         l->scan.changes_since_ms = since;
@@ -333,7 +335,7 @@ bool primary_scan_full(struct mirror_primary *l)
         }
         if (manifest_commit(m->manifest) < 0) {
                 whole = scanned = false;
-                l->resolved_version = sight;
+                l->resolved_version = resolved;
         }
         manifest_release_memory(m->manifest);
         if (!scanned || l->scan.errors > 0)
@@ -569,14 +571,14 @@ static bool scan_rate_limited(struct mirror_primary *l)
 static void scan_until_quiet_and_publish(struct mirror_primary *l)
 {
         struct mirror *m = l->mirror;
-        instant began = instant_now(), looks;
+        instant began = instant_now(), scan_began;
         bool more;
 
         do {
-                looks = instant_now();
+                scan_began = instant_now();
                 if (!scan_rate_limited(l))
                         return;
-                span left = span_sub(span_ms(QUIET_PERIOD_MS), span_between(looks, instant_now()));
+                span left = span_sub(span_ms(QUIET_PERIOD_MS), span_between(scan_began, instant_now()));
                 more = m->file_events && l->scan.version != l->published_version &&
                        file_events_wait(m->file_events, left);
         } while (more && span_between(began, instant_now()).us < span_ms(COALESCE_MAX_MS).us &&

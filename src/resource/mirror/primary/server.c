@@ -95,7 +95,7 @@ int64_t mirror_server_published_until(const struct mirror_server *s, int64_t now
         return s->unpublished_ms < now ? s->unpublished_ms : now;
 }
 
-void mirror_server_publish(struct mirror_server *s, uint64_t version, uint64_t sight)
+void mirror_server_publish(struct mirror_server *s, uint64_t version, uint64_t resolved)
 {
         pthread_mutex_lock(&s->lock);
         const struct version_sample *last =
@@ -107,7 +107,7 @@ void mirror_server_publish(struct mirror_server *s, uint64_t version, uint64_t s
                                                 .at_ms = now,
                                                 .covers_until_ms = mirror_server_published_until(s, now)};
         s->version = version;
-        s->resolved_version = sight;
+        s->resolved_version = resolved;
         pthread_cond_broadcast(&s->cond);
         pthread_mutex_unlock(&s->lock);
 }
@@ -220,7 +220,7 @@ void mirror_server_wait_ms(struct mirror_server *s, int64_t ms)
 }
 
 static struct catch_up_status get_catch_up_status(const struct mirror_server *s, uint64_t version,
-                                                  uint64_t sight)
+                                                  uint64_t resolved)
 {
         struct catch_up_status is = {.connected_caught_up = true,
                                      .has_successor = s->successor[0] != '\0',
@@ -233,14 +233,14 @@ static struct catch_up_status get_catch_up_status(const struct mirror_server *s,
                 const struct connected_replica *r = &s->replicas[i];
                 if (!s->channels[i] || r->is_external)
                         continue;
-                bool heir = any || strcmp(r->node, s->successor) == 0;
+                bool is_successor = any || strcmp(r->node, s->successor) == 0;
                 is.connected_caught_up &=
-                        r->position >= version && r->resolved_version >= sight && r->has_final_reply;
-                is.successor_caught_up |= heir && r->position >= version;
+                        r->position >= version && r->resolved_version >= resolved && r->has_final_reply;
+                is.successor_caught_up |= is_successor && r->position >= version;
                 if (r->position >= version)
                         used += text_format(have + used, sizeof(have) - used, "%s,", r->node);
                 /* Retries of a file that never arrives do not count as progress. */
-                if (heir && r->attempted_version < version && r->active_ms > is.successor_active_ms)
+                if (is_successor && r->attempted_version < version && r->active_ms > is.successor_active_ms)
                         is.successor_active_ms = r->active_ms;
         }
         is.all_caught_up = s->nodes[0] != '\0';
@@ -252,17 +252,17 @@ static struct catch_up_status get_catch_up_status(const struct mirror_server *s,
 }
 
 struct catch_up_status mirror_server_wait_for_replicas(struct mirror_server *s, uint64_t version,
-                                                       uint64_t sight, int ms)
+                                                       uint64_t resolved, int ms)
 {
         int64_t until = clock_now_ms(CLOCK_BOOTTIME) + ms;
 
         pthread_mutex_lock(&s->lock);
         s->draining = true;
         pthread_cond_broadcast(&s->cond);
-        struct catch_up_status is = get_catch_up_status(s, version, sight);
+        struct catch_up_status is = get_catch_up_status(s, version, resolved);
         while (!(is.connected_caught_up && is.successor_caught_up) && clock_now_ms(CLOCK_BOOTTIME) < until) {
                 mirror_server_wait_ms(s, until - clock_now_ms(CLOCK_BOOTTIME) + 1);
-                is = get_catch_up_status(s, version, sight);
+                is = get_catch_up_status(s, version, resolved);
         }
         pthread_mutex_unlock(&s->lock);
         return is;

@@ -103,9 +103,9 @@ void mirror_server_start(struct mirror_server *s, const struct mirror_tree *t, c
                          const uint8_t seed[static HASH_SEED_SIZE], uint64_t line, uint64_t floor,
                          const struct timelines *history, uint64_t before);
 /* Offers the replicas the changes up to `version`, which must be committed to the manifest. For each file
- * that vanished up to the version `sight`, the primary must know whether it was moved or deleted (mirror rule
- * M6). */
-void mirror_server_publish(struct mirror_server *s, uint64_t version, uint64_t sight);
+ * that vanished up to the version `resolved`, the primary must know whether it was moved or deleted (mirror
+ * rule M6). */
+void mirror_server_publish(struct mirror_server *s, uint64_t version, uint64_t resolved);
 /* Closes all connections and waits for their threads. Until the next mirror_server_start(), replicas are
  * refused with the message `why`. */
 void mirror_server_stop(struct mirror_server *s, const char *why);
@@ -118,10 +118,10 @@ struct best_replica_progress mirror_server_best_progress(struct mirror_server *s
 void mirror_server_set_successor(struct mirror_server *s, const char *node);
 bool mirror_server_has_successor(struct mirror_server *s);
 /* Waits at most `ms` for the replicas to catch up while the primary is stopping, and returns which of them
- * have. `version` and `sight` are as for mirror_server_publish(). From the first call until
+ * have. `version` and `resolved` are as for mirror_server_publish(). From the first call until
  * mirror_server_stop(), the replicas' requests are answered without waiting for further changes. */
 struct catch_up_status mirror_server_wait_for_replicas(struct mirror_server *s, uint64_t version,
-                                                       uint64_t sight, int ms);
+                                                       uint64_t resolved, int ms);
 /* Returns the newest timeline that any node has reported in its handshake, or 0. */
 uint64_t mirror_server_newest_timeline(struct mirror_server *s);
 /* Copies the state of the connected replicas, and returns their number. */

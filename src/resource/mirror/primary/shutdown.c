@@ -31,9 +31,9 @@ static bool publish_final_changes(struct mirror_primary *l)
                 if (primary_end_timeline_if_needed(l) && primary_begin_timeline(l) != 0)
                         return false;
                 l->scan.has_waiters = true;
-                bool calm = !any && !path_set_has_entries(&l->scan.rescan_paths) &&
+                bool idle = !any && !path_set_has_entries(&l->scan.rescan_paths) &&
                             l->resolved_version == l->scan.version;
-                if (calm || l->read_error[0] ||
+                if (idle || l->read_error[0] ||
                     mirror_now_ms() - began >
                             l->full_scan_duration_ms + atomic_load(&m->settle_ms) + RECONNECT_GRACE_MS)
                         break;
@@ -62,25 +62,25 @@ void primary_shut_down(struct mirror_primary *l)
 {
         struct mirror *m = l->mirror;
         bool complete = publish_final_changes(l);
-        uint64_t version = l->scan.version, sight = l->resolved_version;
+        uint64_t version = l->scan.version, resolved = l->resolved_version;
         int64_t began = mirror_now_ms();
-        struct catch_up_status s = mirror_server_wait_for_replicas(m->server, version, sight, 0);
+        struct catch_up_status s = mirror_server_wait_for_replicas(m->server, version, resolved, 0);
 
         while (should_keep_waiting(l, &s, began) && !atomic_load(&m->stop) && tree_is_available(&m->tree)) {
                 /* Keep scanning, because a file that has changed again can be fetched only in its new
                  * version. */
                 primary_scan_and_publish(l);
                 int64_t active_ms = s.successor_active_ms;
-                s = mirror_server_wait_for_replicas(m->server, version, sight, CATCH_UP_POLL_MS);
+                s = mirror_server_wait_for_replicas(m->server, version, resolved, CATCH_UP_POLL_MS);
                 if (s.successor_active_ms < active_ms)
                         s.successor_active_ms = active_ms;
         }
         m->handover =
                 (struct mirror_handover_result){.line = l->scan.timeline,
                                                 .version = complete ? version : MIRROR_VERSION_UNPUBLISHED,
-                                                .heir = complete && s.successor_caught_up,
+                                                .successor = complete && s.successor_caught_up,
                                                 .all = complete && s.all_caught_up};
-        if (!m->handover.heir)
+        if (!m->handover.successor)
                 /* Flush to disk, because this node may have the only copy of the last changes. */
                 primary_flush_tree_to_disk(l);
 }

@@ -169,10 +169,10 @@ static int perform_handshake(struct mirror_replica *f)
         error = check_stale_primary(f, w.timeline < hello.newest_timeline);
         if (error)
                 return error;
-        bool looked = m->fully_scanned;
+        bool was_scanned = m->fully_scanned;
         if (!mirror_init_hash_seed(m, w.seed))
                 return -ENOMEM;
-        if (looked &&
+        if (was_scanned &&
             !m->fully_scanned) { /* The hash seed has changed, so the whole tree must be scanned again. */
                 f->applier.local_history = (struct timelines){0};
                 f->applier.timeline = 0;

@@ -14,10 +14,10 @@
 
 static void schedule_scan(struct mirror_replica *f, int64_t took)
 {
-        int64_t pause = SCAN_PAUSE_FACTOR * took, told = SCAN_PAUSE_FACTOR_WITH_EVENTS * took;
+        int64_t pause = SCAN_PAUSE_FACTOR * took, pause_with_events = SCAN_PAUSE_FACTOR_WITH_EVENTS * took;
 
         if (f->mirror->file_events && pause < SCAN_PAUSE_MAX_MS)
-                pause = told < SCAN_PAUSE_MAX_MS ? told : SCAN_PAUSE_MAX_MS;
+                pause = pause_with_events < SCAN_PAUSE_MAX_MS ? pause_with_events : SCAN_PAUSE_MAX_MS;
         f->next_full_scan_ms =
                 mirror_now_ms() + (pause > REPLICA_SCAN_INTERVAL_MS ? pause : REPLICA_SCAN_INTERVAL_MS);
 }
@@ -77,7 +77,7 @@ static bool replicate_during_scan(void *user)
 {
         struct periodic_scan *s = user;
         struct mirror_replica *f = s->replica;
-        uint32_t patience = f->long_poll_ms;
+        uint32_t saved_poll_ms = f->long_poll_ms;
         int64_t began = mirror_now_ms();
 
         if (began < s->next_pull_ms)
@@ -88,7 +88,7 @@ static bool replicate_during_scan(void *user)
         scan_changed_paths(f);
         f->long_poll_ms = 0;
         s->disconnected = replica_pull_changes(f) != 0;
-        f->long_poll_ms = patience;
+        f->long_poll_ms = saved_poll_ms;
         s->pull_time_ms += mirror_now_ms() - began;
         s->next_pull_ms = mirror_now_ms() + PULL_INTERVAL_MS;
         return !s->disconnected && f->mirror->fully_scanned;

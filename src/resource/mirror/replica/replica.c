@@ -104,7 +104,7 @@ static void receive_rename(struct mirror_replica *f, struct reader *r)
 
 /* Receives the primary's reply to PROTO_GET_CHANGES, and adds its entries to the queue of changes to
  * apply. */
-static int receive_changes(struct mirror_replica *f, struct proto_changes_end *ret_told)
+static int receive_changes(struct mirror_replica *f, struct proto_changes_end *ret_end)
 {
         struct manifest *m = f->mirror->manifest;
         struct queued_change w, last = {0};
@@ -157,15 +157,15 @@ static int receive_changes(struct mirror_replica *f, struct proto_changes_end *r
         }
         item_destroy(&last.item);
         if (!error)
-                proto_decode_changes_end(&r, ret_told);
+                proto_decode_changes_end(&r, ret_end);
         if (!error && r.failed)
                 error = -EBADMSG;
         error = error ? error : replica_check_id_map(f);
         if (!error && links)
                 symlink_order_after_targets(m, f->mirror->tree.path);
-        if (!error && ret_told->full_listing)
+        if (!error && ret_end->full_listing)
                 change_queue_add_implied_deletions(m, (struct version_stamp){.timeline = f->applier.timeline,
-                                                                             .version = ret_told->version});
+                                                                             .version = ret_end->version});
         int failed = manifest_commit(m);
         return error ? error : failed;
 }
@@ -271,18 +271,18 @@ static void report_queue_length(const struct mirror_replica *f)
         pthread_mutex_unlock(&m->lock);
 }
 
-static int apply_received_changes(struct mirror_replica *f, const struct proto_changes_end *told)
+static int apply_received_changes(struct mirror_replica *f, const struct proto_changes_end *changes_end)
 {
         change_hook_begin_batch(f->mirror->on_change);
-        int error = apply_queued_changes(&f->applier, told->version, told->resolved_version);
+        int error = apply_queued_changes(&f->applier, changes_end->version, changes_end->resolved_version);
         change_hook_end_batch(f->mirror->on_change, f->applier.applied > f->applier.unchanged);
         return error;
 }
 
 /* Returns true if the replica lacks only file versions that were overwritten before it could fetch them, and
- * the primary has an old unannounced change, presumably to one of these files. They might not arrive until the
- * service stops, so a switchover must not wait for them (mirror rule M21). They still count toward the lag and
- * limit the position. */
+ * the primary has an old unannounced change, presumably to one of these files. They might not arrive until
+ * the service stops, so a switchover must not wait for them (mirror rule M21). They still count toward the
+ * lag and limit the position. */
 static bool lacks_only_busy_files(const struct mirror_replica *f, const struct proto_changes_end *reply)
 {
         return f->applier.superseded > 0 && f->applier.superseded == f->applier.unfinished &&
@@ -292,16 +292,16 @@ static bool lacks_only_busy_files(const struct mirror_replica *f, const struct p
 int replica_pull_changes(struct mirror_replica *f)
 {
         struct version_stamp newest = timelines_newest(&f->applier.local_history);
-        bool owes = apply_has_unsynced_changes(&f->applier);
+        bool unsynced = apply_has_unsynced_changes(&f->applier);
         struct proto_changes_request ask = {
                 .after_version = f->received_version,
                 .full_listing = f->needs_full_listing,
-                .long_poll_ms = owes && f->long_poll_ms > UNFLUSHED_LONG_POLL_MS ? UNFLUSHED_LONG_POLL_MS
-                                                                                 : f->long_poll_ms,
+                .long_poll_ms = unsynced && f->long_poll_ms > UNFLUSHED_LONG_POLL_MS ? UNFLUSHED_LONG_POLL_MS
+                                                                                     : f->long_poll_ms,
                 .inline_budget = f->inline_cache ? INLINE_BYTES_MAX : 0,
                 .unfinished = change_queue_count(f->mirror->manifest),
                 .position = newest.timeline == f->applier.timeline ? newest.version : 0};
-        struct proto_changes_end told = {0};
+        struct proto_changes_end changes_end = {0};
         int64_t now = mirror_now_ms();
 
         if (ask.full_listing) {
@@ -316,13 +316,13 @@ int replica_pull_changes(struct mirror_replica *f)
         int error = channel_flush(f->channel);
         /* If the reply is late, the primary may have failed. Flush the applied changes to disk now, so that
          * the reported replication position is up to date for a failover. */
-        if (!error && owes && !channel_wait_readable(f->channel, 2 * UNFLUSHED_LONG_POLL_MS))
+        if (!error && unsynced && !channel_wait_readable(f->channel, 2 * UNFLUSHED_LONG_POLL_MS))
                 error = flush_and_report_position(f);
         small_files_begin(&f->applier.small_files, &f->applier);
-        error = error ? error : receive_changes(f, &told);
+        error = error ? error : receive_changes(f, &changes_end);
         if (!error)
                 report_queue_length(f);
-        error = error ? error : apply_received_changes(f, &told);
+        error = error ? error : apply_received_changes(f, &changes_end);
         small_files_end(&f->applier.small_files);
         if (f->inline_cache)
                 inline_cache_clear(f->inline_cache);
@@ -337,16 +337,16 @@ int replica_pull_changes(struct mirror_replica *f)
         if (f->applier.unfinished == 0)
                 apply_discard_held_files(&f->applier, f->applier.resolved_version);
         else if (f->applier.disk_full || now - f->all_applied_ms > KEEP_REPLACED_FILES_MAX_MS)
-                apply_discard_held_files(&f->applier, told.resolved_version);
+                apply_discard_held_files(&f->applier, changes_end.resolved_version);
         /* If the manifest's disk is the full one, name the manifest in the error; the tree's disk may have
          * space. */
         if (f->applier.disk_full && !manifest_has_free_space(f->mirror->manifest))
                 text_format(f->applier.error_text, sizeof(f->applier.error_text), "%s: %s",
                             f->mirror->manifest_path, strerror(ENOSPC));
         deletions_housekeeping(&f->applier);
-        f->received_version = told.version;
-        f->applying_full_listing |= told.full_listing;
-        f->needs_full_listing = id_map_refresh(&f->id_map, f->mirror->manifest, told.full_listing,
+        f->received_version = changes_end.version;
+        f->applying_full_listing |= changes_end.full_listing;
+        f->needs_full_listing = id_map_refresh(&f->id_map, f->mirror->manifest, changes_end.full_listing,
                                                f->applying_full_listing && f->applier.unfinished == 0);
         if (f->applying_full_listing && f->applier.unfinished == 0) {
                 f->applying_full_listing = false;
@@ -357,13 +357,14 @@ int replica_pull_changes(struct mirror_replica *f)
         update_lag(f);
         /* Changes that the primary has not announced yet count toward the lag, so subtract
          * their age (mirror rule M20). */
-        f->newest_target = (struct lag_target){
-                .version = told.version, .covers_until_ms = now - told.unpublished_ms, .requested_ms = now};
-        text_copy(f->unpublished_reason, sizeof(f->unpublished_reason), told.unpublished_reason);
+        f->newest_target = (struct lag_target){.version = changes_end.version,
+                                               .covers_until_ms = now - changes_end.unpublished_ms,
+                                               .requested_ms = now};
+        text_copy(f->unpublished_reason, sizeof(f->unpublished_reason), changes_end.unpublished_reason);
         if (f->oldest_target.requested_ms == 0)
                 f->oldest_target = f->newest_target;
         update_lag(f);
-        if (lacks_only_busy_files(f, &told))
+        if (lacks_only_busy_files(f, &changes_end))
                 f->received_ms = now;
         update_status(f);
         error = prefetch_continue(f);

@@ -44,15 +44,15 @@ bool content_detect_fine_timestamps(int dir)
 {
         int fd = openat(dir, ".", O_RDWR | O_TMPFILE | O_CLOEXEC, 0600);
         struct stat a, b;
-        int told = 0;
+        int passed = 0;
 
-        while (fd != -1 && told < TIMESTAMP_TEST_COUNT && write(fd, "x", 1) == 1 && fstat(fd, &a) == 0 &&
+        while (fd != -1 && passed < TIMESTAMP_TEST_COUNT && write(fd, "x", 1) == 1 && fstat(fd, &a) == 0 &&
                write(fd, "x", 1) == 1 && fstat(fd, &b) == 0 &&
                item_timespec_ns(&a.st_ctim) != item_timespec_ns(&b.st_ctim))
-                told++;
+                passed++;
         if (fd != -1)
                 close(fd);
-        has_fine_timestamps = told == TIMESTAMP_TEST_COUNT;
+        has_fine_timestamps = passed == TIMESTAMP_TEST_COUNT;
         return has_fine_timestamps;
 }
 
@@ -154,14 +154,14 @@ static enum content_result read_busy_file(struct scan *l, int fd, const char *di
         if (fstat(fd, &st) == -1)
                 return CONTENT_ERROR;
         fill_item_from_stat(&st, i);
-        bool alike = hash_file(l, fd, i->size, i->hash, &n) == 0 &&
-                     hash_file(l, fd, i->size, again, &m) == 0 && n == m &&
-                     memcmp(i->hash, again, MIRROR_HASH_SIZE) == 0;
+        bool unchanged = hash_file(l, fd, i->size, i->hash, &n) == 0 &&
+                         hash_file(l, fd, i->size, again, &m) == 0 && n == m &&
+                         memcmp(i->hash, again, MIRROR_HASH_SIZE) == 0;
         int64_t now = clock_now_ns(CLOCK_MONOTONIC);
         /* Make scans skip the file for a while even if the hashes differ. Otherwise a large file that is
          * rewritten in place would be read continuously. */
         busy_files_start_cooldown(l->busy_files, dir, name, now, now - began);
-        if (!alike) {
+        if (!unchanged) {
                 text_format(
                         l->skipped_text, sizeof(l->skipped_text),
                         "%s%s%s is modified again each time haven reads it, so haven cannot get a consistent copy yet. If this persists, exclude the file from the mirror",
@@ -309,7 +309,7 @@ static uint64_t large_new_file_size(struct scan *l, int fd, const char *dir, con
         bool awaited = l->has_waiters;
         struct stat st;
         struct manifest_row r;
-        uint64_t told = 0;
+        uint64_t published_size = 0;
 
         if (fstat(fd, &st) == -1 || st.st_size < LARGE_FILE_BYTES)
                 return 0;
@@ -317,11 +317,11 @@ static uint64_t large_new_file_size(struct scan *l, int fd, const char *dir, con
         if (awaited)
                 return 0;
         if (manifest_get(l->manifest, dir, name, &r)) {
-                told = r.item.size;
+                published_size = r.item.size;
                 manifest_row_destroy(&r);
         }
         uint64_t size = (uint64_t)st.st_size;
-        return told <= size && told >= size / 2 ? 0 : size;
+        return published_size <= size && published_size >= size / 2 ? 0 : size;
 }
 
 /* Returns true if a large new file is still being written, so that its partial content should not be

@@ -26,23 +26,23 @@ static bool count_new_files(struct scan *l, const char *dir, int64_t since, size
         int fd = tree_open_directory(l->tree, dir);
         char below[ITEM_PATH_SIZE];
         struct manifest_rows rows;
-        bool young = true;
+        bool all_new = true;
 
         manifest_get_children(l->manifest, dir, &rows);
-        for (size_t i = 0; i < rows.count && young; i++) {
+        for (size_t i = 0; i < rows.count && all_new; i++) {
                 const struct manifest_row *r = &rows.row[i];
                 if (r->item.type == ITEM_DIRECTORY) {
-                        young = item_path_join(dir, r->name, below) &&
-                                count_new_files(l, below, since, files);
+                        all_new = item_path_join(dir, r->name, below) &&
+                                  count_new_files(l, below, since, files);
                         continue;
                 }
                 ++*files;
-                young = fd < 0 || !was_created_before(fd, r->name, since);
+                all_new = fd < 0 || !was_created_before(fd, r->name, since);
         }
         manifest_rows_free(&rows);
         if (fd >= 0)
                 close(fd);
-        return young;
+        return all_new;
 }
 
 bool scan_has_only_new_files(struct scan *l, const char *dir)

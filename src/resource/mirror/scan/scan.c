@@ -103,9 +103,9 @@ static void record_unlink(struct scan *l, const char *dir, const struct manifest
 
 static void record_deletion(struct scan *l, const char *dir, struct manifest_row *r);
 
-/* Removes the manifest rows of everything below a directory. If `told` is false, the replicas are not
+/* Removes the manifest rows of everything below a directory. If `publish` is false, the replicas are not
  * informed of any deletion, so they keep their files. */
-static void delete_rows_below(struct scan *l, const char *dir, const char *name, bool told)
+static void delete_rows_below(struct scan *l, const char *dir, const char *name, bool publish)
 {
         char path[ITEM_PATH_SIZE];
         struct manifest_rows rows;
@@ -114,7 +114,7 @@ static void delete_rows_below(struct scan *l, const char *dir, const char *name,
                 return;
         manifest_get_children(l->manifest, path, &rows);
         for (size_t i = 0; i < rows.count; i++) {
-                if (told) {
+                if (publish) {
                         record_deletion(l, path, &rows.row[i]);
                         continue;
                 }

@@ -271,10 +271,10 @@ void deletions_housekeeping(struct applier *c)
 
 void deletions_expire_problem(struct deletion_tracker *d)
 {
-        int64_t lasts = d->keep_ms && d->keep_ms < PROBLEM_LIFETIME_MS ? d->keep_ms : PROBLEM_LIFETIME_MS;
+        int64_t duration = d->keep_ms && d->keep_ms < PROBLEM_LIFETIME_MS ? d->keep_ms : PROBLEM_LIFETIME_MS;
 
         pthread_mutex_lock(&d->lock);
-        if (d->mass_deletion.raised_ms && mirror_now_ms() - d->mass_deletion.raised_ms > lasts) {
+        if (d->mass_deletion.raised_ms && mirror_now_ms() - d->mass_deletion.raised_ms > duration) {
                 d->mass_deletion = (struct mass_deletion){0};
                 mirror_problem_clear(MASS_DELETION_PROBLEM);
         }

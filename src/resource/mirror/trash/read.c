@@ -41,13 +41,13 @@ static bool is_writable_only_by_self(int fd)
 
 static bool quarantine_trash(const struct mirror_tree *tree)
 {
-        int aside = tree->work_fd[WORK_DIR_QUARANTINE];
+        int quarantine_fd = tree->work_fd[WORK_DIR_QUARANTINE];
         time_t now = time(NULL);
         char name[64];
         struct tm tm;
 
         strftime(name, sizeof(name), "%Y-%m-%d_%H.%M.%S-" TRASH_DIRECTORY, localtime_r(&now, &tm));
-        if (renameat2(aside, "../" TRASH_DIRECTORY, aside, name, RENAME_NOREPLACE) == -1)
+        if (renameat2(quarantine_fd, "../" TRASH_DIRECTORY, quarantine_fd, name, RENAME_NOREPLACE) == -1)
                 return false;
         log_warning(
                 "%s: moved the saved copies of deleted files to %s/aside/%s, because another user could have changed them. 'haven mirror restore' cannot restore these files; check and copy them manually if you need them",

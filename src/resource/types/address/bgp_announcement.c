@@ -208,15 +208,15 @@ static bool find_pending_event(struct bgp_announcement *b, enum resource_event *
         const struct resource *r = b->r;
         bool counts = r->config.kind == RESOURCE_ADDRESS;
         bool lesser = counts && (!get_sessions(b) || b->export_failed);
-        bool unfit = counts && get_sessions(b) && !has_established_session(b);
+        bool degraded = counts && get_sessions(b) && !has_established_session(b);
 
         /* Report ineligibility first and eligibility last, so that between two events the node never appears
          * more suitable for the group than it is. */
-        if (unfit && !r->ineligible)
+        if (degraded && !r->ineligible)
                 *ret_event = RESOURCE_EV_INELIGIBLE;
         else if (lesser != r->less_preferred)
                 *ret_event = lesser ? RESOURCE_EV_PREFERENCE_LOWERED : RESOURCE_EV_PREFERENCE_RESTORED;
-        else if (unfit != r->ineligible)
+        else if (degraded != r->ineligible)
                 *ret_event = RESOURCE_EV_ELIGIBLE;
         else if (is_exported(b) && !b->withheld && !b->logged)
                 *ret_event = RESOURCE_EV_INFO;

@@ -564,8 +564,8 @@ static void update_helper_settings(struct database_resource *c, const struct con
 }
 
 static void database_resource_set_replication(struct resource *r,
-                                              const struct replication_instructions *instructions, bool rests,
-                                              bool closes)
+                                              const struct replication_instructions *instructions,
+                                              bool shut_down, bool closes)
 {
         struct database_resource *c = as_database_resource(r);
         const struct config_group *g = find_group(r);
@@ -579,7 +579,7 @@ static void database_resource_set_replication(struct resource *r,
                 return;
         }
         c->instructions = *instructions;
-        c->shut_down = rests;
+        c->shut_down = shut_down;
         c->users_stopping_since = closes && !c->users_stopping ? instant_now() : c->users_stopping_since;
         c->users_stopping = closes;
         if (!c->helper || c->settings_source != r->context->setup.config ||

@@ -82,12 +82,12 @@ void hang_detector_report_problems(const struct hang_detector *h, const struct r
                         true;
                 return;
         }
-        const char *outlook =
+        const char *consequence =
                 hang_timeout(r).us == 0 ? "haven does not fail over, because the setting 'hang-timeout' is 0"
                 : r->maintenance        ? "haven does not fail over in maintenance mode"
                 : hang_detector_has_timed_out(h, r)
                         ? "haven does not kill the server, because no replica can take over"
                         : "a synchronous replica takes over after the time set by 'hang-timeout'";
-        problem_raise(to, &server_hung, "the primary or its disk does not respond; %s", outlook)->severity =
-                SEVERITY_SERVICE_DOWN;
+        problem_raise(to, &server_hung, "the primary or its disk does not respond; %s", consequence)
+                ->severity = SEVERITY_SERVICE_DOWN;
 }

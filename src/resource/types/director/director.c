@@ -147,10 +147,10 @@ static const struct config_director *find_director_config(const struct resource 
 
         for (size_t i = 0; i < c->group_count; i++)
                 for (size_t k = 0; k < c->group[i].resource_count; k++) {
-                        const struct config_resource *its = &c->group[i].resource[k];
-                        if (its->kind == RESOURCE_DIRECTOR && strcmp(c->group[i].name, r->group) == 0 &&
-                            strcmp(its->name, r->config.name) == 0)
-                                return its->director;
+                        const struct config_resource *candidate = &c->group[i].resource[k];
+                        if (candidate->kind == RESOURCE_DIRECTOR && strcmp(c->group[i].name, r->group) == 0 &&
+                            strcmp(candidate->name, r->config.name) == 0)
+                                return candidate->director;
                 }
         return NULL;
 }

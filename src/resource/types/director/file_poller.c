@@ -46,59 +46,59 @@ static void free_poll_result(struct file_poll_result *l)
 
 static void on_worker_done(void *user)
 {
-        struct director_file_poller *look = user;
-        struct file_poll_result l = look->result;
+        struct director_file_poller *poller = user;
+        struct file_poll_result l = poller->result;
 
-        look->result = (struct file_poll_result){0};
-        look->on_result(look->user, &l);
+        poller->result = (struct file_poll_result){0};
+        poller->on_result(poller->user, &l);
         free_poll_result(&l);
 }
 
 static void free_poller(void *user)
 {
-        struct director_file_poller *look = user;
+        struct director_file_poller *poller = user;
 
-        free_poll_result(&look->result);
-        free(look);
+        free_poll_result(&poller->result);
+        free(poller);
 }
 
 int director_file_poller_new(uv_loop_t *loop, void (*on_looked)(void *user, struct file_poll_result *l),
-                             void *user, struct director_file_poller **ret_look)
+                             void *user, struct director_file_poller **ret_poller)
 {
-        struct director_file_poller *look = calloc(1, sizeof(*look));
+        struct director_file_poller *poller = calloc(1, sizeof(*poller));
 
-        if (!look)
+        if (!poller)
                 return -ENOMEM;
-        look->on_result = on_looked;
-        look->user = user;
+        poller->on_result = on_looked;
+        poller->user = user;
         int error = worker_new(&(struct worker_setup){.loop = loop,
                                                       .policy = SCHED_OTHER,
                                                       .work = poll_files,
                                                       .on_done = on_worker_done,
-                                                      .user = look},
-                               &look->worker);
+                                                      .user = poller},
+                               &poller->worker);
         if (error) {
-                free(look);
+                free(poller);
                 return error;
         }
-        *ret_look = look;
+        *ret_poller = poller;
         return 0;
 }
 
-void director_file_poller_free(struct director_file_poller *look)
+void director_file_poller_free(struct director_file_poller *poller)
 {
-        if (look)
-                worker_abandon(look->worker, free_poller);
+        if (poller)
+                worker_abandon(poller->worker, free_poller);
 }
 
-void director_file_poller_start(struct director_file_poller *look, const struct plan_file *file, size_t count,
-                                bool read)
+void director_file_poller_start(struct director_file_poller *poller, const struct plan_file *file,
+                                size_t count, bool read)
 {
-        if (worker_is_busy(look->worker))
+        if (worker_is_busy(poller->worker))
                 return;
-        look->result.was_read = read;
-        if (plan_copy_files(&look->result.files, file, count) == 0)
-                worker_request_run(look->worker);
+        poller->result.was_read = read;
+        if (plan_copy_files(&poller->result.files, file, count) == 0)
+                worker_request_run(poller->worker);
         else
-                free_poll_result(&look->result);
+                free_poll_result(&poller->result);
 }

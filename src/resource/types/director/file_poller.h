@@ -24,10 +24,10 @@ struct file_poll_result {
 /* Starts the worker thread. After each check of the files, `on_looked` is called in the event loop, and may
  * take ownership of the result's `plan`. Returns 0 or a negative errno. */
 int director_file_poller_new(uv_loop_t *loop, void (*on_looked)(void *user, struct file_poll_result *l),
-                             void *user, struct director_file_poller **ret_look);
+                             void *user, struct director_file_poller **ret_poller);
 /* Frees the worker without waiting for a check in progress. */
-void director_file_poller_free(struct director_file_poller *look);
+void director_file_poller_free(struct director_file_poller *poller);
 /* Starts checking the ldirectord files for changes, unless a check is already in progress. With `read`, the
  * files are read even if none has changed. */
-void director_file_poller_start(struct director_file_poller *look, const struct plan_file *file, size_t count,
-                                bool read);
+void director_file_poller_start(struct director_file_poller *poller, const struct plan_file *file,
+                                size_t count, bool read);

@@ -112,10 +112,10 @@ char **filesystem_build_environment(const struct program_resource *p, const stru
         char record[PROGRAM_PATH_SIZE], gone[NODES_MAX * (NAME_SIZE + 1) + 8];
         char device[sizeof(c->filesystem.device) + 16], directory[sizeof(c->name) + 16],
                 type[sizeof(c->filesystem.fstype) + 16], options[sizeof(c->filesystem.mount_options) + 16],
-                own[PROGRAM_PATH_SIZE + 8], owing[NAME_SIZE + 8], key[sizeof(c->filesystem.key) + 8],
+                own[PROGRAM_PATH_SIZE + 8], previous_owner[NAME_SIZE + 8], key[sizeof(c->filesystem.key) + 8],
                 *command = format_key_command(c), *managed = format_other_groups_mount_points(p);
-        char *parameters[] = {device, directory, type,  options, own,     gone,    nodes,
-                              claim,  lease,     owing, key,     command, managed, NULL};
+        char *parameters[] = {device, directory, type,           options, own,     gone,    nodes,
+                              claim,  lease,     previous_owner, key,     command, managed, NULL};
         struct config_resource as_agent = *c;
         struct agent_call own_call = *call;
 
@@ -123,7 +123,7 @@ char **filesystem_build_environment(const struct program_resource *p, const stru
         format_offline_nodes(p, gone, sizeof(gone));
         format_all_nodes(p, nodes, sizeof(nodes));
         format_reservation_owner(p, claim, sizeof(claim));
-        format_previous_owner(p, owing, sizeof(owing));
+        format_previous_owner(p, previous_owner, sizeof(previous_owner));
         text_format(lease, sizeof(lease), "lease=%s", c->filesystem.lease);
         text_format(key, sizeof(key), "key=%s", c->filesystem.key);
         text_format(device, sizeof(device), "device=%s", c->filesystem.device);
@@ -177,10 +177,10 @@ bool filesystem_has_new_writes(struct program_resource *p, uint64_t *written)
 
 /* --- Output of haven-mount --- */
 
-/* Calls `say` with the rest of each output line that begins with `mark`. */
+/* Calls `report` with the rest of each output line that begins with `mark`. */
 static void for_each_prefixed_line(struct program_resource *p, const struct action_result *result,
                                    const char *mark,
-                                   void (*say)(struct program_resource *p, const char *text))
+                                   void (*report)(struct program_resource *p, const char *text))
 {
         char line[RESOURCE_TEXT_SIZE];
         size_t n = strlen(mark);
@@ -189,7 +189,7 @@ static void for_each_prefixed_line(struct program_resource *p, const struct acti
              at = strchr(at, '\n') ? strchr(at, '\n') + 1 : NULL) {
                 text_format(line, sizeof(line), "%.*s", (int)strcspn(at, "\n"), at);
                 if (strncmp(line, mark, n) == 0)
-                        say(p, text_sanitize(line) + n);
+                        report(p, text_sanitize(line) + n);
         }
 }
 

@@ -346,8 +346,9 @@ bool mirror_files_are_recent_enough(struct mirror_resource *m, char *why, size_t
         bool known = m->up_to_date_at.us != INSTANT_LONG_AGO.us && (m->successor < 0 || m->successor_seen);
         /* An up-to-date replica confirms only every SYNC_CONFIRM_INTERVAL that it has all changes, so it can
          * appear to lag by that much. Subtract that time while the primary is online. */
-        span young = m->owner == self || mirror_has_remote_primary(m) ? SYNC_CONFIRM_INTERVAL : SPAN_ZERO;
-        if ((known && span_sub(data_loss_window(m), young).us <= m->r.config.mirror.loss.us) ||
+        span confirm_delay =
+                m->owner == self || mirror_has_remote_primary(m) ? SYNC_CONFIRM_INTERVAL : SPAN_ZERO;
+        if ((known && span_sub(data_loss_window(m), confirm_delay).us <= m->r.config.mirror.loss.us) ||
             is_ahead_of_last_primary(m, &all))
                 return true;
         explain_lag(m, known, why, size);

@@ -81,12 +81,12 @@ static struct mirror_desired_state build_desired_state(const struct mirror_resou
                                       : NULL;
         if (ip)
                 ip_format(ip, w.owner);
-        /* In a switchover, tell haven-mirror which node becomes the next primary (`heir`) and must receive
-         * the last changes. Use `last_owner` instead of `owner`: if the target has lost its assignment
-         * because it was lagging, the group has no owner but is still waiting for that node. */
+        /* In a switchover, tell haven-mirror which node becomes the next primary (`successor`) and must
+         * receive the last changes. Use `last_owner` instead of `owner`: if the target has lost its
+         * assignment because it was lagging, the group has no owner but is still waiting for that node. */
         bool any = m->last_owner < 0 || m->last_owner == setup->self;
         if (m->stop.planned && m->owner != setup->self)
-                text_copy(w.heir, sizeof(w.heir),
+                text_copy(w.successor, sizeof(w.successor),
                           any ? MIRROR_ANY_SUCCESSOR : setup->config->node[m->last_owner].name);
         return w;
 }
@@ -111,7 +111,7 @@ static void send_desired_state(struct mirror_resource *m)
              w.settle_ms == m->desired.settle_ms && w.rate == m->desired.rate &&
              w.loss_ms == m->desired.loss_ms && strcmp(w.epoch, m->desired.epoch) == 0 &&
              strcmp(w.owner, m->desired.owner) == 0 && strcmp(w.others, m->desired.others) == 0 &&
-             strcmp(w.peers, m->desired.peers) == 0 && strcmp(w.heir, m->desired.heir) == 0))
+             strcmp(w.peers, m->desired.peers) == 0 && strcmp(w.successor, m->desired.successor) == 0))
                 return;
         w.order = m->desired.order + 1;
         m->desired = w;
@@ -223,11 +223,11 @@ static void handle_status_report(struct mirror_resource *m, const struct mirror_
 {
         struct resource *r = &m->r;
 
-        if (m->has_status && status->aside > m->status.aside)
+        if (m->has_status && status->quarantined_count > m->status.quarantined_count)
                 resource_report(
                         r, RESOURCE_EV_INFO,
                         "has quarantined files that the primary does not have (%llu new); run 'haven files' on %s to list them",
-                        (unsigned long long)(status->aside - m->status.aside),
+                        (unsigned long long)(status->quarantined_count - m->status.quarantined_count),
                         r->context->setup.config->node[r->context->setup.self].name);
         m->status = *status;
         m->has_status = true;

@@ -149,7 +149,7 @@ static bool publish_final_position(struct mirror_resource *m)
         const struct mirror_handover_result *h = &m->status.handover;
         bool known = m->has_status && h->line != 0,
              gone = m->has_status && m->status.role == MIRROR_ROLE_FAILED;
-        bool safe = known && h->heir;
+        bool safe = known && h->successor;
 
         /* A published final position keeps nodes with older files from taking over. That is unnecessary if
          * all replicas have caught up. It would be harmful if this node has lost its directory, because the

@@ -62,14 +62,14 @@ static void format_attribute_key(const char *node, const char *name, char text[s
         text_format(text, CRM_TEXT_SIZE, "attribute/%s/%s", node, name);
 }
 
-static bool was_set_since_havend_start(const struct resource_context *w, const char *node, const char *life,
-                                       size_t n)
+static bool was_set_since_havend_start(const struct resource_context *w, const char *node,
+                                       const char *lifetime, size_t n)
 {
         char name[NAME_SIZE + 8], now[24];
 
         text_format(name, sizeof(name), "boot/%s", node);
         text_copy(now, sizeof(now), read_shared_note(w, name) ? read_shared_note(w, name) : "");
-        return strlen(now) == n && strncmp(life, now, n) == 0;
+        return strlen(now) == n && strncmp(lifetime, now, n) == 0;
 }
 
 static bool is_online(const struct resource_context *w, size_t node)
@@ -104,7 +104,7 @@ const char *crm_tools_get_attribute(const struct resource_context *w, const char
                        : NULL;
 }
 
-static int set_attribute(const struct resource_context *w, const char *life, const char *node,
+static int set_attribute(const struct resource_context *w, const char *lifetime, const char *node,
                          const char *name, const char *value)
 {
         char full[CRM_TEXT_SIZE], text[CRM_TEXT_SIZE], boot[NAME_SIZE + 8];
@@ -114,7 +114,7 @@ static int set_attribute(const struct resource_context *w, const char *life, con
         if (!value)
                 return w->setup.notes->put(w->setup.user, full, NULL);
         text_format(boot, sizeof(boot), "boot/%s", node);
-        if (strcmp(life, LIFETIME_FOREVER) != 0 && strcmp(node, "*") != 0)
+        if (strcmp(lifetime, LIFETIME_FOREVER) != 0 && strcmp(node, "*") != 0)
                 stamp = read_shared_note(w, boot) ? read_shared_note(w, boot) : "0";
         text_format(text, sizeof(text), "%s %s", stamp, value);
         return w->setup.notes->put(w->setup.user, full, text);

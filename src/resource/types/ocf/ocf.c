@@ -135,11 +135,11 @@ static void ocf_resource_set_ready(struct resource *r, bool wanted, bool held)
 /* ---- Interpreting results ---- */
 
 static enum program_status status_from_monitor_result(const struct program_resource *p,
-                                                      const struct action_result *look)
+                                                      const struct action_result *result)
 {
-        if (look->status == -1 || look->timed_out || look->aborted)
+        if (result->status == -1 || result->timed_out || result->aborted)
                 return PROGRAM_STATUS_UNKNOWN;
-        switch (program_exit_code(look)) {
+        switch (program_exit_code(result)) {
         case AGENT_SUCCESS:
         case AGENT_PROMOTED:
         case AGENT_DEGRADED:

@@ -225,9 +225,10 @@ static int promotable_init(struct resource *r)
 
 static const char *promotable_status_name(const struct resource *r)
 {
-        bool rests = r->state == RESOURCE_STOPPED || r->state == RESOURCE_UNKNOWN;
+        bool inactive = r->state == RESOURCE_STOPPED || r->state == RESOURCE_UNKNOWN;
 
-        return rests && ((const struct promotable_resource *)r)->role == ROLE_UNPROMOTED ? "follows" : NULL;
+        return inactive && ((const struct promotable_resource *)r)->role == ROLE_UNPROMOTED ? "follows"
+                                                                                            : NULL;
 }
 
 static void promotable_report_problems(struct resource *r, const struct problem_sink *to)

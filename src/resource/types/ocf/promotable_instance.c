@@ -270,14 +270,14 @@ enum instance_role promotable_desired_role(const struct promotable_resource *p)
 static enum ocf_action choose_next_action(const struct promotable_resource *p)
 {
         enum instance_role to = promotable_desired_role(p);
-        bool rests = to != ROLE_PROMOTED && !instant_reached(instant_now(), p->retry_due);
+        bool backing_off = to != ROLE_PROMOTED && !instant_reached(instant_now(), p->retry_due);
 
         if (p->role == ROLE_UNKNOWN)
                 return OCF_ACTION_PROBE;
         if (to == ROLE_UNKNOWN || promotable_is_replica_in_maintenance(p))
                 return OCF_ACTION_NONE;
         switch (p->role) {
-        case ROLE_STOPPED: return to == ROLE_STOPPED || rests ? OCF_ACTION_NONE : OCF_ACTION_START;
+        case ROLE_STOPPED: return to == ROLE_STOPPED || backing_off ? OCF_ACTION_NONE : OCF_ACTION_START;
         case ROLE_UNPROMOTED:
                 if (to == ROLE_STOPPED)
                         return OCF_ACTION_STOP;

@@ -563,9 +563,10 @@ static void on_guard_exit(void *user, int status)
         release_process_handles(p);
         p->phase = PHASE_ABSENT;
         if (p->r.state == RESOURCE_STARTING) {
-                bool unfound = known && WIFEXITED(status) && WEXITSTATUS(status) == EXIT_EXEC_FAILED;
-                resource_report(&p->r, unfound ? RESOURCE_EV_START_REFUSED : RESOURCE_EV_START_FAILED, "%s",
-                                unfound ? "the command cannot be executed; see the log of havend" : how);
+                bool exec_failed = known && WIFEXITED(status) && WEXITSTATUS(status) == EXIT_EXEC_FAILED;
+                resource_report(&p->r, exec_failed ? RESOURCE_EV_START_REFUSED : RESOURCE_EV_START_FAILED,
+                                "%s",
+                                exec_failed ? "the command cannot be executed; see the log of havend" : how);
         } else {
                 resource_report(&p->r, RESOURCE_EV_FAILED, "%s", how);
         }

@@ -61,12 +61,12 @@ static enum program_status parse_heartbeat_script_status(const char *output)
 /* Returns true if the status action of a Linux-HA Heartbeat script has itself failed, instead of reporting a
  * state. The output of a failed action does not contain "running", so parse_heartbeat_script_status() would
  * wrongly take it as proof that the resource has stopped. */
-static bool did_status_action_fail(const struct action_result *look)
+static bool did_status_action_fail(const struct action_result *result)
 {
-        int code = program_exit_code(look);
+        int code = program_exit_code(result);
 
-        return code != 0 && code != 3 && !strcasestr(look->output, "stopped") &&
-               !strcasestr(look->output, "not running");
+        return code != 0 && code != 3 && !strcasestr(result->output, "stopped") &&
+               !strcasestr(result->output, "not running");
 }
 
 static enum program_status status_from_lsb_exit_code(const struct program_resource *p, int code)
@@ -82,15 +82,16 @@ static enum program_status status_from_lsb_exit_code(const struct program_resour
         }
 }
 
-static enum program_status evaluate_status(const struct program_resource *p, const struct action_result *look)
+static enum program_status evaluate_status(const struct program_resource *p,
+                                           const struct action_result *result)
 {
-        if (program_exit_code(look) == -1 || look->timed_out || look->aborted)
+        if (program_exit_code(result) == -1 || result->timed_out || result->aborted)
                 return PROGRAM_STATUS_UNKNOWN;
         if (p->r.config.script.style != SCRIPT_HEARTBEAT)
-                return status_from_lsb_exit_code(p, program_exit_code(look));
-        enum program_status answer = parse_heartbeat_script_status(look->output);
-        if (answer == PROGRAM_NOT_RUNNING && p->r.state != RESOURCE_STARTED && did_status_action_fail(look) &&
-            resource_was_seen_running(&p->r))
+                return status_from_lsb_exit_code(p, program_exit_code(result));
+        enum program_status answer = parse_heartbeat_script_status(result->output);
+        if (answer == PROGRAM_NOT_RUNNING && p->r.state != RESOURCE_STARTED &&
+            did_status_action_fail(result) && resource_was_seen_running(&p->r))
                 return PROGRAM_STATUS_UNKNOWN;
         return answer;
 }

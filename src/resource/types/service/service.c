@@ -278,7 +278,7 @@ static void handle_unit_state_while_started(struct service_resource *s,
                                             const struct systemd_unit_state *state)
 {
         struct resource *r = &s->r;
-        bool was_well = s->unstable_since.us == 0, was_up = s->up;
+        bool was_stable = s->unstable_since.us == 0, was_up = s->up;
         instant now = instant_now();
 
         s->up = is_unit_up(state);
@@ -292,7 +292,7 @@ static void handle_unit_state_while_started(struct service_resource *s,
                 text_format(r->text, sizeof(r->text), "%s is inactive: it was stopped outside of haven",
                             r->config.service.unit);
                 resource_set_timeout(r, EXTERNAL_STOP_GRACE);
-                s->unstable_since = was_well ? now : s->unstable_since;
+                s->unstable_since = was_stable ? now : s->unstable_since;
                 return;
         }
         if (is_unit_down(state)) {
@@ -301,7 +301,7 @@ static void handle_unit_state_while_started(struct service_resource *s,
                 return;
         }
         s->external_job_seen = s->external_job_seen && !s->up;
-        if (s->up && (was_well || was_up))
+        if (s->up && (was_stable || was_up))
                 return;
         if (s->up) {
                 resource_set_timeout(r, required_stable_uptime(r));
@@ -309,7 +309,7 @@ static void handle_unit_state_while_started(struct service_resource *s,
         }
         text_format(r->text, sizeof(r->text), "%s is %s (%s)", r->config.service.unit, state->active,
                     state->sub);
-        if (was_well)
+        if (was_stable)
                 s->unstable_since = now;
         else if (!was_up)
                 return;
@@ -487,12 +487,12 @@ static const struct systemd_unit_callbacks unit_callbacks = {
 static bool on_stop_timeout(struct service_resource *s)
 {
         struct resource *r = &s->r;
-        const char *trouble = systemd_bus_last_error(r->context->bus);
+        const char *error_text = systemd_bus_last_error(r->context->bus);
         bool killed = s->command_sent && s->last_command == SYSTEMD_KILL;
 
-        if (killed || trouble[0]) {
+        if (killed || error_text[0]) {
                 resource_report(r, RESOURCE_EV_STOP_FAILED, "%s",
-                                trouble[0] ? trouble : "the unit did not stop even after SIGKILL");
+                                error_text[0] ? error_text : "the unit did not stop even after SIGKILL");
                 return true;
         }
         send_unit_command(s, SYSTEMD_KILL);
@@ -502,11 +502,11 @@ static bool on_stop_timeout(struct service_resource *s)
 
 static bool on_start_timeout(struct service_resource *s)
 {
-        const char *trouble = systemd_bus_last_error(s->r.context->bus);
+        const char *error_text = systemd_bus_last_error(s->r.context->bus);
 
-        if (trouble[0])
-                resource_report(&s->r, RESOURCE_EV_START_FAILED, "%s", trouble);
-        return trouble[0];
+        if (error_text[0])
+                resource_report(&s->r, RESOURCE_EV_START_FAILED, "%s", error_text);
+        return error_text[0];
 }
 
 /* Called when the timer expires that was set because the running systemd unit went down or was restarted.

@@ -62,13 +62,13 @@ static void report_unknown_parameter(struct ocf_check_context *s, struct config_
         json_array_foreach(json_object_get(s->meta, "parameters"), i, p) if (count < PARAMETERS_MAX)
                 known[count++] = json_get_string(p, "name");
         count += schema_list_settings("ocf", &known[count]);
-        const char *meant = config_suggest_spelling(name, known, count);
-        const char *title = meant ? json_get_string(find_parameter(s->meta, meant), "title") : "";
+        const char *suggestion = config_suggest_spelling(name, known, count);
+        const char *title = suggestion ? json_get_string(find_parameter(s->meta, suggestion), "title") : "";
         s->valid = false;
-        if (meant)
+        if (suggestion)
                 print_diagnostic(s, where, "ocf %s: %s has no parameter '%s': did you mean %s?%s%.*s%s",
-                                 r->name, r->ocf.agent, name, meant, title[0] ? " (" : "", TITLE_LENGTH_MAX,
-                                 title, title[0] ? ")" : "");
+                                 r->name, r->ocf.agent, name, suggestion, title[0] ? " (" : "",
+                                 TITLE_LENGTH_MAX, title, title[0] ? ")" : "");
         else
                 print_diagnostic(
                         s, where,
@@ -215,8 +215,9 @@ static void warn_if_unique_values_collide(const struct ocf_check_context *s,
         json_array_foreach(json_object_get(s->meta, "parameters"), i, p)
         {
                 const char *name = json_get_string(p, "name"), *own = get_parameter_value(r, name),
-                           *its = get_parameter_value(other, name);
-                if (own && its && json_is_true(json_object_get(p, "unique")) && strcmp(own, its) == 0)
+                           *other_value = get_parameter_value(other, name);
+                if (own && other_value && json_is_true(json_object_get(p, "unique")) &&
+                    strcmp(own, other_value) == 0)
                         print_diagnostic(
                                 s, r->place,
                                 "ocf %s: parameter %s has the same value as in ocf %s, but %s requires a unique value; change the value in one of the two sections",
@@ -248,14 +249,14 @@ static void report_missing_agent(const struct ocf_check_context *s, const char *
 {
         char **installed = agents_list_installed();
         const struct config_resource *r = s->resource;
-        const char *meant = agents_find_similar(installed, r->ocf.agent);
+        const char *suggestion = agents_find_similar(installed, r->ocf.agent);
         char path[AGENT_PATH_SIZE];
 
-        if (meant && strcmp(meant, r->ocf.agent) != 0)
+        if (suggestion && strcmp(suggestion, r->ocf.agent) != 0)
                 print_diagnostic(s, r->place,
                                  "ocf %s: agent %s is not installed on this machine; did you mean %s?",
-                                 r->name, r->ocf.agent, meant);
-        else if (meant)
+                                 r->name, r->ocf.agent, suggestion);
+        else if (suggestion)
                 print_diagnostic(s, r->place, "ocf %s: cannot read the metadata of agent %s: %s", r->name,
                                  r->ocf.agent, why);
         else

@@ -14,11 +14,11 @@
 #define OCF_CHECK_LEVEL_HOST 10
 
 static void print_validation_result(const struct config *c, const struct config_resource *r,
-                                    const char *verdict, const char *detail)
+                                    const char *conclusion, const char *detail)
 {
         char text[2 * AGENT_TEXT_SIZE];
 
-        text_format(text, sizeof(text), "ocf %s: %s%s", r->name, verdict, detail);
+        text_format(text, sizeof(text), "ocf %s: %s%s", r->name, conclusion, detail);
         config_print_error(stderr, c->file[r->place.file], r->place.line, text_sanitize(text));
 }
 

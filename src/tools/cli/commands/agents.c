@@ -119,10 +119,10 @@ static void print_example_section(const char *agent, const json_t *meta)
 static enum cli_status report_missing_agent(const char *agent, char *why)
 {
         char **installed = agents_list_installed();
-        const char *meant = agents_find_similar(installed, agent);
+        const char *suggestion = agents_find_similar(installed, agent);
 
-        if (meant && strcmp(meant, agent) != 0)
-                cli_fail("agent %s is not installed on this machine; did you mean %s?", agent, meant);
+        if (suggestion && strcmp(suggestion, agent) != 0)
+                cli_fail("agent %s is not installed on this machine; did you mean %s?", agent, suggestion);
         else
                 cli_fail("%s", text_sanitize(why));
         agents_free_list(installed);

@@ -153,10 +153,10 @@ enum cli_status command_checks(const struct command *command, const struct argum
 }
 
 static enum cli_status send_alert_command(const struct arguments *a, const char *command, const char *about,
-                                          const char *lasts, const char *text)
+                                          const char *duration, const char *text)
 {
         json_t *answer, *request = json_pack("{s:s, s:s, s:s*, s:s*}", "command", command, "about", about,
-                                             "for", lasts, "text", text);
+                                             "for", duration, "text", text);
 
         if (request)
                 json_object_set_new(request, "who", json_string(cli_user_name()));
@@ -179,9 +179,9 @@ enum cli_status command_silence(const struct command *command, const struct argu
         bool reason = a->count > 2 && strchr(a->positional[a->count - 1], ' ');
         const char *text = reason ? a->positional[a->count - 1] : NULL;
         enum cli_status r = CLI_OK;
-        span lasts;
+        span duration;
 
-        if (span_parse(a->positional[0], &lasts) != 0 || lasts.us <= 0)
+        if (span_parse(a->positional[0], &duration) != 0 || duration.us <= 0)
                 return command_usage_error(command, "'%s' is not a duration such as 90s, 20m or 2h",
                                            a->positional[0]);
         for (int i = 1; i < a->count - (reason ? 1 : 0) && r == CLI_OK; i++)

@@ -119,17 +119,17 @@ static bool detect_active_writer(const struct disk_device *a, const struct disk_
         static _Alignas(DISK_BLOCK_SIZE) uint8_t bytes[DISK_MESSAGE_SIZE];
         size_t n;
 
-        for (int look = 0; look < 2; look++) {
-                if (look)
+        for (int pass = 0; pass < 2; pass++) {
+                if (pass)
                         sleep(WRITER_DETECTION_S);
-                if (read_all_node_records(a, h, look ? after : before) != 0)
+                if (read_all_node_records(a, h, pass ? after : before) != 0)
                         /* If the old records cannot be read, assume no writer, so that the disk can be
                          * initialized. */
                         return false;
                 for (uint8_t i = 0; i < h->node_count; i++)
                         for (uint8_t j = 0; j < h->node_count; j++)
                                 if (disk_device_read_message(a, i, j, bytes, &n) == 0)
-                                        memcpy(mail[look][i][j], bytes, DISK_MESSAGE_HEADER_SIZE);
+                                        memcpy(mail[pass][i][j], bytes, DISK_MESSAGE_HEADER_SIZE);
         }
         for (uint8_t i = 0; i < h->node_count; i++)
                 if (before[i].record_status != after[i].record_status ||

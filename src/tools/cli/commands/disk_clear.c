@@ -28,22 +28,22 @@ static bool derive_disk_auth_keys(const struct config *c, struct disk_keys *ret_
         return true;
 }
 
-/* Removes the poison pill (reset request) that node `giver` has written for node `to`. Returns 1 if there was
- * one, 0 if not, or a negative errno. */
+/* Removes the poison pill (reset request) that node `sender` has written for node `to`. Returns 1 if there
+ * was one, 0 if not, or a negative errno. */
 static int clear_poison_pill_from_sender(const struct disk_device *a, const struct disk_header *h,
-                                         const struct disk_keys *keys, uint8_t giver, uint8_t to)
+                                         const struct disk_keys *keys, uint8_t sender, uint8_t to)
 {
         struct pill_table pills;
-        int error = disk_device_read(a, pill_table_offset(giver), block_buffer, sizeof(block_buffer));
+        int error = disk_device_read(a, pill_table_offset(sender), block_buffer, sizeof(block_buffer));
 
         if (error)
                 return error;
-        if (pill_table_decode(block_buffer, h->uuid, giver, keys, &pills) != DISK_OK ||
+        if (pill_table_decode(block_buffer, h->uuid, sender, keys, &pills) != DISK_OK ||
             pills.to[to].number == 0)
                 return 0;
         pills.to[to] = (struct poison_pill){.number = 0};
         pill_table_encode(&pills, h->uuid, keys, block_buffer);
-        error = disk_device_write(a, pill_table_offset(giver), block_buffer, sizeof(block_buffer));
+        error = disk_device_write(a, pill_table_offset(sender), block_buffer, sizeof(block_buffer));
         return error ? error : 1;
 }
 

@@ -35,12 +35,12 @@ struct drill_context {
 static enum cli_status send_drill_request(const struct drill_context *d, const char *what, span outage,
                                           char *text, size_t size)
 {
-        char lasts[SPAN_TEXT_SIZE];
+        char duration[SPAN_TEXT_SIZE];
         json_t *answer, *request = json_pack("{s:s, s:s, s:s, s:s}", "command", "drill", "group", d->group,
                                              "text", what, "who", cli_user_name());
 
         if (outage.us)
-                json_object_set_new(request, "for", json_string(span_format(outage, lasts)));
+                json_object_set_new(request, "for", json_string(span_format(outage, duration)));
         enum cli_status status = cli_request(d->args->socket, request, CLI_QUERY_TIMEOUT_S * 2, &answer);
         if (status != CLI_OK)
                 return status;

@@ -22,12 +22,12 @@
  * holds files whose changes never reached the active node. It is inside the mirrored directory if that is a
  * mount point, and otherwise next to it (src/resource/mirror/fs/tree.h). Both paths can exist, for example if
  * the directory's disk was not mounted for some time. */
-static void build_quarantine_paths(const char *path, char aside[static QUARANTINE_PATH_COUNT][PATH_MAX])
+static void build_quarantine_paths(const char *path, char quarantine[static QUARANTINE_PATH_COUNT][PATH_MAX])
 {
         const char *name = strrchr(path, '/') + 1;
 
-        text_format(aside[0], PATH_MAX, "%s/.haven/aside", path);
-        text_format(aside[1], PATH_MAX, "%.*s.haven/%s/aside", (int)(name - path), path, name);
+        text_format(quarantine[0], PATH_MAX, "%s/.haven/aside", path);
+        text_format(quarantine[1], PATH_MAX, "%.*s.haven/%s/aside", (int)(name - path), path, name);
 }
 
 static int compare_by_name(const FTSENT **a, const FTSENT **b)
@@ -39,9 +39,9 @@ struct file_totals {
         unsigned long long files, bytes;
 };
 
-static void list_quarantined_files(const char *aside, json_t *to, struct file_totals *found)
+static void list_quarantined_files(const char *quarantine, json_t *to, struct file_totals *found)
 {
-        char *paths[] = {(char *)aside, NULL};
+        char *paths[] = {(char *)quarantine, NULL};
         FTS *walk = fts_open(paths, FTS_PHYSICAL | FTS_NOCHDIR, compare_by_name);
 
         for (FTSENT *e; walk && (e = fts_read(walk));) {
@@ -66,21 +66,21 @@ static void list_quarantined_files(const char *aside, json_t *to, struct file_to
 
 static enum cli_status show_mirror_quarantine(const struct config_resource *r, json_t *all)
 {
-        char aside[QUARANTINE_PATH_COUNT][PATH_MAX];
+        char quarantine[QUARANTINE_PATH_COUNT][PATH_MAX];
         json_t *files = all ? json_array() : NULL;
         struct file_totals found = {0};
         const char *first = "";
 
         if (!all)
                 printf("%s\n", r->name);
-        build_quarantine_paths(r->name, aside);
+        build_quarantine_paths(r->name, quarantine);
         for (int i = 0; i < QUARANTINE_PATH_COUNT; i++) {
-                if (access(aside[i], R_OK | X_OK) == 0) {
-                        list_quarantined_files(aside[i], files, &found);
-                        first = first[0] ? first : aside[i];
+                if (access(quarantine[i], R_OK | X_OK) == 0) {
+                        list_quarantined_files(quarantine[i], files, &found);
+                        first = first[0] ? first : quarantine[i];
                 } else if (errno == EACCES) {
                         json_decref(files);
-                        return cli_fail("cannot read %s: permission denied; run as root", aside[i]);
+                        return cli_fail("cannot read %s: permission denied; run as root", quarantine[i]);
                 }
         }
         if (all)

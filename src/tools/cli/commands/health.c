@@ -34,10 +34,10 @@ static const char *fetch_health(const char *socket, span timeout, struct view *v
 {
         instant deadline = instant_add(instant_now(), timeout);
 
-        for (int patience_s = CLI_QUERY_TIMEOUT_S;;) {
+        for (int timeout_s = CLI_QUERY_TIMEOUT_S;;) {
                 json_t *answer;
                 enum cli_status status =
-                        cli_request(socket, json_pack("{s:s}", "command", "status"), patience_s, &answer);
+                        cli_request(socket, json_pack("{s:s}", "command", "status"), timeout_s, &answer);
                 if (status != CLI_OK)
                         return status == CLI_NO_DAEMON ? "havend is not running on this node"
                                                        : "cannot get the status from havend";
@@ -47,7 +47,7 @@ static const char *fetch_health(const char *socket, span timeout, struct view *v
                 if (error || view_get_health(v) != HEALTH_UNKNOWN || left.us <= 0)
                         return error;
                 usleep(POLL_INTERVAL_US);
-                patience_s = (int)(span_min(left, span_s(CLI_QUERY_TIMEOUT_S - 1)).us / 1000000) + 1;
+                timeout_s = (int)(span_min(left, span_s(CLI_QUERY_TIMEOUT_S - 1)).us / 1000000) + 1;
         }
 }
 

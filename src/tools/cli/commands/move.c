@@ -87,18 +87,18 @@ static bool is_group_settled(const struct view_group *g)
         return strcmp(g->state, "starting") != 0 && strcmp(g->state, "stopping") != 0;
 }
 
-/* Prints the group's state and what the group is waiting for. `told` holds the line that was printed last;
- * the same line is not printed twice in a row. */
-static void print_move_progress(const struct view_group *g, char told[static PROGRESS_LINE_SIZE])
+/* Prints the group's state and what the group is waiting for. `last_line` holds the line that was printed
+ * last; the same line is not printed twice in a row. */
+static void print_move_progress(const struct view_group *g, char last_line[static PROGRESS_LINE_SIZE])
 {
         char text[PROGRESS_LINE_SIZE];
         bool waits = !is_group_settled(g) && g->text[0];
 
         snprintf(text, sizeof(text), "%s: %s%s%s%s%s", g->name, g->state, g->node[0] ? " on " : "", g->node,
                  waits ? ": " : "", waits ? g->text : "");
-        if (strcmp(text, told) == 0)
+        if (strcmp(text, last_line) == 0)
                 return;
-        memcpy(told, text, sizeof(text));
+        memcpy(last_line, text, sizeof(text));
         printf("%s\n", text);
         fflush(stdout);
 }

@@ -128,24 +128,24 @@ enum cli_status command_restart_resource(const struct command *command, const st
 
 enum cli_status command_node_action(const struct command *command, const struct arguments *a)
 {
-        const char *lasts = NULL;
+        const char *duration = NULL;
 
         if (a->count > 1) {
                 bool has_for = strcmp(a->positional[1], "for") == 0;
                 if (a->count != (has_for ? 3 : 2))
                         return command_usage_error(
                                 command, "expected 'for' and a duration such as 2h after the node name");
-                lasts = a->positional[has_for ? 2 : 1];
-                if (!is_duration(lasts))
+                duration = a->positional[has_for ? 2 : 1];
+                if (!is_duration(duration))
                         return command_usage_error(command, "'%s' is not a duration such as 90s, 20m or 2h",
-                                                   lasts);
+                                                   duration);
         }
         struct goal goal = {.type = strcmp(command->name, "standby") == 0 ? GOAL_NODE_STANDBY
                                                                           : GOAL_NODE_ONLINE,
                             .node = a->positional[0]};
         return send_command_maybe_wait(
                 command, a,
-                add_request_member(new_request(command->name, "node", a->positional[0]), "for", lasts),
+                add_request_member(new_request(command->name, "node", a->positional[0]), "for", duration),
                 &goal);
 }
 

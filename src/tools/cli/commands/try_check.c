@@ -61,8 +61,8 @@ static int run_single_probe(int fd, const struct config_check *check, struct che
         instant trap_end = instant_add(instant_now(), check->timeout);
         instant end = instant_add(trap_end, span_ms(CHECK_RESULT_GRACE_MS));
         bool reported = false;
-        size_t rhythm;
-        int size = config_check_encode(check, definition, &rhythm);
+        size_t common_size;
+        int size = config_check_encode(check, definition, &common_size);
 
         if (size < 0)
                 return size;

@@ -58,7 +58,7 @@ static void on_signal(int number)
 /* Like poll(), but also returns at once if a termination signal arrived just before the call. */
 static int poll_unless_quitting(struct pollfd *fds, nfds_t n, int ms)
 {
-        const struct timespec patience = {.tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000L};
+        const struct timespec timeout = {.tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000L};
         sigset_t ending, before;
 
         sigemptyset(&ending);
@@ -66,7 +66,7 @@ static int poll_unless_quitting(struct pollfd *fds, nfds_t n, int ms)
         sigaddset(&ending, SIGTERM);
         sigaddset(&ending, SIGHUP);
         sigprocmask(SIG_BLOCK, &ending, &before);
-        int ready = quit_requested ? -1 : ppoll(fds, n, ms == -1 ? NULL : &patience, &before);
+        int ready = quit_requested ? -1 : ppoll(fds, n, ms == -1 ? NULL : &timeout, &before);
         sigprocmask(SIG_SETMASK, &before, NULL);
         return ready;
 }

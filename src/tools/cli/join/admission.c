@@ -144,9 +144,9 @@ static bool is_node_online(const struct invitation *v, const char *name)
 
         json_array_foreach(json_object_get(json_object_get(answer, "view"), "nodes"), i, node)
         {
-                const char *its = json_string_value(json_object_get(node, "name"));
+                const char *node_name = json_string_value(json_object_get(node, "name"));
                 const char *state = json_string_value(json_object_get(node, "state"));
-                online |= its && state && strcmp(its, name) == 0 && strcmp(state, "offline") != 0;
+                online |= node_name && state && strcmp(node_name, name) == 0 && strcmp(state, "offline") != 0;
         }
         json_decref(answer);
         return online;

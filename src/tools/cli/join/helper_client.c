@@ -135,7 +135,7 @@ static int run_join_exchange(const char *word, char *hello)
 {
         const char *host = strsep(&hello, " "), *where = strsep(&hello, " "), *port = hello;
         struct join_message m = {.type = JOIN_MSG_REQUEST, .size = strlen(host), .bytes = (uint8_t *)host},
-                            parcel, outcome;
+                            bundle, outcome;
         struct join_keys keys;
 
         if (!where || !port)
@@ -146,13 +146,13 @@ static int run_join_exchange(const char *word, char *hello)
         int error = join_send_encrypted(fd, &keys, &m, instant_add(instant_now(), HANDSHAKE_TIMEOUT));
         if (!error)
                 error = join_receive_encrypted(fd, &keys, JOIN_MESSAGE_SIZE_MAX,
-                                               instant_add(instant_now(), RECEIVE_BUNDLE_TIMEOUT), &parcel);
+                                               instant_add(instant_now(), RECEIVE_BUNDLE_TIMEOUT), &bundle);
         if (error)
                 return report_failure(
                         "the connection to %s was lost (%s); run 'haven invite' again on that server", where,
                         strerror(-error));
-        join_ipc_send(JOIN_IPC_FD, parcel.type, parcel.bytes, parcel.size);
-        if (parcel.type == JOIN_MSG_BUNDLE && join_ipc_receive(JOIN_IPC_FD, &outcome) == 0)
+        join_ipc_send(JOIN_IPC_FD, bundle.type, bundle.bytes, bundle.size);
+        if (bundle.type == JOIN_MSG_BUNDLE && join_ipc_receive(JOIN_IPC_FD, &outcome) == 0)
                 join_send_encrypted(fd, &keys, &outcome, instant_add(instant_now(), HANDSHAKE_TIMEOUT));
         return EXIT_SUCCESS; /* Nothing is freed, because the process exits. */
 }

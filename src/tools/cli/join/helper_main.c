@@ -14,7 +14,7 @@
 
 int main(int argc, char **argv)
 {
-        span lasts;
+        span duration;
         int error = sodium_init() == -1 ? -1 : sandbox_enter();
 
         if (error) {
@@ -27,8 +27,8 @@ int main(int argc, char **argv)
         /* Prevent other processes from reading the cluster key from this process's memory. */
         prctl(PR_SET_DUMPABLE, 0);
         signal(SIGPIPE, SIG_IGN);
-        if (argc == 3 && strcmp(argv[1], "listen") == 0 && span_parse(argv[2], &lasts) == 0)
-                return join_run_server(lasts);
+        if (argc == 3 && strcmp(argv[1], "listen") == 0 && span_parse(argv[2], &duration) == 0)
+                return join_run_server(duration);
         if (argc == 2 && strcmp(argv[1], "call") == 0)
                 return join_run_client();
         fprintf(stderr, "haven-join is an internal helper of 'haven invite' and 'haven join'; do not run "

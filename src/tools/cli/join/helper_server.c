@@ -175,9 +175,9 @@ static void poll_sockets(struct join_listener *l, struct pollfd p[static PENDING
                         p[i].revents = 0;
 }
 
-int join_run_server(span lasts)
+int join_run_server(span duration)
 {
-        struct join_listener l = {.deadline = instant_add(instant_now(), lasts)};
+        struct join_listener l = {.deadline = instant_add(instant_now(), duration)};
         struct pollfd p[PENDING_CLIENTS_MAX + 2];
         struct join_message word;
 

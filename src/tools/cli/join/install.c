@@ -33,18 +33,18 @@ static bool file_has_contents(const char *path, const void *bytes, size_t n)
  * taken. */
 static int rename_to_backup(struct join_undo_entry *p)
 {
-        char aside[PATH_SIZE];
+        char backup[PATH_SIZE];
 
         for (int i = 1; i < 1000; i++) {
-                int n = i == 1 ? snprintf(aside, sizeof(aside), "%s.before-join", p->path)
-                               : snprintf(aside, sizeof(aside), "%s.before-join.%d", p->path, i);
-                if (n >= (int)sizeof(aside))
+                int n = i == 1 ? snprintf(backup, sizeof(backup), "%s.before-join", p->path)
+                               : snprintf(backup, sizeof(backup), "%s.before-join.%d", p->path, i);
+                if (n >= (int)sizeof(backup))
                         return -ENAMETOOLONG;
-                if (path_exists(aside))
+                if (path_exists(backup))
                         continue;
-                if (rename(p->path, aside) == -1)
+                if (rename(p->path, backup) == -1)
                         return -errno;
-                text_copy(p->backup_path, sizeof(p->backup_path), aside);
+                text_copy(p->backup_path, sizeof(p->backup_path), backup);
                 return 0;
         }
         return -EEXIST;

@@ -79,11 +79,11 @@ static bool write_updated_config(const struct invitation *v)
 static bool activate_new_config(const struct invitation *v, bool *ret_everywhere)
 {
         const char *socket = v->socket;
-        json_t *said = cli_request_quietly(socket, "status"), *reloaded = NULL;
+        json_t *status = cli_request_quietly(socket, "status"), *reloaded = NULL;
 
-        if (!said)
+        if (!status)
                 return false;
-        json_decref(said);
+        json_decref(status);
         *ret_everywhere = v->config->node_count > 2 && v->config->apply == APPLY_YES &&
                           cli_apply_config_file(socket, v->path);
         if (*ret_everywhere)
@@ -136,7 +136,7 @@ static enum cli_status complete_join(const struct invitation *v, int node)
 static enum cli_status wait_for_joining_node(const struct invitation *v, int fd)
 {
         enum cli_status status = CLI_FAILED;
-        char lasts[DURATION_TEXT_SIZE];
+        char duration[DURATION_TEXT_SIZE];
         struct join_message m;
         int node = -1;
 
@@ -167,7 +167,7 @@ static enum cli_status wait_for_joining_node(const struct invitation *v, int fd)
                 else if (m.type == JOIN_MSG_EXPIRED)
                         cli_fail(
                                 "the invitation has expired: no server joined within %s; run 'haven invite' again for a new token",
-                                duration_format(v->lifetime, lasts));
+                                duration_format(v->lifetime, duration));
                 else
                         cli_fail(
                                 "too many attempts to join with a wrong token; the invitation is canceled; run 'haven invite' again for a new token");
@@ -227,7 +227,7 @@ static void print_join_command(const struct invitation *v, const char *word)
 {
         const struct config *c = v->config;
         const char *before = "";
-        char lasts[DURATION_TEXT_SIZE];
+        char duration[DURATION_TEXT_SIZE];
 
         for (int i = 0; i < (int)c->node_count; i++)
                 if (i != v->self && (v->invited_node < 0 || i == v->invited_node)) {
@@ -237,19 +237,19 @@ static void print_join_command(const struct invitation *v, const char *word)
         printf(" can join cluster %s once within %s. Run this command on the new server:\n\n"
                "    haven join %s %s\n\n"
                "Waiting for the server to join. Press Ctrl-C to cancel the invitation.\n",
-               c->cluster, duration_format(v->lifetime, lasts), v->address, word);
+               c->cluster, duration_format(v->lifetime, duration), v->address, word);
         cli_result_print_progress(json_pack("{s:s, s:s}", "address", v->address, "token", word));
 }
 
 static enum cli_status run_invitation(struct invitation *v)
 {
-        char lasts[24], word[JOIN_TOKEN_SIZE];
-        char *argv[] = {"haven-join", "listen", lasts, NULL};
+        char duration[24], word[JOIN_TOKEN_SIZE];
+        char *argv[] = {"haven-join", "listen", duration, NULL};
         pid_t pid;
 
         if (!open_listener(v))
                 return CLI_FAILED;
-        snprintf(lasts, sizeof(lasts), "%" PRId64 "us", v->lifetime.us);
+        snprintf(duration, sizeof(duration), "%" PRId64 "us", v->lifetime.us);
         int fd = join_start_helper(argv, v->listen_fd, &pid);
         close(v->listen_fd);
         if (fd < 0)

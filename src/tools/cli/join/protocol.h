@@ -14,5 +14,5 @@ int join_receive_encrypted(int fd, struct join_keys *keys, size_t most, instant 
                            struct join_message *ret_message);
 
 /* Run haven-join as the listener or as the client. Return the exit status. */
-int join_run_server(span lasts);
+int join_run_server(span duration);
 int join_run_client(void);

@@ -185,7 +185,7 @@ static void warn_changed_advert_intervals(struct keepalived_importer *k, int64_t
 static void convert_timing(struct keepalived_importer *k, struct import_item *cluster)
 {
         int64_t least = INT64_MAX, dead = 0;
-        struct directive *said = NULL;
+        struct directive *directive = NULL;
 
         for (const struct ka_instance *i = k->instance; i; i = i->next)
                 for (int n = 0; n < k->node_count; n++) {
@@ -195,13 +195,13 @@ static void convert_timing(struct keepalived_importer *k, struct import_item *cl
                                 continue;
                         least = advert < 10000 ? 10000 : advert;
                         dead = master_down_interval(k, i, least);
-                        said = d ? d : i->block[n];
+                        directive = d ? d : i->block[n];
                 }
-        if (!said)
+        if (!directive)
                 return;
         warn_changed_advert_intervals(k, least);
         if (least > 10 * US_PER_SECOND) {
-                import_add_remark(k->im, REMARK_CHANGED, said->location, NULL,
+                import_add_remark(k->im, REMARK_CHANGED, directive->location, NULL,
                                   "advert_int was reduced to haven's maximum heartbeat interval of 10 s");
                 least = 10 * US_PER_SECOND;
         }
@@ -211,7 +211,7 @@ static void convert_timing(struct keepalived_importer *k, struct import_item *cl
                 k->im, cluster, "dead", "%s",
                 ka_format_time_us(k->im, dead > 300LL * US_PER_SECOND ? 300LL * US_PER_SECOND : dead));
         import_add_remark(
-                k->im, REMARK_CHANGED, said->location, cluster,
+                k->im, REMARK_CHANGED, directive->location, cluster,
                 "advert_int became the settings 'heartbeat' (heartbeat interval) and 'dead' (failure timeout, "
                 "which includes VRRP's skew time); if you remove both settings, haven's defaults apply and "
                 "failover begins after half a second");
@@ -259,7 +259,7 @@ static void convert_mail_alerts(struct keepalived_importer *k)
 {
         struct import *im = k->im;
         struct import_item *alert = NULL;
-        struct arena_map told = {.arena = &im->arena};
+        struct arena_map listed = {.arena = &im->arena};
 
         for (int n = 0; n < k->node_count; n++) {
                 struct directive *global = k->node[n].global, *to = find_mail_recipients(k, &k->node[n]);
@@ -285,9 +285,9 @@ static void convert_mail_alerts(struct keepalived_importer *k)
                                         "report only some events, list them in the 'on' setting of that "
                                         "section");
                         }
-                        if (!arena_map_get(&told, address))
+                        if (!arena_map_get(&listed, address))
                                 import_append_value(im, alert, "to", address);
-                        arena_map_put(&told, address, d);
+                        arena_map_put(&listed, address, d);
                 }
                 if (alert && from && !import_find_item(alert, "from") &&
                     !is_sample_mail_address(directive_word(from, 1)))

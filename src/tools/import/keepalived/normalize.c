@@ -202,11 +202,11 @@ static void drop_invalid_number(struct import *im, struct directive *d)
 {
         const char *keyword = directive_word(d, 0), *block = directive_word(d->parent, 0);
         bool is_priority = strcmp(block, "vrrp_instance") == 0 && strcmp(keyword, "priority") == 0;
-        bool is_rhythm = strcmp(block, "vrrp_script") == 0 &&
+        bool is_timing = strcmp(block, "vrrp_script") == 0 &&
                          text_list_contains("interval,timeout,fall,rise", keyword);
 
         if ((is_priority && (ka_parse_int(d, 1) < 1 || ka_parse_int(d, 1) > VRRP_OWNER_PRIORITY)) ||
-            (is_rhythm && ka_parse_time_us(d, 1) == 0)) {
+            (is_timing && ka_parse_time_us(d, 1) == 0)) {
                 import_add_remark(
                         im, REMARK_NOT_IMPORTED, d->location, NULL,
                         "%s %.20s is out of range; keepalived uses the default instead, and so does the new configuration",

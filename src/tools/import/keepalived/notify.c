@@ -250,7 +250,7 @@ static bool has_resources(const struct ka_group *g)
  * This is done if the group has no other resources. That is typical in a cloud, where the scripts themselves
  * move the IP address. */
 static void add_notify_resource(struct keepalived_importer *k, const struct ka_group *g,
-                                const struct notify_script *told)
+                                const struct notify_script *notify)
 {
         struct import *im = k->im;
         const char *title = import_unique_name(im, "script", arena_format(&im->arena, "notify-%s", g->name));
@@ -259,13 +259,13 @@ static void add_notify_resource(struct keepalived_importer *k, const struct ka_g
                 "f=/run/haven.%s; case $1 in start) s=MASTER;; stop) s=BACKUP;; *) test -e $f && echo running || "
                 "echo stopped; exit;; esac; set -- INSTANCE %s $s %d; %s case $s in MASTER) : >$f;; *) rm -f $f;; "
                 "esac",
-                title, import_shell_quote(im, g->name), g->priority[g->order[0]], told->text.text);
+                title, import_shell_quote(im, g->name), g->priority[g->order[0]], notify->text.text);
         struct import_item *script = import_add_section(im, g->item, "script", title);
 
         import_set_value(im, script, "command", "/bin/sh -c %s %s", import_shell_quote(im, text), title);
         import_set_value(im, script, "style", "heartbeat");
         import_add_remark(
-                im, REMARK_CHANGED, told->location, script,
+                im, REMARK_CHANGED, notify->location, script,
                 "this vrrp_instance has no virtual IP, so its notify scripts became a 'script' resource, "
                 "which haven runs with MASTER when the group starts and with BACKUP when it stops. haven "
                 "never reports FAULT or STOP to these scripts, so make sure that their BACKUP action undoes "

@@ -279,7 +279,7 @@ static void grow_word_buffers(struct ka_parser *r, size_t size)
 }
 
 static void parse_directives(struct ka_parser *r, const char *line, struct input_location at,
-                             const char *beside)
+                             const char *inline_comment)
 {
         struct directive *d = NULL;
         const char *next;
@@ -303,7 +303,7 @@ static void parse_directives(struct ka_parser *r, const char *line, struct input
         if (count)
                 d = add_directive(r, at, count);
         if (d)
-                d->inline_comment = beside;
+                d->inline_comment = inline_comment;
         if (d && !d->is_block && strncmp(directive_word(d, 0), "include", 7) == 0) {
                 d->used = true;
                 process_include(r, d, at);
@@ -326,22 +326,23 @@ static char *apply_node_condition(const struct ka_parser *r, char *line)
 
 static void parse_line(struct ka_parser *r, char *line, struct input_location at)
 {
-        char *comment, *beside = NULL;
+        char *comment, *inline_comment = NULL;
 
         if (!(line = apply_node_condition(r, line)))
                 return;
         comment = find_comment(line);
         if (*comment) {
                 *comment = '\0';
-                beside = comment + 1;
-                while (isspace((unsigned char)*beside) || *beside == '#' || *beside == '!')
-                        beside++;
+                inline_comment = comment + 1;
+                while (isspace((unsigned char)*inline_comment) || *inline_comment == '#' ||
+                       *inline_comment == '!')
+                        inline_comment++;
         }
         if (parse_parameter_definition(r, line))
                 return;
         if (line[strspn(line, " \t\f\v")] == '\0') {
-                if (beside)
-                        directive_collect_comment(&r->comment, beside);
+                if (inline_comment)
+                        directive_collect_comment(&r->comment, inline_comment);
                 else
                         /* Discard comments that a blank line follows, because they do not describe the next
                          * setting. */
@@ -356,7 +357,8 @@ static void parse_line(struct ka_parser *r, char *line, struct input_location at
                         "define are missing; expand those lines by hand and repeat the import");
                 return;
         }
-        parse_directives(r, expand_parameters(r, line, at), at, beside && *beside ? beside : NULL);
+        parse_directives(r, expand_parameters(r, line, at), at,
+                         inline_comment && *inline_comment ? inline_comment : NULL);
 }
 
 static void parse_file(struct ka_parser *r, const char *path)

@@ -192,7 +192,7 @@ void mon_convert_monitor(struct mon_importer *m, struct import_item *service, st
         const struct directive *monitor = directive_lookup(d, "monitor"),
                                *interval = directive_lookup(d, "interval"),
                                *within = directive_lookup(d, "traptimeout"),
-                               *lasts = directive_lookup(d, "trapduration");
+                               *duration = directive_lookup(d, "trapduration");
         struct import_item *check = NULL;
 
         if (!monitor) {
@@ -202,9 +202,9 @@ void mon_convert_monitor(struct mon_importer *m, struct import_item *service, st
                 if (within)
                         import_set_value(im, check, "within", "%llds",
                                          (long long)parse_seconds(directive_word(within, 1)));
-                if (lasts)
+                if (duration)
                         import_set_value(im, check, "lasts", "%llds",
-                                         (long long)parse_seconds(directive_word(lasts, 1)));
+                                         (long long)parse_seconds(directive_word(duration, 1)));
                 return;
         }
         if (!convert_freespace_monitor(m, service, monitor, watch) &&

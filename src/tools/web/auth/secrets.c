@@ -76,7 +76,7 @@ static void drop_all_but_read_capability(void)
 
 static void run_file_poll_loop(int fd, const char *const path[static SECRET_FILE_COUNT])
 {
-        static struct secret_update news;
+        static struct secret_update update;
         struct file_stamp seen[SECRET_FILE_COUNT] = {{0}};
         struct pollfd end = {.fd = fd, .events = POLLIN};
 
@@ -86,22 +86,22 @@ static void run_file_poll_loop(int fd, const char *const path[static SECRET_FILE
                         if (file_stamps_equal(&now, &seen[i]))
                                 continue;
                         seen[i] = now;
-                        news.type = i;
-                        size_t n = read_file(path[i], &news);
-                        if (send(fd, &news, offsetof(struct secret_update, text) + n, MSG_NOSIGNAL) == -1)
+                        update.type = i;
+                        size_t n = read_file(path[i], &update);
+                        if (send(fd, &update, offsetof(struct secret_update, text) + n, MSG_NOSIGNAL) == -1)
                                 return;
-                        explicit_bzero(news.text, n);
+                        explicit_bzero(update.text, n);
                 }
         } while (poll(&end, 1, POLL_INTERVAL_MS) == 0);
 }
 
 int web_secrets_start_helper(const char *const path[static SECRET_FILE_COUNT])
 {
-        int pair[2], room = 2 * SECRET_SIZE_MAX;
+        int pair[2], buffer_size = 2 * SECRET_SIZE_MAX;
 
         if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) == -1)
                 return -errno;
-        setsockopt(pair[1], SOL_SOCKET, SO_SNDBUF, &room, sizeof(room));
+        setsockopt(pair[1], SOL_SOCKET, SO_SNDBUF, &buffer_size, sizeof(buffer_size));
         pid_t child = fork();
         if (child == 0) {
                 dup2(pair[1], STDIN_FILENO);

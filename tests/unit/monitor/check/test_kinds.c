@@ -530,7 +530,7 @@ static void test_a_trap_says_how_it_is_until_the_next_one(void **state)
         ip_parse("127.0.0.2", &other.ip); /* sends nothing */
         late.trap.service = stage_text("smtp");
         late.trap.within = span_ms(100);
-        brief.trap.lasts = span_ms(100);
+        brief.trap.duration = span_ms(100);
         start(1, &any);
         start(2, &secret);
         start(3, &other);

@@ -1,4 +1,5 @@
-/* Changes that the primary has not published count as lag (M20), and its last changes are not given up (M21, M22). */
+/* Changes that the primary has not published count as lag (M20), and its last changes are not given up (M21,
+ * M22). */
 #include "scene.h"
 
 #include <sys/resource.h>
@@ -133,14 +134,14 @@ static void a_stop_names_the_position_that_a_replica_needs(void **state)
         assert_int_equal(n->m.handover.version, version);
         mirror_server_set_successor(n->m.server, MIRROR_ANY_SUCCESSOR);
         primary_shut_down(&n->lead);
-        assert_false(n->m.handover.heir);
+        assert_false(n->m.handover.successor);
         assert_true(timelines_newest(&p.node[1].follow.applier.local_history).version <
                     n->m.handover.version);
         assert_int_equal(manifest_get_number(n->m.manifest, "synced"), n->m.handover.version);
         assert_true(is_level_since(1, 0));
         assert_true(has(1, "more", true));
         primary_shut_down(&n->lead);
-        assert_true(n->m.handover.heir);
+        assert_true(n->m.handover.successor);
         assert_false(n->m.handover.all);
 }
 

@@ -198,9 +198,10 @@ static int load_client_certificate(struct probe *p, const struct tls_session_opt
         return good ? 0 : -EINVAL;
 }
 
-int tls_session_start(SSL_CTX *context, const struct probe_context *house, const struct config_check *check,
-                      const struct tls_session_options *options, void (*on_session)(struct probe *p),
-                      probe_done_fn *on_done, void *user, struct probe **ret_probe)
+int tls_session_start(SSL_CTX *context, const struct probe_context *probe_context,
+                      const struct config_check *check, const struct tls_session_options *options,
+                      void (*on_session)(struct probe *p), probe_done_fn *on_done, void *user,
+                      struct probe **ret_probe)
 {
         struct probe *p = calloc(1, sizeof(*p));
         int r;
@@ -219,7 +220,7 @@ int tls_session_start(SSL_CTX *context, const struct probe_context *house, const
         if (r == 0)
                 r = load_client_certificate(p, options);
         if (r == 0)
-                r = uv_poll_init(house->loop, &p->poll, p->fd);
+                r = uv_poll_init(probe_context->loop, &p->poll, p->fd);
         if (r != 0) {
                 SSL_free(p->ssl);
                 if (p->fd >= 0)
@@ -236,7 +237,7 @@ int tls_session_start(SSL_CTX *context, const struct probe_context *house, const
 /* Creates the OpenSSL context that all probes share. Session resumption is disabled, because the server sends
  * no certificate in a resumed session. The system's trust store is read when the first certificate is
  * verified. */
-int tls_session_create_context(const struct probe_context *house, void **ret_shared)
+int tls_session_create_context(const struct probe_context *probe_context, void **ret_shared)
 {
         SSL_CTX *context = SSL_CTX_new(TLS_client_method());
 

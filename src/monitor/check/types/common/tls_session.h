@@ -32,9 +32,10 @@ struct tls_session_options {
 /* The following functions implement the operations of struct probe_ops (probe.h) for a check type that uses
  * TLS. tls_session_start() connects and starts the handshake, and calls `on_session` once the handshake has
  * finished. */
-int tls_session_start(SSL_CTX *context, const struct probe_context *house, const struct config_check *check,
-                      const struct tls_session_options *options, void (*on_session)(struct probe *p),
-                      probe_done_fn *on_done, void *user, struct probe **ret_probe);
+int tls_session_start(SSL_CTX *context, const struct probe_context *probe_context,
+                      const struct config_check *check, const struct tls_session_options *options,
+                      void (*on_session)(struct probe *p), probe_done_fn *on_done, void *user,
+                      struct probe **ret_probe);
 int tls_session_create_context(const struct probe_context *context, void **ret_shared);
 void tls_session_free_context(void *shared);
 void tls_session_abort(struct probe *p, struct probe_result *ret_result);

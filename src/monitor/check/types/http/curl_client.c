@@ -71,7 +71,7 @@ static void on_transfer_done(void *user, CURL *easy, CURLcode code)
 {
         struct probe *p = user;
         probe_done_fn *on_done = p->on_done;
-        void *look = p->user;
+        void *callback_user = p->user;
         struct probe_result result = {0};
 
         if (code == CURLE_OK || p->protocol_switched || was_aborted_with_enough_body(p, code)) {
@@ -86,7 +86,7 @@ static void on_transfer_done(void *user, CURL *easy, CURLcode code)
                 probe_curl_convert_result(easy, code, p->error, &result);
         }
         probe_free(p);
-        on_done(look, &result);
+        on_done(callback_user, &result);
 }
 
 static size_t on_header(char *bytes, size_t size, size_t n, void *user)

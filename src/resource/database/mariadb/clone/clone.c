@@ -192,10 +192,11 @@ static int start_clone_receiver(struct data_context *d)
         struct maria_engine *m = maria_get_engine(d);
         char port[16];
         struct transfer_tools h;
-        const char *room = m->old_data_redundant || m->may_discard_old_data ? "may-remove" : "keep";
+        const char *old_data_policy =
+                m->old_data_redundant || m->may_discard_old_data ? "may-remove" : "keep";
         char *argv[] = {
                 h.program,  (char *)"receive", (char *)data_node_address(&d->settings.node[d->settings.self]),
-                port,       d->settings.data,  (char *)room,
+                port,       d->settings.data,  (char *)old_data_policy,
                 h.mbstream, h.mariabackup,     NULL};
         char *environment[] = {h.secret, NULL};
         uint16_t number = d->settings.node[d->settings.self].port;

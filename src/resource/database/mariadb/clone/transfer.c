@@ -152,11 +152,11 @@ static int connect_to_receiver(const char *address, const char *port)
 {
         socklen_t size;
         struct sockaddr_storage to = parse_address(address, port, &size);
-        struct timeval patience = {.tv_sec = 5};
+        struct timeval timeout = {.tv_sec = 5};
         int fd = socket(to.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
 
         if (fd != -1)
-                setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof(patience));
+                setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof(timeout));
         if (fd == -1 || connect(fd, (struct sockaddr *)&to, size) == -1)
                 exit_with_error(
                         "cannot connect to the replica at %s port %s: %s; check the firewall between the nodes",
@@ -169,7 +169,7 @@ static void send_backup_stream(struct maria_stream *s, int from)
 {
         static uint8_t bytes[STREAM_CHUNK_SIZE];
         struct pollfd fd = {.fd = from, .events = POLLIN};
-        uint64_t sent = 0, told = 0;
+        uint64_t sent = 0, reported_mb = 0;
 
         for (;;) {
                 int ready = poll(&fd, 1, KEEPALIVE_INTERVAL_MS);
@@ -182,9 +182,9 @@ static void send_backup_stream(struct maria_stream *s, int from)
                 if (!maria_stream_send(s, bytes, n > 0 ? (size_t)n : 0, false))
                         exit_with_error("lost the connection to the replica: %s", strerror(errno));
                 sent += n > 0 ? (uint64_t)n : 0;
-                if (sent / BYTES_PER_MB >= told + 100) {
-                        told = sent / BYTES_PER_MB;
-                        print_status("%llu MB sent", (unsigned long long)told);
+                if (sent / BYTES_PER_MB >= reported_mb + 100) {
+                        reported_mb = sent / BYTES_PER_MB;
+                        print_status("%llu MB sent", (unsigned long long)reported_mb);
                 }
         }
 }
@@ -364,7 +364,7 @@ static void ensure_free_space(const struct clone_paths *p, uint64_t size, bool m
 static void receive_backup_stream(struct maria_stream *s, int to)
 {
         static uint8_t bytes[STREAM_CHUNK_SIZE];
-        uint64_t got = 0, told = 0;
+        uint64_t got = 0, reported_mb = 0;
         bool last = false;
         size_t n = 0;
 
@@ -376,9 +376,9 @@ static void receive_backup_stream(struct maria_stream *s, int to)
                 if (io_write_all(to, bytes, n) < 0)
                         exit_with_error("cannot pass the received data to mbstream: %s", strerror(errno));
                 got += n;
-                if (got / BYTES_PER_MB >= told + 10) {
-                        told = got / BYTES_PER_MB;
-                        print_status("%llu MB received", (unsigned long long)told);
+                if (got / BYTES_PER_MB >= reported_mb + 10) {
+                        reported_mb = got / BYTES_PER_MB;
+                        print_status("%llu MB received", (unsigned long long)reported_mb);
                 }
         }
 }

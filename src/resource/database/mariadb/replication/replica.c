@@ -372,7 +372,7 @@ static enum data_step_result run_without_primary(struct data_context *d)
         return DATA_STEP_DONE;
 }
 
-/* Starts the server as a replica. `somebody` is true if another node has been chosen as the primary.
+/* Starts the server as a replica. `has_primary` is true if another node has been chosen as the primary.
  *
  * After a crash, the start is deferred until a primary is chosen, because that choice decides what happens to
  * transactions that are in the binary log but not yet committed in the tables. Crash recovery rolls them back
@@ -381,18 +381,18 @@ static enum data_step_result run_without_primary(struct data_context *d)
  * On a former primary, the rollback can include transactions that a replica had acknowledged. Such a server
  * therefore starts only after the new primary has applied them, and its data counts as invalid until it has
  * caught up. */
-static enum data_step_result start_as_replica(struct data_context *d, bool somebody)
+static enum data_step_result start_as_replica(struct data_context *d, bool has_primary)
 {
         struct maria_engine *m = maria_get_engine(d);
         char why[DATA_TEXT_SIZE];
 
-        if (somebody && m->damaged && m->failed_starts >= FAILED_STARTS_BEFORE_CLONE) {
+        if (has_primary && m->damaged && m->failed_starts >= FAILED_STARTS_BEFORE_CLONE) {
                 text_copy(why, sizeof(why), d->observed.text);
                 return maria_clone_from_primary(d, why);
         }
         if (!m->unclean_shutdown)
-                return maria_start_server(d, !somebody);
-        if (!somebody) {
+                return maria_start_server(d, !has_primary);
+        if (!has_primary) {
                 data_set_status(
                         d,
                         "the server did not shut down cleanly; haven will start the server when the cluster has chosen a primary");
@@ -409,7 +409,7 @@ static enum data_step_result start_as_replica(struct data_context *d, bool someb
 
 /* Takes a full copy if the data directory is empty or does not belong to this group. Such data has an
  * unrelated history, even if its GTIDs seem to match. */
-static enum data_step_result clone_if_needed(struct data_context *d, bool somebody)
+static enum data_step_result clone_if_needed(struct data_context *d, bool has_primary)
 {
         char why[DATA_TEXT_SIZE];
         enum maria_datadir_state is = maria_classify_datadir(&d->settings, why);
@@ -428,7 +428,7 @@ static enum data_step_result clone_if_needed(struct data_context *d, bool somebo
         }
         if (maria_data_belongs_to_group(&d->settings) && is != MARIA_DATADIR_EMPTY)
                 return DATA_STEP_DONE;
-        if (somebody)
+        if (has_primary)
                 return maria_clone_from_primary(
                         d, is == MARIA_DATADIR_HAS_DATA
                                    ? "the data on this node is not a copy of this group's database"
@@ -445,17 +445,17 @@ static enum data_step_result clone_if_needed(struct data_context *d, bool somebo
 enum data_step_result maria_step_as_replica(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
-        bool somebody = d->desired.owner != DATA_NO_NODE && d->desired.owner != d->settings.self;
+        bool has_primary = d->desired.owner != DATA_NO_NODE && d->desired.owner != d->settings.self;
 
         if (m->state.in_other_namespace)
                 return DATA_STEP_FAILED;
         if (m->state.pid > 0 && d->observed.role == DATA_ROLE_PRIMARY)
                 return m->state.responsive || m->state.managed ? maria_demote(d) : maria_stop_server(d);
-        enum data_step_result step = clone_if_needed(d, somebody);
+        enum data_step_result step = clone_if_needed(d, has_primary);
         if (step != DATA_STEP_DONE)
-                return step == DATA_STEP_PENDING && !somebody && m->state.pid <= 0 ? DATA_STEP_DONE : step;
+                return step == DATA_STEP_PENDING && !has_primary && m->state.pid <= 0 ? DATA_STEP_DONE : step;
         if (m->state.pid <= 0)
-                return start_as_replica(d, somebody);
+                return start_as_replica(d, has_primary);
         if (!m->state.responsive)
                 return maria_wait_for_server(d);
         if (!m->state.managed)
@@ -465,7 +465,7 @@ enum data_step_result maria_step_as_replica(struct data_context *d)
         /* The server has just been demoted, and haven-data still holds the global read lock. Keep that lock
          * until another node is the primary, because clients may still reach this server. The lock must be
          * released then, because it prevents setting up replication. */
-        if (m->lock_conn != NULL && !somebody) {
+        if (m->lock_conn != NULL && !has_primary) {
                 m->unlock_started_at = 0;
                 return run_without_primary(d);
         }
@@ -476,5 +476,5 @@ enum data_step_result maria_step_as_replica(struct data_context *d)
         step = maria_prepare_server(d);
         if (step != DATA_STEP_DONE)
                 return step;
-        return somebody ? replicate_from_primary(d) : run_without_primary(d);
+        return has_primary ? replicate_from_primary(d) : run_without_primary(d);
 }

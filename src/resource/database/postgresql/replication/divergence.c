@@ -364,13 +364,13 @@ static enum pg_compare_result compare_wal(struct data_context *d, uint32_t timel
         text_format(sql, sizeof(sql), "START_REPLICATION PHYSICAL %X/%X TIMELINE %u",
                     (unsigned int)(start >> 32), (unsigned int)start, timeline);
         PGconn *conn = pg_connect_to_primary(d, true, why, sizeof(why));
-        enum pg_compare_result verdict = conn != NULL && PQsendQuery(conn, sql) == 1
-                                                 ? compare_streamed_wal(conn, own, n)
-                                                 : PG_COMPARE_UNAVAILABLE;
-        if (verdict == PG_COMPARE_UNAVAILABLE)
+        enum pg_compare_result comparison = conn != NULL && PQsendQuery(conn, sql) == 1
+                                                    ? compare_streamed_wal(conn, own, n)
+                                                    : PG_COMPARE_UNAVAILABLE;
+        if (comparison == PG_COMPARE_UNAVAILABLE)
                 data_set_status(d, "cannot compare this node's WAL with the primary's: %s", why);
         PQfinish(conn);
-        return verdict;
+        return comparison;
 }
 
 static bool is_replay_stuck(struct data_context *d)
@@ -414,30 +414,30 @@ static enum pg_compare_result compare_histories(struct data_context *d, PGconn *
 
         if (!find_divergence_point(d, conn, ours, theirs, &same_number))
                 return PG_COMPARE_UNAVAILABLE;
-        enum pg_compare_result verdict =
+        enum pg_compare_result comparison =
                 same_number ? PG_COMPARE_TIMELINE_CONFLICT : test_streaming(d, conn, ours, from);
         /* The replica is ahead of the primary on the same timeline. That is a conflict, because the primary
          * will write different WAL at positions that the replica already has. */
-        if (verdict == PG_COMPARE_DIVERGED && ours == theirs)
-                verdict = PG_COMPARE_TIMELINE_CONFLICT;
-        if (verdict == PG_COMPARE_CAN_STREAM &&
+        if (comparison == PG_COMPARE_DIVERGED && ours == theirs)
+                comparison = PG_COMPARE_TIMELINE_CONFLICT;
+        if (comparison == PG_COMPARE_CAN_STREAM &&
             (pg_has_marker(d, PG_MARKER_PROMOTED) || pg_history_needs_check(d)))
-                verdict = compare_wal(d, ours, from, segment_size);
-        if (verdict == PG_COMPARE_CAN_STREAM && is_replay_stuck(d) && primary_ran_unmanaged(d))
-                verdict = PG_COMPARE_TIMELINE_CONFLICT;
-        if (verdict == PG_COMPARE_WAL_REMOVED &&
+                comparison = compare_wal(d, ours, from, segment_size);
+        if (comparison == PG_COMPARE_CAN_STREAM && is_replay_stuck(d) && primary_ran_unmanaged(d))
+                comparison = PG_COMPARE_TIMELINE_CONFLICT;
+        if (comparison == PG_COMPARE_WAL_REMOVED &&
             /* The replica may still have the needed WAL itself, so wait until it has replayed all of its
              * own. */
             !pg->state.waiting_for_wal) {
                 data_set_status(d, "replaying the local WAL");
                 return PG_COMPARE_NOT_READY;
         }
-        pg->archive.conflicting_timeline = verdict == PG_COMPARE_TIMELINE_CONFLICT ? ours : 0;
-        if (verdict == PG_COMPARE_TIMELINE_CONFLICT)
+        pg->archive.conflicting_timeline = comparison == PG_COMPARE_TIMELINE_CONFLICT ? ours : 0;
+        if (comparison == PG_COMPARE_TIMELINE_CONFLICT)
                 pg->divergence_lsn = 0;
-        else if (verdict == PG_COMPARE_WAL_REMOVED && pg->state.position <= pg->divergence_lsn)
+        else if (comparison == PG_COMPARE_WAL_REMOVED && pg->state.position <= pg->divergence_lsn)
                 pg->divergence_lsn = UINT64_MAX;
-        return verdict;
+        return comparison;
 }
 
 static enum pg_compare_result check_divergence(struct data_context *d)
@@ -446,7 +446,7 @@ static enum pg_compare_result check_divergence(struct data_context *d)
         char why[DATA_TEXT_SIZE];
         PGconn *conn = pg_connect_to_primary(d, true, why, sizeof(why));
         PGresult *r = pg_query(conn, DATA_TIMEOUT_MS, "IDENTIFY_SYSTEM", PG_SIMPLE_QUERY, NULL, NULL);
-        enum pg_compare_result verdict = PG_COMPARE_UNAVAILABLE;
+        enum pg_compare_result comparison = PG_COMPARE_UNAVAILABLE;
         uint64_t system, segment_size;
 
         if (r == NULL || PQntuples(r) != 1) {
@@ -460,33 +460,33 @@ static enum pg_compare_result check_divergence(struct data_context *d)
                         d,
                         "cannot compare this node's data with the primary's, because the server on this node is not responding; retrying");
         } else if (system != pg_get_number(r, 0, 0)) {
-                verdict = PG_COMPARE_SYSTEM_ID_DIFFERS;
+                comparison = PG_COMPARE_SYSTEM_ID_DIFFERS;
         } else {
                 uint32_t theirs = (uint32_t)pg_get_number(r, 0, 1);
 
-                verdict = compare_histories(d, conn, theirs, segment_size);
+                comparison = compare_histories(d, conn, theirs, segment_size);
                 /* Do not replace the data until the primary's promotion is complete. Before that, the primary
                  * can report WAL as removed, because it renames the old timeline's last segment before it
                  * leaves recovery. */
-                if ((verdict == PG_COMPARE_DIVERGED || verdict == PG_COMPARE_TIMELINE_CONFLICT ||
-                     verdict == PG_COMPARE_WAL_REMOVED) &&
+                if ((comparison == PG_COMPARE_DIVERGED || comparison == PG_COMPARE_TIMELINE_CONFLICT ||
+                     comparison == PG_COMPARE_WAL_REMOVED) &&
                     !has_checkpointed_timeline(d, theirs)) {
                         data_set_status(d, "waiting for the new primary %s to complete its first checkpoint",
                                         name);
-                        verdict = PG_COMPARE_NOT_READY;
+                        comparison = PG_COMPARE_NOT_READY;
                 }
         }
         PQclear(r);
         PQfinish(conn);
-        return verdict;
+        return comparison;
 }
 
 enum pg_compare_result pg_check_divergence(struct data_context *d)
 {
         pg_set_interrupt_fd(d->ipc_fd);
-        enum pg_compare_result verdict = check_divergence(d);
+        enum pg_compare_result comparison = check_divergence(d);
         pg_set_interrupt_fd(-1);
-        return verdict;
+        return comparison;
 }
 
 /* Returns true if `history` includes `timeline` up to at least `position`. Each line has a timeline, the
@@ -521,15 +521,15 @@ static bool has_timeline_diverged(struct data_context *d)
                 history = pg_query(conn, DATA_TIMEOUT_MS, sql, PG_SIMPLE_QUERY, NULL, NULL);
         }
         const char *text = history == NULL ? "" : pg_get_string(history, 0, 1);
-        bool parted = history != NULL &&
-                      (!history_contains(text, own->timeline, own->checkpoint) ||
-                       (own->min_recovery_lsn != 0 && own->min_recovery_timeline != timeline &&
-                        !history_contains(text, own->min_recovery_timeline, own->min_recovery_lsn)));
+        bool diverged = history != NULL &&
+                        (!history_contains(text, own->timeline, own->checkpoint) ||
+                         (own->min_recovery_lsn != 0 && own->min_recovery_timeline != timeline &&
+                          !history_contains(text, own->min_recovery_timeline, own->min_recovery_lsn)));
 
         PQclear(history);
         PQclear(r);
         PQfinish(conn);
-        return parted;
+        return diverged;
 }
 
 bool pg_repair_timeline_history(struct data_context *d)

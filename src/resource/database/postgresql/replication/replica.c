@@ -39,8 +39,8 @@ static enum data_step_result check_and_handle_divergence(struct data_context *d)
                 return DATA_STEP_PENDING;
         pg->divergence_check_due = data_now_ms() + DIVERGENCE_CHECK_MS;
         bool replayed = pg_is_local_wal_replayed(d);
-        enum pg_compare_result verdict = pg_check_divergence(d);
-        switch (verdict) {
+        enum pg_compare_result comparison = pg_check_divergence(d);
+        switch (comparison) {
         case PG_COMPARE_CAN_STREAM:
                 if (pg_has_run_unmanaged(d)) {
                         choose_resync_method(d, false);
@@ -57,7 +57,7 @@ static enum data_step_result check_and_handle_divergence(struct data_context *d)
         case PG_COMPARE_DIVERGED:
         case PG_COMPARE_TIMELINE_CONFLICT:
         case PG_COMPARE_WAL_REMOVED:
-                choose_resync_method(d, verdict == PG_COMPARE_DIVERGED);
+                choose_resync_method(d, comparison == PG_COMPARE_DIVERGED);
                 return DATA_STEP_PENDING;
         case PG_COMPARE_SYSTEM_ID_DIFFERS:
                 /* An unused database, such as one that a package created, may be replaced. */
@@ -75,7 +75,7 @@ static enum data_step_result check_and_handle_divergence(struct data_context *d)
 }
 
 /* Configures the primary as the replication source, or none. Returns true if that is already in effect. */
-static bool set_replication_source(struct data_context *d, bool nobody)
+static bool set_replication_source(struct data_context *d, bool no_primary)
 {
         struct pg_engine *pg = pg_get_engine(d);
         char conninfo[2048] = "", slot[64] = "";
@@ -84,7 +84,7 @@ static bool set_replication_source(struct data_context *d, bool nobody)
                 pg_set_parameter(d, "synchronous_standby_names", PG_SYNC_NAMES_BLOCK_ALL);
                 return false;
         }
-        if (!nobody) {
+        if (!no_primary) {
                 pg_build_primary_conninfo(d, conninfo, sizeof(conninfo));
                 pg_slot_name(d, d->settings.self, slot, sizeof(slot));
         }
@@ -96,7 +96,7 @@ static bool set_replication_source(struct data_context *d, bool nobody)
         return false;
 }
 
-static enum data_step_result maintain_running_replica(struct data_context *d, bool nobody)
+static enum data_step_result maintain_running_replica(struct data_context *d, bool no_primary)
 {
         const struct pg_engine *pg = pg_get_engine(d);
         char text[DATA_TEXT_SIZE];
@@ -104,7 +104,7 @@ static enum data_step_result maintain_running_replica(struct data_context *d, bo
         pg_update_apply_delay(d);
         if (!set_replication_source(d, !pg_may_replicate(d)))
                 return DATA_STEP_PENDING;
-        if (nobody) {
+        if (no_primary) {
                 pg_set_status_with_warnings(d, "running read-only; waiting for a primary");
                 return DATA_STEP_DONE;
         }
@@ -150,14 +150,14 @@ static bool stop_replication(struct data_context *d)
 }
 
 /* Rewinds or copies the data if necessary. Returns DATA_STEP_DONE when the server may be started. */
-static enum data_step_result resync_if_needed(struct data_context *d, bool nobody)
+static enum data_step_result resync_if_needed(struct data_context *d, bool no_primary)
 {
         struct pg_engine *pg = pg_get_engine(d);
         bool none = d->empty;
 
         if (!none && !pg->needs_clone && !pg->diverged && !pg->installing_copy)
                 return DATA_STEP_DONE;
-        if (nobody || (d->desired.alone && !data_job_is_running(d)))
+        if (no_primary || (d->desired.alone && !data_job_is_running(d)))
                 return pg_clone_cancel(d) ? DATA_STEP_DONE : DATA_STEP_PENDING;
         if (!stop_replication(d))
                 return DATA_STEP_PENDING;
@@ -190,7 +190,7 @@ static bool clone_if_rewind_unusable(struct data_context *d)
 enum data_step_result pg_step_as_replica(struct data_context *d)
 {
         struct pg_engine *pg = pg_get_engine(d);
-        bool nobody = !pg_has_primary(d);
+        bool no_primary = !pg_has_primary(d);
         enum data_step_result step;
 
         if (data_job_is_running(d) && strcmp(d->job.name, "copy") == 0 &&
@@ -198,15 +198,15 @@ enum data_step_result pg_step_as_replica(struct data_context *d)
                 pg_clone_cancel(d);
                 return DATA_STEP_PENDING;
         }
-        bool copies = d->empty && !nobody;
+        bool copies = d->empty && !no_primary;
 
         /* The primary has changed, so discard the results of comparing the data with the previous primary. */
-        if (!nobody && pg->redundant && pg->compared_primary != d->desired.owner && !pg->replacing &&
+        if (!no_primary && pg->redundant && pg->compared_primary != d->desired.owner && !pg->replacing &&
             !pg->installing_copy)
                 pg->redundant = pg->diverged = pg->needs_clone = false;
 
         /* A server that needs the primary's WAL to start must be restarted when the primary changes. */
-        if (!pg->state.responsive && pg->started_at != 0 && !nobody &&
+        if (!pg->state.responsive && pg->started_at != 0 && !no_primary &&
             pg->primary_at_start != d->desired.owner &&
             data_now_ms() > pg->started_at + PRIMARY_CHANGE_GRACE_MS)
                 pg->needs_restart = true;
@@ -228,7 +228,7 @@ enum data_step_result pg_step_as_replica(struct data_context *d)
         }
         if (pg_report_unusable_data_dir(d))
                 return DATA_STEP_FAILED;
-        if (nobody && (d->empty || pg->replacing) && pg_clone_cancel(d)) {
+        if (no_primary && (d->empty || pg->replacing) && pg_clone_cancel(d)) {
                 data_set_status(
                         d,
                         pg->replacing
@@ -236,16 +236,16 @@ enum data_step_result pg_step_as_replica(struct data_context *d)
                                 : "this node has no data yet; waiting for a primary to copy the data from");
                 return DATA_STEP_DONE;
         }
-        step = resync_if_needed(d, nobody);
+        step = resync_if_needed(d, no_primary);
         if (step != DATA_STEP_DONE)
                 return step;
         step = pg_start_standby(d);
         pg_history_update_check_state(d);
-        if (step == DATA_STEP_FAILED && pg->starts_failed > 0 && !nobody &&
+        if (step == DATA_STEP_FAILED && pg->starts_failed > 0 && !no_primary &&
             (clone_if_rewind_unusable(d) || pg_repair_timeline_history(d)))
                 return DATA_STEP_PENDING;
         if (step != DATA_STEP_DONE)
                 return step;
         revalidate_after_rewind(d);
-        return maintain_running_replica(d, nobody);
+        return maintain_running_replica(d, no_primary);
 }
