@@ -414,8 +414,11 @@ static void test_primary_without_successor(struct scenario_context *s)
 static void test_promotion_is_final(struct scenario_context *s)
 {
         world_set_service_faults(s->w, 1, (struct service_faults){.start_delay = span_s(5)});
-        disturbance_run(s->w, DISTURB_BLACKOUT, 1, span_ms(500 + 10 * (int64_t)s->seed));
+        int blackout_ms = 500 + 10 * (int)s->seed;
+        disturbance_run(s->w, DISTURB_BLACKOUT, 1, span_ms(blackout_ms));
         bool chosen = world_node_runs_group(s->w, 1, 0);
+        scenario_expect(s, chosen || blackout_ms < 700, "the failover has not begun after %d ms",
+                        blackout_ms);
         scenario_run_for(s, span_s(7));
         scenario_expect(s, !chosen || world_nodes_that_served(s->w, 0) & 2, "the failover was canceled");
         scenario_expect(s, !chosen || !world_is_frozen(s->w, 0, 0), "the group is still frozen");
