@@ -1,5 +1,6 @@
 """Conditions in which a mirror could lose files without saying so."""
 import os
+import pathlib
 import shutil
 import signal
 import time
@@ -18,6 +19,21 @@ fd = os.open(sys.argv[1], os.O_RDWR)
 while True:
     os.pwrite(fd, os.urandom(16), 0)
     os.pwrite(fd, os.urandom(16), 30 << 20)
+    time.sleep(0.001)
+"""
+
+# Like BUSY, but writes a counter, and copies each value to a file that all nodes share. On each start, it logs by how much
+# the mirrored counter is behind that copy.
+COUNTER = """
+import os, sys, time
+fd, copy = os.open(sys.argv[1], os.O_RDWR), os.open(sys.argv[0] + ".counter", os.O_RDWR | os.O_CREAT)
+counter = min(int.from_bytes(os.pread(fd, 8, offset), "big") for offset in (0, 30 << 20))
+with open(sys.argv[0] + ".lost", "a") as log:
+    print(max(0, int.from_bytes(os.pread(copy, 8, 0), "big") - counter), file=log)
+while True:
+    counter += 1
+    for target, offset in (fd, 0), (fd, 30 << 20), (copy, 0):
+        os.pwrite(target, counter.to_bytes(8, "big"), offset)
     time.sleep(0.001)
 """
 
@@ -76,20 +92,28 @@ def service(lab, program, name):
     return 'process app { command = "/usr/bin/python3 %s %s/%s" }' % (script, WWW, name)
 
 
+def assert_no_write_was_lost(lab):
+    """Checks that COUNTER found its last value after a switchover."""
+    log = pathlib.Path(lab.directory, "service.py.lost")
+    wait_for(lambda: log.read_text().count("\n") >= 2, PATIENCE, "the service has started on the new primary")
+    assert set(log.read_text().split()) == {"0"}
+
+
 def test_a_file_that_the_service_keeps_rewriting_does_not_prevent_a_switchover(lab, cluster):
     fills = "import sys\nwith open(sys.argv[1], 'ab') as f:\n    f.write(b'x' * ((32 << 20) - f.tell()))\n"
-    s = Site(cluster, settings="loss = 1s", resources=service(lab, fills + BUSY, "shop.db"))
+    s = Site(cluster, settings="loss = 1s", resources=service(lab, fills + COUNTER, "shop.db"))
     s.wait_text("beta", "is not ready for a failover")
     s.c.move_when_fit("site", "beta")
     s.c.wait_group("site", "beta", timeout=PATIENCE)
     assert s.sh("beta", "stat -c %s shop.db").strip() == str(32 << 20)
+    assert_no_write_was_lost(lab)
     assert "cannot become the primary" not in s.c["beta"].log()
     assert not s.quarantined("alpha")
 
 
 def test_a_busy_file_whose_last_version_was_never_fetched_does_not_prevent_a_switchover(lab, cluster):
     waits = "import os, time\nwhile not os.path.exists('%s/begin'):\n    time.sleep(0.1)\n" % WWW
-    s = Site(cluster, names=("alpha", "beta", "gamma"), settings="loss = 1s", resources=service(lab, waits + BUSY, "shop.db"))
+    s = Site(cluster, names=("alpha", "beta", "gamma"), settings="loss = 1s", resources=service(lab, waits + COUNTER, "shop.db"))
     settle(s)
     s.c["beta"].stop()
     s.sh("alpha", "head -c 32M /dev/zero | tr '\\0' x >shop.db")
@@ -101,6 +125,7 @@ def test_a_busy_file_whose_last_version_was_never_fetched_does_not_prevent_a_swi
     s.c.move_when_fit("site", "beta")
     s.c.wait_group("site", "beta", timeout=PATIENCE)
     assert s.sh("beta", "stat -c %s shop.db").strip() == str(32 << 20)
+    assert_no_write_was_lost(lab)
     assert not s.quarantined("alpha")
 
 
