@@ -7,7 +7,7 @@ import time
 
 import pytest
 
-from lab import Guard, Lab, Prober, Watcher, clock, now, start_echo, sweep, wait_for
+from lab import Asker, Guard, Lab, Prober, Watcher, clock, now, start_echo, sweep, wait_for
 from lab.daemons import DaemonFailed
 from lab.seed import choose_seed
 from lab.tools import ROOT, run, tool
@@ -90,6 +90,18 @@ def test_the_guard_fails_on_a_second_holder_and_takes_an_allowance(pair):
         guard.check()
     guard.allow(60, "this test made it so")
     guard.check()
+
+
+def test_the_guard_fails_if_a_node_that_must_be_blocked_answers(pair):
+    a, b, client, watcher = pair
+    guard, asker = Guard(watcher), Asker(client, ADDRESS, "fd77::111", interval=0.01)
+    guard.add(ADDRESS)
+    take(b)
+    asker.wait_answer("alpha", ("arp",), after=now() + 1)  # longer than a busy computer is forgiven
+    release(a)
+    guard.expect_blocked(ADDRESS, "alpha", asker, guard.start, float("inf"))
+    with pytest.raises(AssertionError, match="two holders"):
+        guard.check()
 
 
 @pytest.mark.parametrize("fs", ["ext4", "xfs"])

@@ -178,6 +178,7 @@ class Guard:
         self.addresses = set()
         self.start = now()
         self.allowed, self.why = 0.0, ""
+        self.blocked = []
 
     def add(self, address):
         self.addresses.add(address)
@@ -186,12 +187,24 @@ class Guard:
         assert why, "an allowance needs its reason"
         self.allowed, self.why = seconds, why
 
+    def expect_blocked(self, address, node, asker, start, end):
+        """A paused node cannot remove its address, so the lease filter must block it. Between `start` and `end`, the node may
+        have the address beside one other node, provided that `asker` gets no answer from it."""
+        self.blocked.append((address, node, asker, start, end))
+
+    def is_blocked(self, address, overlap):
+        return len(overlap.holders) == 2 and any(
+            blocked == address and node in overlap.holders and start <= overlap.start and overlap.end <= end and
+            not any(claim.node == node and overlap.start <= claim.at <= overlap.end for claim in asker.claims())
+            for blocked, node, asker, start, end in self.blocked)
+
     def check(self):
         """Raises AssertionError with the whole story; called at the end of every test, and whenever one likes."""
         self.watcher.check()
         end = now()
         for address in sorted(self.addresses):
-            overlaps = [own for own in map(self.own, self.watcher.overlaps(address, self.start, end)) if own > BLUR]
+            unblocked = [o for o in self.watcher.overlaps(address, self.start, end) if not self.is_blocked(address, o)]
+            overlaps = [own for own in map(self.own, unblocked) if own > BLUR]
             total = sum(overlaps)
             assert total <= self.allowed, "%s had two holders for %.1f ms, allowed %.1f ms (%s)\n%s" % (
                 address, total * 1e3, self.allowed * 1e3, self.why or "none", self.story(address, end))

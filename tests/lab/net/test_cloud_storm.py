@@ -9,7 +9,7 @@ import signal
 import pytest
 
 from clouds import BUILT_IN, Site
-from lab import Prober, now, wait_for
+from lab import Asker, Prober, now, wait_for
 from lab.health import problems
 from lab.seed import choose_seed
 
@@ -30,6 +30,8 @@ class Storm:
         self.s = Site(lab, cluster, first, INTERVAL, groups=groups, timing={"dead": "2s"}).start()
         self.c, self.lab, self.dice = self.s.c, lab, dice
         self.clients = {name: Prober(cloud.client, cloud.address, interval=0.05) for name, cloud in self.clouds.items()}
+        self.askers = {cloud.address: Asker(lab.add_client("asker%d" % i), cloud.address, "fd77::111", interval=0.02)
+                       for i, cloud in enumerate(self.clouds.values())}
         self.owners, self.unsettled = {}, {}
         self.owner, self.other = NODES
 
@@ -66,11 +68,18 @@ class Storm:
 
     def fault_pause(self):
         machine = self.c.machine(self.owner)
+        began = now()
+        for asker in self.askers.values():
+            asker.wait_answer(self.owner, ("arp", "ip"), after=began)
         machine.stand_still()
         self.lab.silence(machine)
         self.let_last(self.dice.uniform(0.5, 4))
+        reconnected = now()
         self.lab.heal()
+        self.let_last(0.1)  # the paused node still has the addresses, and the askers can reach it
         machine.stand_still(False)
+        for address, asker in self.askers.items():
+            self.c.guard.expect_blocked(address, self.owner, asker, reconnected, now() + 1)
 
     def fault_late_request(self):
         """The successor's requests complete after that node has lost its lease, when the first node is active again."""
