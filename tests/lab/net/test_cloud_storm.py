@@ -70,7 +70,7 @@ class Storm:
         machine = self.c.machine(self.owner)
         began = now()
         for asker in self.askers.values():
-            asker.wait_answer(self.owner, ("arp", "ip"), after=began)
+            asker.wait_answer(self.owner, ("arp",), after=began)  # some providers translate the address in IP packets
         machine.stand_still()
         self.lab.silence(machine)
         self.let_last(self.dice.uniform(0.5, 4))
