@@ -1,6 +1,7 @@
 """Asynchronous, delayed and never-promoted replicas, and strict mode, with both database engines (docs/replicas.md)."""
 import re
 import signal
+import time
 
 import pytest
 
@@ -10,7 +11,7 @@ from databases_hand import POSTGRESQL
 from databases_haven import ENGINES, GROUP
 from lab import now, wait_for
 from lab.haven import CALM, group_text, haven_program
-from lab.health import wait_cleared, wait_healthy, wait_problem
+from lab.health import DETECTION, problems, wait_cleared, wait_healthy, wait_problem
 from lab.tools import run
 
 from test_ready_monitoring import wait_answer
@@ -235,8 +236,11 @@ def test_strict_mode_acknowledges_no_write_without_a_replica(request, lab, engin
     db.reload("")
     writer.wait_commit(timeout=60)
     wait_cleared(c, "writes-suspended")
+    enabled_us = time.time() * 1e6
     db.reload(strict)
-    wait_problem(c, "writes-suspended")
+    # A peer's report of the previous suspension can still be in transit. Only the new problem shows that time has passed.
+    c.wait_status(lambda s: any(p["since_us"] >= enabled_us for p in problems(s, "writes-suspended")),
+                  "writes are suspended again", timeout=DETECTION)
     resumed = now()
     assert not [ack for ack in writer.acks() if ack.arrived > resumed - 5]
     db.signal_server(second, signal.SIGCONT)
