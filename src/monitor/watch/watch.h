@@ -48,7 +48,7 @@ struct watch_time {
  * service. */
 struct watch_notify_state {
         bool notified;
-        /* The alert was told that the service cannot be checked ("unknown"), rather than that it is down. */
+        /* The alert reported that the service cannot be checked ("unknown"), rather than that it is down. */
         bool uncheckable;
         bool ack_notified;
         uint32_t reminder_count; /* The number of reminders sent because the failure continues. */

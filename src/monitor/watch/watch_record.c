@@ -25,7 +25,7 @@
 /* The name of an entry in a service's record whose `when` field holds the time of a change between up and
  * down. The newest such entry comes first. */
 #define ENTRY_TRANSITION "(flip)"
-/* In a service's record, this prefix is added to an alert's name if the alert was told that the service is
+/* In a service's record, this prefix is added to an alert's name if the alert reported that the service is
  * "unknown" rather than down. */
 #define ENTRY_UNCHECKABLE "(blind)"
 
@@ -34,7 +34,7 @@
 enum { FLAG_FLAPPING = 1, FLAG_UNCHECKABLE = 2, FLAG_ACK_NOTIFIED = 1 };
 
 /* Returns the hash that identifies this alert's entry in a service's record. `uncheckable` means that the
- * alert was told that the service cannot be checked. */
+ * alert reported that the service cannot be checked. */
 static uint32_t alert_entry_id(const struct config_alert *a, bool uncheckable)
 {
         char name[sizeof(ENTRY_UNCHECKABLE) + NAME_SIZE];
