@@ -16,11 +16,11 @@ static void expect_no_split_brain(struct scenario_context *s)
 }
 
 /* Runs the simulation until the node begins to write a record of type `kind` to the arbiter disk. Returns
- * false if the timeout `most` expires first. */
+ * false if the timeout `maximum` expires first. */
 static bool run_until_write_begins(struct scenario_context *s, uint8_t node, enum disk_record_type kind,
-                                   span most)
+                                   span maximum)
 {
-        for (int64_t t = 0; t < most.us; t += TIME_STEP.us) {
+        for (int64_t t = 0; t < maximum.us; t += TIME_STEP.us) {
                 const struct disk_record *r = world_disk_pending_write(s->w, node);
                 if (r && r->kind == kind)
                         return true;

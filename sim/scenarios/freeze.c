@@ -288,15 +288,15 @@ static void test_dependent_allows_failover(struct scenario_context *s)
 }
 
 /* Expects that the group runs on the node, that it was last started there before the time `since`, and that
- * its outage lasted no longer than `most`. */
-static void expect_resumed(struct scenario_context *s, uint8_t group, uint8_t node, span since, span most)
+ * its outage lasted no longer than `maximum`. */
+static void expect_resumed(struct scenario_context *s, uint8_t group, uint8_t node, span since, span maximum)
 {
         scenario_expect_holder(s, group, node);
         scenario_expect(s, world_group_started_at(s->w, node, group).us < since.us, "group%u was restarted",
                         group);
-        scenario_expect(s, world_time_without_service(s->w, group).us <= most.us,
+        scenario_expect(s, world_time_without_service(s->w, group).us <= maximum.us,
                         "group%u had an outage of %d ms; the limit is %d ms", group,
-                        (int)span_to_ms(world_time_without_service(s->w, group)), (int)span_to_ms(most));
+                        (int)span_to_ms(world_time_without_service(s->w, group)), (int)span_to_ms(maximum));
 }
 
 static void make_stops_slow(struct scenario_context *s)

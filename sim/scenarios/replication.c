@@ -9,14 +9,14 @@
                 .nodes = 2, .replicated = 1, .arbiter = &arbiter_fence, .fence = true                        \
         }
 
-/* Runs the simulation until the next database write is acknowledged, or until the timeout `most` expires.
+/* Runs the simulation until the next database write is acknowledged, or until the timeout `maximum` expires.
  * Returns the elapsed time. */
-static span measure_write_stall(struct scenario_context *s, span most)
+static span measure_write_stall(struct scenario_context *s, span maximum)
 {
         uint32_t before = world_acked_write_count(s->w, 0);
         int64_t ms = 0;
 
-        for (; ms < most.us / 1000 && world_acked_write_count(s->w, 0) == before; ms++)
+        for (; ms < maximum.us / 1000 && world_acked_write_count(s->w, 0) == before; ms++)
                 scenario_run_for(s, span_ms(1));
         return span_ms(ms);
 }

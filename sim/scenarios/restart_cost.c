@@ -42,13 +42,13 @@ static uint64_t pick_nodes_by_seed(const struct scenario_context *s)
         return s->seed % 3 == 2 ? world_all_nodes(s->w) : 1ULL << s->seed % 3;
 }
 
-static void expect_failover_within(struct scenario_context *s, span most)
+static void expect_failover_within(struct scenario_context *s, span maximum)
 {
         world_reset_stats(s->w);
         world_power_off(s->w, world_group_holder(s->w, 0));
         scenario_run_for(s, span_s(20));
         scenario_expect_settled_within(s, span_s(1));
-        scenario_expect_max_outage(s, 0, most);
+        scenario_expect_max_outage(s, 0, maximum);
 }
 
 static void test_slow_groups_survive_disturbance(struct scenario_context *s)

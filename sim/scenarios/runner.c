@@ -45,12 +45,12 @@ void scenario_expect_settled_within(struct scenario_context *s, span within)
                         (double)within.us / 1e6);
 }
 
-void scenario_expect_max_outage(struct scenario_context *s, uint8_t group, span most)
+void scenario_expect_max_outage(struct scenario_context *s, uint8_t group, span maximum)
 {
         span unheld = world_time_without_holder(s->w, group);
 
-        scenario_expect(s, unheld.us <= most.us, "group%u had no holder for %.3f ms, more than %.3f", group,
-                        (double)unheld.us / 1000, (double)most.us / 1000);
+        scenario_expect(s, unheld.us <= maximum.us, "group%u had no holder for %.3f ms, more than %.3f",
+                        group, (double)unheld.us / 1000, (double)maximum.us / 1000);
 }
 
 void scenario_expect_logged(struct scenario_context *s, const char *description, const char *text)

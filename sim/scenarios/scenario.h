@@ -38,7 +38,7 @@ void scenario_expect_holder(struct scenario_context *s, uint8_t group, uint8_t n
 /* Expects that the group is running, and on a node other than `node`. */
 void scenario_expect_other_holder(struct scenario_context *s, uint8_t group, uint8_t node);
 void scenario_expect_settled_within(struct scenario_context *s, span within);
-void scenario_expect_max_outage(struct scenario_context *s, uint8_t group, span most);
+void scenario_expect_max_outage(struct scenario_context *s, uint8_t group, span maximum);
 /* Expects that `description`, a result of world_drain_log(), contains `text`. */
 void scenario_expect_logged(struct scenario_context *s, const char *description, const char *text);
 

@@ -20,13 +20,13 @@ static const struct arbiter_model *choose_arbiter(const struct schedule_options 
  * pairs. */
 static uint8_t choose_node_count(const struct schedule_options *o, uint64_t chance)
 {
-        uint64_t sizes = (uint64_t)o->nodes_max - o->nodes_min + 1, least = sizes;
+        uint64_t sizes = (uint64_t)o->nodes_max - o->nodes_min + 1, minimum = sizes;
 
         for (int i = 0; i < 3; i++) {
-                least = chance % 101 % sizes < least ? chance % 101 % sizes : least;
+                minimum = chance % 101 % sizes < minimum ? chance % 101 % sizes : minimum;
                 chance /= 101;
         }
-        return (uint8_t)((uint64_t)o->nodes_min + least);
+        return (uint8_t)((uint64_t)o->nodes_min + minimum);
 }
 
 /* Returns whether the cluster can have replicated data. A weak arbiter rules this out, because it can give

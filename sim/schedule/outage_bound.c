@@ -123,7 +123,7 @@ static int allowed_extra_starts(const struct schedule *s, const struct disturban
 static span max_allowed_outage(const struct schedule *s, const struct disturbance_trial *t, uint8_t g)
 {
         unsigned left = s->c.nodes - (unsigned)__builtin_popcountll(t->nodes);
-        span start = max_start_duration(s, g), most = span_add(t->length, DISTURBANCE_OUTAGE_MARGIN);
+        span start = max_start_duration(s, g), maximum = span_add(t->length, DISTURBANCE_OUTAGE_MARGIN);
         span switchover = span_add(SWITCHOVER_TIME, span_add(s->c.stop_max, span_multiply(s->c.save_max, 2)));
         /* A leader without a network keeps its quorum through the arbiter disk. */
         bool keeps_quorum = s->c.arbiter == &arbiter_disk &&
@@ -134,14 +134,15 @@ static span max_allowed_outage(const struct schedule *s, const struct disturbanc
                              !(s->c.constraints & (CONSTRAINT_APART | CONSTRAINT_CAPACITY));
 
         if (can_fail_over)
-                most = span_min(most, span_add(span_add(t->detection, start), span_multiply(switchover, 2)));
-        return span_add(most, span_multiply(span_add(span_add(start, t->slow_stop), switchover),
-                                            allowed_extra_starts(s, t, g)));
+                maximum = span_min(maximum,
+                                   span_add(span_add(t->detection, start), span_multiply(switchover, 2)));
+        return span_add(maximum, span_multiply(span_add(span_add(start, t->slow_stop), switchover),
+                                               allowed_extra_starts(s, t, g)));
 }
 
 static void check_group_outage(struct schedule *s, const struct disturbance_trial *t, uint8_t g)
 {
-        span lost = world_time_without_service(s->w, g), most = max_allowed_outage(s, t, g);
+        span lost = world_time_without_service(s->w, g), maximum = max_allowed_outage(s, t, g);
         bool restarted = world_group_started_at(s->w, t->holder[g], g).us >= t->began.us;
         char text[160];
 
@@ -153,10 +154,10 @@ static void check_group_outage(struct schedule *s, const struct disturbance_tria
         snprintf(text, sizeof(text),
                  "disturbance %d of nodes %#llx for %d ms cost group%u %d ms of %d allowed%s", t->type,
                  (unsigned long long)t->nodes, (int)span_to_ms(t->length), g, (int)span_to_ms(lost),
-                 (int)span_to_ms(most), restarted ? ", and a restart" : "");
+                 (int)span_to_ms(maximum), restarted ? ", and a restart" : "");
         if (s->c.trace)
                 fprintf(s->c.trace, "--- %s\n", text);
-        if (lost.us > most.us)
+        if (lost.us > maximum.us)
                 world_record_violation(s->w, VIOLATION_NO_OWNER, text);
         else if (restarted && allowed_extra_starts(s, t, g) == 0)
                 world_record_violation(s->w, VIOLATION_NEEDLESS_MOVE, text);

@@ -545,10 +545,10 @@ static bool is_sync_set_complete(const struct world *w, const struct machine *le
                 return true;
         const struct cluster_group *group = &machine_settings(w, leader)->group[index];
         const struct assignment *a = document_find_group_const(cluster_document(leader->cluster), group->id);
-        int up = 0, most = group->sync_replicas_max ? group->sync_replicas_max + 1 : group->node_count;
+        int up = 0, maximum = group->sync_replicas_max ? group->sync_replicas_max + 1 : group->node_count;
         for (uint8_t i = 0; i < group->node_count; i++)
                 up += w->machine[group->node[i]].powered && !(group->asynchronous >> group->node[i] & 1);
-        return !a || __builtin_popcountll(a->sync_set) >= (up < most ? up : most);
+        return !a || __builtin_popcountll(a->sync_set) >= (up < maximum ? up : maximum);
 }
 
 bool world_replicas_are_in_sync(const struct world *w)

@@ -24,15 +24,16 @@ void world_restart_with_release(struct world *w, uint8_t node, uint32_t release)
 
 void world_upgrade_outdated_nodes(struct world *w)
 {
-        uint8_t most = 0;
+        uint8_t maximum = 0;
 
         for (uint8_t i = 0; i < w->config.nodes; i++)
-                if (w->machine[i].core_up && cluster_document(w->machine[i].cluster)->feature_level > most)
-                        most = cluster_document(w->machine[i].cluster)->feature_level;
+                if (w->machine[i].core_up && cluster_document(w->machine[i].cluster)->feature_level > maximum)
+                        maximum = cluster_document(w->machine[i].cluster)->feature_level;
         for (uint8_t i = 0; i < w->config.nodes; i++)
-                if (w->machine[i].core_up && w->settings[i][w->machine[i].settings_used].feature_level < most)
+                if (w->machine[i].core_up &&
+                    w->settings[i][w->machine[i].settings_used].feature_level < maximum)
                         world_restart_with_release(
-                                w, i, most > FEATURE_NEWEST ? (uint32_t)(most - FEATURE_NEWEST) : 0U);
+                                w, i, maximum > FEATURE_NEWEST ? (uint32_t)(maximum - FEATURE_NEWEST) : 0U);
 }
 
 bool world_is_timing_in_effect(const struct world *w, uint32_t file)
@@ -51,12 +52,12 @@ bool world_is_timing_in_effect(const struct world *w, uint32_t file)
 
 uint8_t world_feature_level(const struct world *w)
 {
-        uint8_t least = UINT8_MAX;
+        uint8_t minimum = UINT8_MAX;
 
         for (uint8_t i = 0; i < w->config.nodes; i++)
-                if (w->machine[i].core_up && cluster_document(w->machine[i].cluster)->feature_level < least)
-                        least = cluster_document(w->machine[i].cluster)->feature_level;
-        return least;
+                if (w->machine[i].core_up && cluster_document(w->machine[i].cluster)->feature_level < minimum)
+                        minimum = cluster_document(w->machine[i].cluster)->feature_level;
+        return minimum;
 }
 
 uint64_t world_all_nodes(const struct world *w)

@@ -330,9 +330,9 @@ static bool is_cluster_settled(const struct world *w)
         return world_is_lock_settled(w);
 }
 
-bool world_run_until_settled(struct world *w, span most)
+bool world_run_until_settled(struct world *w, span timeout)
 {
-        int64_t end = w->now + most.us;
+        int64_t end = w->now + timeout.us;
 
         if (is_cluster_settled(w))
                 return true;

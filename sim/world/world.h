@@ -134,10 +134,10 @@ void world_free(struct world *w);
 
 /* Runs the simulation for `length` of simulation time. */
 void world_run(struct world *w, span length);
-/* Runs the simulation until the cluster has settled, or until the timeout `most` expires. In a settled
+/* Runs the simulation until the cluster has settled, or until `timeout` expires. In a settled
  * cluster, every group is started on exactly one node, or on all of its nodes if it runs everywhere. Returns
  * false on timeout. */
-bool world_run_until_settled(struct world *w, span most);
+bool world_run_until_settled(struct world *w, span timeout);
 /* Returns the simulation time since the world was created. */
 span world_now(const struct world *w);
 /* Prints the real state of each node and the groups that it runs, as an aid to reading a trace. */

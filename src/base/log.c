@@ -33,12 +33,12 @@ static struct {
 static const int syslog_priority[] = {LOG_ERR, LOG_WARNING, LOG_INFO, LOG_DEBUG};
 static const char *const level_prefix[] = {"error: ", "warning: ", "", "debug: "};
 
-void log_open(const char *name, bool to_stderr, enum log_level most)
+void log_open(const char *name, bool to_stderr, enum log_level threshold)
 {
         sink.name = name;
         sink.to_stderr = to_stderr;
         sink.journal = getenv("JOURNAL_STREAM") != NULL;
-        sink.max_level = most;
+        sink.max_level = threshold;
         sink.opened = true;
         if (!to_stderr)
                 openlog(name, LOG_PID | LOG_NDELAY, LOG_DAEMON);

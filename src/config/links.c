@@ -45,12 +45,12 @@ static size_t count_link_addresses(const struct config_node *n, enum link_type k
 /* Adds the links of one type. Link i connects all nodes that have an i-th address of that type. */
 static void add_network_links(struct config *c, size_t *wanted, enum link_type kind)
 {
-        size_t most = 0;
+        size_t maximum = 0;
 
         for (size_t n = 0; n < c->node_count; n++)
-                if (count_link_addresses(&c->node[n], kind) > most)
-                        most = count_link_addresses(&c->node[n], kind);
-        for (size_t i = 0; i < most; i++) {
+                if (count_link_addresses(&c->node[n], kind) > maximum)
+                        maximum = count_link_addresses(&c->node[n], kind);
+        for (size_t i = 0; i < maximum; i++) {
                 struct config_link *l = add_link(c, wanted, kind, i);
                 for (size_t n = 0; n < c->node_count; n++)
                         for (size_t m = 0; m < n; m++)

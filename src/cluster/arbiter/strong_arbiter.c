@@ -90,10 +90,10 @@ void arbiter_prepare_request(struct cluster *c)
  * unreachable. */
 static void log_arbiter_unreachable(struct cluster *c, const char *text)
 {
-        span most = span_max(span_multiply(probe_interval(c), 2), arbiter_failure_timeout(c));
+        span maximum = span_max(span_multiply(probe_interval(c), 2), arbiter_failure_timeout(c));
 
         if (c->arbiter.outage_logged ||
-            span_between(instant_max(c->arbiter.answered, c->started), c->now).us < most.us)
+            span_between(instant_max(c->arbiter.answered, c->started), c->now).us < maximum.us)
                 return;
         c->arbiter.outage_logged = true;
         cluster_log(

@@ -52,12 +52,12 @@ void witness_state_copy(struct witness_state *to, const struct witness_state *fr
         memcpy(to, from, offsetof(struct witness_state, document) + from->document_size);
 }
 
-void witness_init(struct witness *w, const struct witness_state *kept, uint64_t incarnation, instant now)
+void witness_init(struct witness *w, const struct witness_state *stored, uint64_t incarnation, instant now)
 {
         assert(incarnation != 0);
         memset(w, 0, offsetof(struct witness, state.document));
-        if (kept->voter)
-                witness_state_copy(&w->state, kept);
+        if (stored->voter)
+                witness_state_copy(&w->state, stored);
         w->run_id = incarnation;
         w->started = now;
 }

@@ -106,9 +106,9 @@ enum witness_action {
         WITNESS_IGNORE_STALE, /* a duplicate, replayed or outdated request, which gets no answer */
 };
 
-/* Initializes the witness. `kept` is the state from disk, or all zeros. `incarnation` becomes the `run_id`,
+/* Initializes the witness. `stored` is the state from disk, or all zeros. `incarnation` becomes the `run_id`,
  * and must be random and not 0. */
-void witness_init(struct witness *w, const struct witness_state *kept, uint64_t incarnation, instant now);
+void witness_init(struct witness *w, const struct witness_state *stored, uint64_t incarnation, instant now);
 
 /* Grants or denies one request of a node. The answer points into `w`, and is valid until the next call. The
  * answer must not be sent while w->dirty is set; the caller clears that flag when w->state is on disk. If the

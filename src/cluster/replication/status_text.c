@@ -54,18 +54,18 @@ static uint8_t most_advanced_replica(const struct cluster *c, uint8_t g)
 static void append_data_loss(const struct cluster *c, uint8_t g, const struct assignment *a, uint8_t node,
                              char *text, size_t size)
 {
-        uint64_t has = replication_node_report(c, node, g).position, most = 0;
+        uint64_t has = replication_node_report(c, node, g).position, maximum = 0;
         const char *unit = c->settings->group[g].position_unit;
 
         for (uint64_t left = a->sync_set; left; left &= left - 1) {
                 uint64_t position = replication_node_report(c, (uint8_t)__builtin_ctzll(left), g).position;
-                most = position > most ? position : most;
+                maximum = position > maximum ? position : maximum;
         }
-        if (has == 0 || most == 0)
+        if (has == 0 || maximum == 0)
                 append_formatted(text, size, "an unknown amount of recent writes would be lost");
-        else if (most > has)
+        else if (maximum > has)
                 append_formatted(text, size, "at least %llu%s%s would be lost",
-                                 (unsigned long long)(most - has), unit[0] ? " " : "", unit);
+                                 (unsigned long long)(maximum - has), unit[0] ? " " : "", unit);
         else
                 append_formatted(text, size,
                                  "no writes are known to be missing, but the most recent ones might be lost");

@@ -151,28 +151,28 @@ static bool timeout_tolerates_delay(span dead, span late, bool repeats)
         return tuning_tolerates_delay(&t, late);
 }
 
-span tuning_shortest_timeout(span needs, span least, span most, bool repeats)
+span tuning_shortest_timeout(span needs, span min_timeout, span max_timeout, bool repeats)
 {
         for (size_t i = 0; i < TIMEOUT_STEP_COUNT; i++) {
                 span dead = span_ms(timeout_steps_ms[i]);
-                if (dead.us >= least.us && dead.us <= most.us &&
+                if (dead.us >= min_timeout.us && dead.us <= max_timeout.us &&
                     timeout_tolerates_delay(dead, span_us(needs.us + needs.us / 4), repeats))
                         return dead;
         }
-        return most;
+        return max_timeout;
 }
 
-span tuning_next_timeout(span now, span needs, bool stable, span least, span most, bool repeats)
+span tuning_next_timeout(span now, span needs, bool stable, span min_timeout, span max_timeout, bool repeats)
 {
-        if (now.us < least.us || !timeout_tolerates_delay(now, needs, repeats))
-                return span_max(now, tuning_shortest_timeout(needs, least, most, repeats));
+        if (now.us < min_timeout.us || !timeout_tolerates_delay(now, needs, repeats))
+                return span_max(now, tuning_shortest_timeout(needs, min_timeout, max_timeout, repeats));
         if (!stable)
                 return now;
-        span enough = tuning_shortest_timeout(needs, least, most, repeats), shorter = enough;
+        span enough = tuning_shortest_timeout(needs, min_timeout, max_timeout, repeats), shorter = enough;
         if (enough.us >= now.us)
                 return now;
         for (size_t i = 0; i < TIMEOUT_STEP_COUNT && span_ms(timeout_steps_ms[i]).us < now.us; i++)
-                if (timeout_steps_ms[i] * 1000 <= most.us)
+                if (timeout_steps_ms[i] * 1000 <= max_timeout.us)
                         shorter = span_max(shorter, span_ms(timeout_steps_ms[i]));
         return shorter;
 }

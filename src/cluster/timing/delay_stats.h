@@ -83,11 +83,11 @@ struct delay_summary delay_stats_summarize(const struct delay_stats *p);
 span tuning_heartbeat_interval(span dead, bool repeats);
 /* Returns whether leases survive a delay of `late` in addition to one lost heartbeat. */
 bool tuning_tolerates_delay(const struct timing *t, span late);
-/* Returns the shortest failure timeout between `least` and `most` with which leases survive a message delay
- * of `needs` plus 25%. Returns `most` if there is none. */
-span tuning_shortest_timeout(span needs, span least, span most, bool repeats);
+/* Returns the shortest failure timeout between `min_timeout` and `max_timeout` with which leases survive a
+ * message delay of `needs` plus 25%. Returns `max_timeout` if there is none. */
+span tuning_shortest_timeout(span needs, span min_timeout, span max_timeout, bool repeats);
 /* Returns the next failure timeout, given the current one (`now`) and the worst expected delay (`needs`). The
  * timeout rises at once as far as necessary. It falls by one step at a time, only if the caller allows that
  * with `stable`, and only if the lower value tolerates `needs` plus 25%. A new value is always between
- * `least` and `most`. */
-span tuning_next_timeout(span now, span needs, bool stable, span least, span most, bool repeats);
+ * `min_timeout` and `max_timeout`. */
+span tuning_next_timeout(span now, span needs, bool stable, span min_timeout, span max_timeout, bool repeats);

@@ -10,11 +10,11 @@
 
 static const uint16_t timeouts_ms[LONG_TIMEOUT_STEP_COUNT] = {1000, 1500, 2000, 3000, 5000, 7000, 10000};
 
-span pauses_round_down_timeout(span most)
+span pauses_round_down_timeout(span maximum)
 {
         span found = SPAN_ZERO;
 
-        for (size_t i = 0; i < LONG_TIMEOUT_STEP_COUNT && span_ms(timeouts_ms[i]).us <= most.us; i++)
+        for (size_t i = 0; i < LONG_TIMEOUT_STEP_COUNT && span_ms(timeouts_ms[i]).us <= maximum.us; i++)
                 found = span_ms(timeouts_ms[i]);
         return found;
 }
@@ -68,11 +68,11 @@ void pauses_record_heartbeat_gap(struct pause_history *p, span length, instant n
         push_interruption(p->gap[i], 2, length, now);
 }
 
-span pauses_repeated_gap(const struct pause_history *p, span most, instant now)
+span pauses_repeated_gap(const struct pause_history *p, span maximum, instant now)
 {
         span longest = SPAN_ZERO, second = SPAN_ZERO;
 
-        for (size_t i = 0; i < LONG_TIMEOUT_STEP_COUNT && span_ms(timeouts_ms[i]).us <= most.us; i++)
+        for (size_t i = 0; i < LONG_TIMEOUT_STEP_COUNT && span_ms(timeouts_ms[i]).us <= maximum.us; i++)
                 for (size_t k = 0; k < 2; k++) {
                         if (!is_recent(&p->gap[i][k], HEARTBEAT_GAP_RETENTION, now))
                                 continue;

@@ -20,9 +20,9 @@ struct pause_history {
         instant gap_end; /* the end of the latest recorded gap */
 };
 
-/* Rounds `most` down to one of the failure timeouts from 1 s to 10 s that tuning can choose. Returns 0 if
- * `most` is less than 1 s. */
-span pauses_round_down_timeout(span most);
+/* Rounds `maximum` down to one of the failure timeouts from 1 s to 10 s that tuning can choose. Returns 0 if
+ * `maximum` is less than 1 s. */
+span pauses_round_down_timeout(span maximum);
 /* Returns the shortest failure timeout, of those from 1 s to 10 s that tuning can choose, that tolerates a
  * heartbeat gap of `gap` plus 25%. Returns 0 if none does. */
 span pauses_timeout_for_gap(span gap);
@@ -33,6 +33,6 @@ span pauses_timeout_for_gap(span gap);
 void pauses_record_local_pause(struct pause_history *p, span length, instant now);
 void pauses_record_heartbeat_gap(struct pause_history *p, span length, instant now);
 /* Returns the second longest heartbeat gap of the last eight days, which is the longest length that was
- * reached repeatedly, or 0. Gaps that need a timeout above `most` are left out, so that long outages do not
- * hide repeated short ones. */
-span pauses_repeated_gap(const struct pause_history *p, span most, instant now);
+ * reached repeatedly, or 0. Gaps that need a timeout above `maximum` are left out, so that long outages do
+ * not hide repeated short ones. */
+span pauses_repeated_gap(const struct pause_history *p, span maximum, instant now);

@@ -380,8 +380,8 @@ static void build_fence(struct config_tree *t, const struct config_entry *e, str
 }
 
 /* Calls the function `one` for each top-level section that has the keyword `word`. Reports an error and stops
- * if there are more than `most` such sections. */
-static void build_each_section(struct config_tree *t, struct config *c, const char *word, size_t most,
+ * if there are more than `maximum` such sections. */
+static void build_each_section(struct config_tree *t, struct config *c, const char *word, size_t maximum,
                                void (*one)(struct config_tree *, const struct config_entry *,
                                            struct config *))
 {
@@ -391,8 +391,8 @@ static void build_each_section(struct config_tree *t, struct config *c, const ch
                 const struct config_entry *e = t->root->child[i];
                 if (!e->is_section || strcmp(e->keyword, word) != 0)
                         continue;
-                if (++count > most) {
-                        config_error(t, e->place, "too many %s sections; the maximum is %zu", word, most);
+                if (++count > maximum) {
+                        config_error(t, e->place, "too many %s sections; the maximum is %zu", word, maximum);
                         t->incomplete = true;
                         return;
                 }

@@ -62,9 +62,9 @@ void config_assign_check_ids(struct config *c)
                         all[i].check->id = all[i - 1].check->id + 1;
         /* If resolving collisions pushed IDs above INT32_MAX, shift them back down. */
         for (size_t i = count; i-- > 0;) {
-                uint32_t most = i + 1 < count ? all[i + 1].check->id - 1 : INT32_MAX;
-                if (all[i].check->id > most)
-                        all[i].check->id = most;
+                uint32_t maximum = i + 1 < count ? all[i + 1].check->id - 1 : INT32_MAX;
+                if (all[i].check->id > maximum)
+                        all[i].check->id = maximum;
         }
         free(all);
 }

@@ -8,7 +8,7 @@
 size_t unicode_decode_utf8(const char *text, uint32_t *ret_code)
 {
         /* The smallest code point for each sequence length, for rejecting overlong encodings. */
-        static const uint32_t least[] = {0, 0, 0x80, 0x800, 0x10000};
+        static const uint32_t minimum[] = {0, 0, 0x80, 0x800, 0x10000};
         const uint8_t *b = (const uint8_t *)text;
         size_t n = b[0] >= 0xf0 ? 4 : b[0] >= 0xe0 ? 3 : b[0] >= 0xc0 ? 2 : 1;
         uint32_t code = n == 1 ? b[0] : b[0] & (0x7fU >> n);
@@ -20,7 +20,7 @@ size_t unicode_decode_utf8(const char *text, uint32_t *ret_code)
                         return 0;
                 code = code << 6 | (b[i] & 0x3f);
         }
-        if (code < least[n] || code > 0x10ffff || (code >= 0xd800 && code < 0xe000))
+        if (code < minimum[n] || code > 0x10ffff || (code >= 0xd800 && code < 0xe000))
                 return 0;
         *ret_code = code;
         return n;

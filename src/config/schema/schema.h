@@ -113,10 +113,10 @@ char *config_format_setting(const struct config_setting *w, const struct setting
 void config_print_quoted(const char *text, FILE *to);
 
 /* Both functions append a copy of `text` to a NULL-terminated list of strings, which is NULL while empty.
- * They return 0, or -EINVAL with the reason in `why` if the list already has `most` entries.
+ * They return 0, or -EINVAL with the reason in `why` if the list already has `maximum` entries.
  * config_list_add_unique() also rejects a duplicate. */
-int config_list_add(char ***list, const char *text, size_t most, char *why, size_t size);
-int config_list_add_unique(char ***list, const char *text, size_t most, char *why, size_t size);
+int config_list_add(char ***list, const char *text, size_t maximum, char *why, size_t size);
+int config_list_add_unique(char ***list, const char *text, size_t maximum, char *why, size_t size);
 void config_list_format(const struct config_setting *w, const struct setting_target *from,
                         struct value_strings *to);
 

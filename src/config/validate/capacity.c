@@ -70,23 +70,23 @@ static void validate_group_load(struct config_tree *t, const struct config *c,
                                 const struct cluster_settings *s, uint8_t g)
 {
         uint64_t unit = colocated_groups_if_first(s, g);
-        long long load = total_load(s, unit), most = -1;
+        long long load = total_load(s, unit), maximum = -1;
 
         for (uint8_t i = 0; i < s->node_count && unit; i++) {
                 if (!can_node_run_groups(s, unit, i))
                         continue;
                 if (s->capacity[i] == 0)
                         return;
-                if (remaining_capacity(s, i) > most)
-                        most = remaining_capacity(s, i);
+                if (remaining_capacity(s, i) > maximum)
+                        maximum = remaining_capacity(s, i);
         }
-        if (most >= 0 && load > most)
+        if (maximum >= 0 && load > maximum)
                 config_error(
                         t, config_setting_location(t, &c->group[g], "load"),
                         "group %s%s: load %lld exceeds the available capacity of every eligible node (at most "
                         "%lld); decrease the group's 'load' or increase the 'capacity' of a node",
                         s->group[g].name, unit & (unit - 1) ? " and the groups that run with it" : "", load,
-                        most);
+                        maximum);
 }
 
 /* Validation of the number of virtual IPs per node. */
@@ -112,12 +112,12 @@ static size_t count_vips(const struct config *c, uint64_t unit)
 static size_t max_vips_on_node(const struct config *c, const struct cluster_settings *s, uint8_t node)
 {
         /* least[n] is the smallest total load of any choice of groups that has exactly n addresses. */
-        int64_t least[TOTAL_VIPS_MAX + 1] = {0};
+        int64_t minimum[TOTAL_VIPS_MAX + 1] = {0};
         int64_t remaining = s->capacity[node] ? remaining_capacity(s, node) : LOAD_INFINITE - 1;
         size_t all = 0;
 
         for (size_t n = 1; n <= TOTAL_VIPS_MAX; n++)
-                least[n] = LOAD_INFINITE;
+                minimum[n] = LOAD_INFINITE;
         for (uint8_t g = 0; g < s->group_count; g++) {
                 uint64_t unit = colocated_groups_if_first(s, g);
                 size_t more = count_vips(c, unit);
@@ -125,11 +125,11 @@ static size_t max_vips_on_node(const struct config *c, const struct cluster_sett
                         continue;
                 all += more;
                 for (size_t n = all; n >= more; n--)
-                        if (least[n - more] != LOAD_INFINITE &&
-                            least[n - more] + total_load(s, unit) < least[n])
-                                least[n] = least[n - more] + total_load(s, unit);
+                        if (minimum[n - more] != LOAD_INFINITE &&
+                            minimum[n - more] + total_load(s, unit) < minimum[n])
+                                minimum[n] = minimum[n - more] + total_load(s, unit);
         }
-        while (all > 0 && least[all] > remaining)
+        while (all > 0 && minimum[all] > remaining)
                 all--;
         return all;
 }
@@ -138,14 +138,14 @@ static void validate_vip_limit(struct config_tree *t, const struct config *c,
                                const struct cluster_settings *s)
 {
         for (uint8_t i = 0; i < s->node_count; i++) {
-                size_t most = max_vips_on_node(c, s, i);
-                if (config_is_strict() && most > VIRTUAL_IPS_MAX)
+                size_t maximum = max_vips_on_node(c, s, i);
+                if (config_is_strict() && maximum > VIRTUAL_IPS_MAX)
                         config_error(
                                 t, c->node[i].place,
                                 "node %s could receive %zu virtual IPs when other nodes fail, but the maximum per "
                                 "node is %d; remove the node from the 'nodes' setting of some groups, or set the "
                                 "node's 'capacity' so that it runs fewer groups",
-                                s->node_name[i], most, VIRTUAL_IPS_MAX);
+                                s->node_name[i], maximum, VIRTUAL_IPS_MAX);
         }
 }
 

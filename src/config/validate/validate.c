@@ -36,7 +36,7 @@ static struct config_location setting_location(const struct config_tree *t, cons
 
 static void validate_heartbeat_timing(struct config_tree *t, const struct config *c)
 {
-        char dead[SPAN_TEXT_SIZE], heartbeat[SPAN_TEXT_SIZE], least[SPAN_TEXT_SIZE], better[SPAN_TEXT_SIZE],
+        char dead[SPAN_TEXT_SIZE], heartbeat[SPAN_TEXT_SIZE], minimum[SPAN_TEXT_SIZE], better[SPAN_TEXT_SIZE],
                 warn[SPAN_TEXT_SIZE];
 
         span_format(c->dead, dead);
@@ -46,7 +46,7 @@ static void validate_heartbeat_timing(struct config_tree *t, const struct config
                         t, setting_location(t, "cluster", "dead"),
                         "dead: the failure timeout of %s is less than three heartbeat intervals of %s, so a "
                         "single lost packet could cause a failover; set 'dead' to at least %s, preferably %s",
-                        dead, heartbeat, span_format(span_multiply(c->heartbeat, 3), least),
+                        dead, heartbeat, span_format(span_multiply(c->heartbeat, 3), minimum),
                         span_format(span_multiply(c->heartbeat, 5), better));
         else if (c->warn.us <= c->heartbeat.us || c->warn.us >= c->dead.us)
                 config_error(
@@ -90,7 +90,7 @@ static void validate_min_failure_timeout(struct config_tree *t, const struct con
 static void validate_ungated_wait(struct config_tree *t, const struct config *c)
 {
         struct config_location place = setting_location(t, "cluster", "ungated-wait");
-        char wait[SPAN_TEXT_SIZE], least[SPAN_TEXT_SIZE];
+        char wait[SPAN_TEXT_SIZE], minimum[SPAN_TEXT_SIZE];
 
         if (c->ungated_wait.us == 0)
                 return;
@@ -104,7 +104,7 @@ static void validate_ungated_wait(struct config_tree *t, const struct config *c)
                              "ungated-wait: %s is too short; use at least %s, so that a hung node's virtual "
                              "IPs expire before another node takes them over. To disable this failover delay "
                              "and risk a duplicate IP address, use 0s",
-                             span_format(c->ungated_wait, wait), span_format(UNGATED_WAIT_MIN, least));
+                             span_format(c->ungated_wait, wait), span_format(UNGATED_WAIT_MIN, minimum));
 }
 
 /* Resources. */
@@ -340,7 +340,8 @@ static void validate_fence_plugs(struct config_tree *t, const struct config *c, 
 static void validate_poison_pill(struct config_tree *t, const struct config *c, const struct config_fence *f)
 {
         const char *device = config_poison_pill_device(c), *own = c->arbiter.device;
-        span least = span_add(span_add(span_multiply(c->watchdog.timeout, 2), c->watchdog.reset), span_s(10));
+        span minimum =
+                span_add(span_add(span_multiply(c->watchdog.timeout, 2), c->watchdog.reset), span_s(10));
         char text[SPAN_TEXT_SIZE], needed[SPAN_TEXT_SIZE];
 
         for (char **o = f->option; o && *o; o++)
@@ -362,12 +363,12 @@ static void validate_poison_pill(struct config_tree *t, const struct config *c, 
                         "fence %s: agent = disk relies on a watchdog to reset a node that cannot read its "
                         "poison pill (the reset request on the shared disk); add a watchdog { } section",
                         f->name);
-        else if (f->timeout.us < least.us)
+        else if (f->timeout.us < minimum.us)
                 config_error(t, f->place,
                              "fence %s: timeout %s is too short for agent = disk; use at least %s (twice the "
                              "watchdog's timeout, plus the time that the watchdog needs to reset the "
                              "machine, plus 10s)",
-                             f->name, span_format(f->timeout, text), span_format(least, needed));
+                             f->name, span_format(f->timeout, text), span_format(minimum, needed));
         if (f->action == FENCE_ACTION_OFF || c->arbiter.type == ARBITER_FENCE)
                 config_error(
                         t, f->place,

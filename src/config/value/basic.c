@@ -131,7 +131,7 @@ static void span_to_string(int64_t us, char *text, size_t size)
 static int parse_span(const struct config_setting *w, const struct setting_target *to, const char *text,
                       char *why, size_t size)
 {
-        char least[SPAN_TEXT_SIZE], most[SPAN_TEXT_SIZE];
+        char minimum[SPAN_TEXT_SIZE], maximum[SPAN_TEXT_SIZE];
         span s;
 
         if (span_parse(text, &s) < 0) {
@@ -139,14 +139,14 @@ static int parse_span(const struct config_setting *w, const struct setting_targe
                          "is not a valid duration; write a number and a unit, such as 100ms, 10s or 5m");
                 return -EINVAL;
         }
-        span_to_string(w->min, least, sizeof(least));
-        span_to_string(w->max, most, sizeof(most));
+        span_to_string(w->min, minimum, sizeof(minimum));
+        span_to_string(w->max, maximum, sizeof(maximum));
         if (s.us < w->min) {
-                snprintf(why, size, "is too short; the valid range is %s to %s", least, most);
+                snprintf(why, size, "is too short; the valid range is %s to %s", minimum, maximum);
                 return -EINVAL;
         }
         if (s.us > w->max) {
-                snprintf(why, size, "is too long; the valid range is %s to %s", least, most);
+                snprintf(why, size, "is too long; the valid range is %s to %s", minimum, maximum);
                 return -EINVAL;
         }
         *SETTING_FIELD(span, w, to) = s;
@@ -161,13 +161,13 @@ static void format_span(const struct config_setting *w, const struct setting_tar
 
 const struct value_type value_type_span = {"a duration", parse_span, format_span};
 
-static int parse_int_in_range(const char *text, int64_t least, int64_t most, int64_t *ret)
+static int parse_int_in_range(const char *text, int64_t minimum, int64_t maximum, int64_t *ret)
 {
         char *end;
 
         errno = 0;
         long long v = strtoll(text, &end, 10);
-        if (!isdigit((unsigned char)text[0]) || *end != '\0' || errno || v < least || v > most)
+        if (!isdigit((unsigned char)text[0]) || *end != '\0' || errno || v < minimum || v > maximum)
                 return -EINVAL;
         *ret = v;
         return 0;

@@ -11,32 +11,32 @@ static int reject_duplicate(char *why, size_t size)
         return -EINVAL;
 }
 
-static int reject_too_many_values(size_t most, char *why, size_t size)
+static int reject_too_many_values(size_t maximum, char *why, size_t size)
 {
-        snprintf(why, size, "does not fit in the list; the maximum number of values is %zu", most);
+        snprintf(why, size, "does not fit in the list; the maximum number of values is %zu", maximum);
         return -EINVAL;
 }
 
-int config_list_add(char ***list, const char *text, size_t most, char *why, size_t size)
+int config_list_add(char ***list, const char *text, size_t maximum, char *why, size_t size)
 {
         size_t n = 0;
 
         while (*list && (*list)[n])
                 n++;
-        if (n >= most)
-                return reject_too_many_values(most, why, size);
+        if (n >= maximum)
+                return reject_too_many_values(maximum, why, size);
         *list = config_xreallocarray(*list, n + 2, sizeof(char *));
         (*list)[n] = config_xstrdup(text);
         (*list)[n + 1] = NULL;
         return 0;
 }
 
-int config_list_add_unique(char ***list, const char *text, size_t most, char *why, size_t size)
+int config_list_add_unique(char ***list, const char *text, size_t maximum, char *why, size_t size)
 {
         for (char **other = *list; other && *other; other++)
                 if (strcmp(*other, text) == 0)
                         return reject_duplicate(why, size);
-        return config_list_add(list, text, most, why, size);
+        return config_list_add(list, text, maximum, why, size);
 }
 
 int config_array_add_unique(const struct config_setting *w, const struct setting_target *to, const void *item,

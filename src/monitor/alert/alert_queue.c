@@ -119,18 +119,18 @@ static size_t collect_pending_notifications(const struct alert_destination *t,
  * dropped first, then old informational notifications, then the oldest failure. */
 static void drop_least_important_notification(struct alert_queue *d)
 {
-        const struct alert_record *r, *least = NULL;
+        const struct alert_record *r, *victim = NULL;
         struct notification n, drop = {0};
 
         for (uint64_t from = 0;
              (r = alert_state_next_record(d->alert_state, ALERT_RECORD_NOTIFICATION, from)) != NULL;
              from = r->key + 1)
                 if (read_notification(r, &n) &&
-                    (least == NULL || notification_has_lower_priority(&n, &drop))) {
-                        least = r;
+                    (victim == NULL || notification_has_lower_priority(&n, &drop))) {
+                        victim = r;
                         drop = n;
                 }
-        if (least == NULL)
+        if (victim == NULL)
                 return;
         log_error(
                 "alert %s: the queue of undelivered alerts is full (%d messages), so one alert%s%s was dropped. The dropped alert was \"%s %s: %s\"",
@@ -139,7 +139,7 @@ static void drop_least_important_notification(struct alert_queue *d)
         struct alert_destination *t = find_or_add_destination(d, drop.alert, "");
         if (t != NULL)
                 record_dropped_notification(t);
-        alert_state_erase(d->alert_state, least->key, wall_clock_seconds());
+        alert_state_erase(d->alert_state, victim->key, wall_clock_seconds());
 }
 
 void alert_queue_add(struct alert_queue *d, int alert, unsigned on, const char *kind, const char *subject,

@@ -93,9 +93,9 @@ bool probe_message_is_valid(const char *message, size_t n)
         return n < PROBE_MESSAGE_SIZE && text_is_sanitized(message);
 }
 
-int probe_utf8_prefix_length(const char *text, int most)
+int probe_utf8_prefix_length(const char *text, int max_bytes)
 {
-        int n = (int)strnlen(text, (size_t)most);
+        int n = (int)strnlen(text, (size_t)max_bytes);
 
         for (int back = 0; back < 3 && n > 0 && ((unsigned char)text[n] & 0xc0) == 0x80; back++)
                 n--;

@@ -65,9 +65,9 @@ enum probe_reason reason_from_errno(int error, bool connected);
 /* Returns true if `message` is a valid result text: shorter than PROBE_MESSAGE_SIZE bytes, and with nothing
  * that text_sanitize() would change. */
 bool probe_message_is_valid(const char *message, size_t n);
-/* Returns the length of the longest prefix of `text` that has at most `most` bytes and does not split a UTF-8
- * character. For use with "%.*s". */
-int probe_utf8_prefix_length(const char *text, int most);
+/* Returns the length of the longest prefix of `text` that has at most `max_bytes` bytes and does not split a
+ * UTF-8 character. For use with "%.*s". */
+int probe_utf8_prefix_length(const char *text, int max_bytes);
 
 #define REASON_TEXT_SIZE 800
 /* Formats a message for the operator, such as "http://10.0.0.111/: unexpected status 503, expected 200-399".

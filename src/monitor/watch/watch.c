@@ -190,12 +190,12 @@ static int streak_length(const struct failure_streak *row)
 
 int watch_target_failure_streak(const struct watch_target *t)
 {
-        int most = 0;
+        int maximum = 0;
 
         for (int i = 0; i < CHECKS_MAX; i++)
-                if (streak_length(&t->streak[i]) > most)
-                        most = streak_length(&t->streak[i]);
-        return most;
+                if (streak_length(&t->streak[i]) > maximum)
+                        maximum = streak_length(&t->streak[i]);
+        return maximum;
 }
 
 void watch_inherit_failure_streak(struct watch_target *t, int failures)
@@ -206,13 +206,13 @@ void watch_inherit_failure_streak(struct watch_target *t, int failures)
 
 int watches_max_failures_before_alert(const struct watches *w, size_t i)
 {
-        int most = 0;
+        int maximum = 0;
 
         for (size_t a = 0; a < w->config->alert_count; a++)
-                if (w->config->alert[a].after_count > most &&
+                if (w->config->alert[a].after_count > maximum &&
                     watch_alert_applies_to(w, &w->config->alert[a], &w->targets[i]))
-                        most = w->config->alert[a].after_count;
-        return most;
+                        maximum = w->config->alert[a].after_count;
+        return maximum;
 }
 
 bool watch_target_failed_within(const struct watch_target *t, int failures, span window)

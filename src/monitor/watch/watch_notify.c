@@ -79,15 +79,16 @@ static void update_dependency_state(struct watches *w, struct watch_target *t, i
  * recovery. */
 static span max_detection_time(const struct config_service *s, bool rise)
 {
-        span most = SPAN_ZERO;
+        span maximum = SPAN_ZERO;
 
         for (size_t i = 0; i < s->check_count; i++) {
                 const struct config_check *k = s->check[i].check[0];
 
-                most = span_max(most, span_add(span_multiply(k->interval, (rise ? k->rise : k->fall) + 1),
-                                               k->timeout));
+                maximum =
+                        span_max(maximum, span_add(span_multiply(k->interval, (rise ? k->rise : k->fall) + 1),
+                                                   k->timeout));
         }
-        return most;
+        return maximum;
 }
 
 static span dependency_detection_time(const struct watches *w, int watch, int service);
@@ -95,16 +96,16 @@ static span dependency_detection_time(const struct watches *w, int watch, int se
 static span dependency_list_detection_time(const struct watches *w, char *const *depends)
 {
         int watch, service, host;
-        span most = SPAN_ZERO;
+        span maximum = SPAN_ZERO;
 
         for (; depends != NULL && *depends != NULL; depends++)
                 if (config_find_watch_target(w->config, *depends, &watch, &service, &host) == 0) {
                         const struct config_service *s = &w->config->watch[watch].service[service];
 
-                        most = span_max(most, max_detection_time(s, false));
-                        most = span_max(most, dependency_detection_time(w, watch, service));
+                        maximum = span_max(maximum, max_detection_time(s, false));
+                        maximum = span_max(maximum, dependency_detection_time(w, watch, service));
                 }
-        return most;
+        return maximum;
 }
 
 /* Returns the longest time until a failure of any direct or indirect dependency is detected. */

@@ -58,9 +58,9 @@ span cloud_budget_min_poll_interval(const struct cloud_budget *b, size_t address
         return span_multiply(b->periodic.refill, API_CALLS_PER_POLL_INTERVAL * (int64_t)addresses);
 }
 
-span cloud_backoff(unsigned failures, span first, span most)
+span cloud_backoff(unsigned failures, span first, span maximum)
 {
         unsigned doublings = failures > 16 ? 16 : failures > 0 ? failures - 1 : 0;
 
-        return span_min(span_multiply(first, INT64_C(1) << doublings), most);
+        return span_min(span_multiply(first, INT64_C(1) << doublings), maximum);
 }

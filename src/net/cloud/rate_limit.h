@@ -31,5 +31,5 @@ void cloud_budget_pause_after_throttle(struct cloud_budget *b, instant now, span
 /* Returns the shortest polling interval that keeps the periodic API calls for `addresses` virtual IPs within
  * the rate limit. */
 span cloud_budget_min_poll_interval(const struct cloud_budget *b, size_t addresses);
-/* Returns the pause after `failures` consecutive failures, which doubles from `first` up to `most`. */
-span cloud_backoff(unsigned failures, span first, span most);
+/* Returns the pause after `failures` consecutive failures, which doubles from `first` up to `maximum`. */
+span cloud_backoff(unsigned failures, span first, span maximum);

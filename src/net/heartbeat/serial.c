@@ -301,7 +301,7 @@ static void on_timer(uv_timer_t *timer)
 static int line_init(struct serial_links *s, const struct config_serial *from, int link, int node)
 {
         struct serial_line *l = &s->line[s->line_count];
-        size_t most = s->hooks.max_size;
+        size_t max_size = s->hooks.max_size;
 
         *l = (struct serial_line){
                 .links = s, .link = link, .node = node, .baud = from->baud, .retry = REOPEN_DELAY_MIN};
@@ -312,9 +312,9 @@ static int line_init(struct serial_links *s, const struct config_serial *from, i
         l->timer.data = l;
         s->handles++;
         s->line_count++;
-        l->next = malloc(most);
-        l->frame = malloc(FRAME_SIZE(most));
-        l->reader = malloc(FRAME_READER_SIZE(most));
+        l->next = malloc(max_size);
+        l->frame = malloc(FRAME_SIZE(max_size));
+        l->reader = malloc(FRAME_READER_SIZE(max_size));
         return l->next && l->frame && l->reader ? 0 : -ENOMEM;
 }
 

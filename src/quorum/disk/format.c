@@ -179,7 +179,7 @@ size_t disk_record_encode(const struct disk_record *r, const uint8_t uuid[static
 
 /* Returns the length of a record or message, given its first block. The magic, version and length fields have
  * the same position in all format versions. */
-static size_t length_from_first_block(const uint8_t *block, uint32_t magic, size_t head, size_t most)
+static size_t length_from_first_block(const uint8_t *block, uint32_t magic, size_t head, size_t max_size)
 {
         struct reader r;
 
@@ -187,7 +187,7 @@ static size_t length_from_first_block(const uint8_t *block, uint32_t magic, size
         if (reader_get_u32(&r) != magic || reader_get_u8(&r) != DISK_VERSION)
                 return DISK_BLOCK_SIZE;
         size_t n = round_up_to_blocks(head + reader_get_u16(&r));
-        return n > most ? DISK_BLOCK_SIZE : n;
+        return n > max_size ? DISK_BLOCK_SIZE : n;
 }
 
 size_t disk_record_length(const uint8_t block[static DISK_BLOCK_SIZE])

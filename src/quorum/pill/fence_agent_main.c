@@ -235,7 +235,7 @@ static span time_until_reset(const struct pill_agent *g, const struct pill_node_
 static bool can_watchdog_guarantee_reset(const struct pill_agent *g, const struct pill_node_status *status)
 {
         span needs = span_add(time_until_reset(g, status), STATUS_UPDATE_TIMEOUT);
-        char text[DURATION_TEXT_SIZE], least[SPAN_TEXT_SIZE];
+        char text[DURATION_TEXT_SIZE], minimum[SPAN_TEXT_SIZE];
 
         if (status->watchdog.us == 0)
                 print_result(
@@ -246,7 +246,7 @@ static bool can_watchdog_guarantee_reset(const struct pill_agent *g, const struc
                         1,
                         "the node's watchdog timeout is %s; set the timeout of the fence device to %s or more",
                         duration_format(status->watchdog, text),
-                        span_format(span_s(needs.us / 1000000 + 2), least));
+                        span_format(span_s(needs.us / 1000000 + 2), minimum));
         else
                 return true;
         return false;

@@ -159,24 +159,24 @@ static int chown_state_files(struct witness_process *p)
 
 static void load_cluster_states(struct witness_process *p)
 {
-        static struct witness_state kept; /* Static because it is large; only one thread runs this. */
+        static struct witness_state stored; /* Static because it is large; only one thread runs this. */
         uint64_t incarnation;
 
         for (size_t i = 0; i < p->served_count; i++) {
                 struct served_cluster *s = &p->served[i];
                 witness_file_load(p, s);
-                kept = s->witness.state;
+                stored = s->witness.state;
                 do
                         randombytes_buf(&incarnation, sizeof(incarnation));
                 while (incarnation == 0);
-                witness_init(&s->witness, &kept, incarnation, instant_now());
+                witness_init(&s->witness, &stored, incarnation, instant_now());
                 s->refilled = instant_now();
                 log_info(
                         "%s: %s, election term %u", s->name,
-                        kept.voter
+                        stored.voter
                                 ? "serving"
                                 : "not voting until the cluster's nodes have initialized this witness, which happens automatically",
-                        kept.term);
+                        stored.term);
         }
 }
 

@@ -80,11 +80,11 @@ static struct served_cluster *find_cluster_of_packet(struct witness_process *p, 
 /* Applies a token bucket rate limit, so that a flood from one cluster cannot starve the others. */
 static bool take_rate_limit_token(struct served_cluster *s, instant now)
 {
-        int64_t most = SECOND_US * WITNESS_BURST_LIMIT / WITNESS_RATE_LIMIT,
+        int64_t maximum = SECOND_US * WITNESS_BURST_LIMIT / WITNESS_RATE_LIMIT,
                 each = SECOND_US / WITNESS_RATE_LIMIT;
 
         s->tokens_us += span_between(s->refilled, now).us;
-        s->tokens_us = s->tokens_us > most ? most : s->tokens_us;
+        s->tokens_us = s->tokens_us > maximum ? maximum : s->tokens_us;
         s->refilled = now;
         if (s->tokens_us < each)
                 return false;

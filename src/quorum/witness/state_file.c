@@ -103,18 +103,18 @@ void witness_file_load(struct witness_process *p, struct served_cluster *s)
 {
         uint8_t bytes[FILE_SIZE_MAX];
         char name[WITNESS_FILE_NAME_SIZE];
-        struct witness_state *kept = &s->witness.state;
+        struct witness_state *state = &s->witness.state;
         const char *wrong = NULL;
 
-        memset(kept, 0, sizeof(*kept));
+        memset(state, 0, sizeof(*state));
         ssize_t n = file_read(state_file_name(s, name), bytes, sizeof(bytes));
         if (n < 0)
                 wrong = n == -ENOENT ? "the file does not exist" : strerror((int)-n);
         else
-                wrong = decode_state(bytes, (size_t)n, kept);
+                wrong = decode_state(bytes, (size_t)n, state);
         if (!wrong)
                 return;
-        memset(kept, 0, sizeof(*kept));
+        memset(state, 0, sizeof(*state));
         log_warning(
                 "%s: %s/%s: %s; this witness cannot vote for now. The cluster restores the witness's state automatically once more than half of the cluster's nodes are online and connected",
                 s->name, p->state_dir, name, wrong);

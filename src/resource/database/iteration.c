@@ -360,9 +360,9 @@ static void send_observed_state(struct data_context *d)
         reported_at = now;
 }
 
-static uint32_t next_backoff(uint32_t pause, uint32_t least, uint32_t most)
+static uint32_t next_backoff(uint32_t pause, uint32_t minimum, uint32_t maximum)
 {
-        return pause < least ? least : pause * 2 > most ? most : pause * 2;
+        return pause < minimum ? minimum : pause * 2 > maximum ? maximum : pause * 2;
 }
 
 static bool has_same_goal_owner_and_epoch(const struct data_desired_state *a,

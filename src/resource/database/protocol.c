@@ -280,14 +280,14 @@ static void read_path(struct decoder *r, const char *key, char to[static DATA_PA
                 set_decode_error(r, key, "must be set to an absolute path");
 }
 
-static uint64_t read_number(struct decoder *r, const char *key, uint64_t most)
+static uint64_t read_number(struct decoder *r, const char *key, uint64_t maximum)
 {
         const json_t *json = get_field(r, key);
 
         if (json == NULL)
                 return 0;
         if (json_is_integer(json) && json_integer_value(json) >= 0 &&
-            (uint64_t)json_integer_value(json) <= most)
+            (uint64_t)json_integer_value(json) <= maximum)
                 return (uint64_t)json_integer_value(json);
         set_decode_error(r, key, "must be set to a non-negative integer within its allowed range");
         return 0;

@@ -267,20 +267,20 @@ void director_remove_standby_table(struct director *d)
 /* Installs a new plan. The old plan is replaced only after the allocations for the new one have succeeded. */
 static int install_plan(struct director *d, struct director_plan *plan)
 {
-        struct director_plan *kept = malloc(sizeof(*kept));
-        struct director_check_id *number = kept ? director_assign_check_ids(plan) : NULL;
+        struct director_plan *copy = malloc(sizeof(*copy));
+        struct director_check_id *number = copy ? director_assign_check_ids(plan) : NULL;
         uint32_t *id = number ? director_check_ids_by_index(number, plan->check_count) : NULL;
         unsigned char *fallback_state = id ? calloc(plan->service_count + 1, 1) : NULL;
         struct farm *farm = NULL;
 
         if (fallback_state) {
-                *kept = *plan;
-                farm = farm_new(kept);
+                *copy = *plan;
+                farm = farm_new(copy);
         }
-        if (!farm || director_hooks_set_plan(&d->hooks, kept) < 0) {
+        if (!farm || director_hooks_set_plan(&d->hooks, copy) < 0) {
                 farm_free(farm);
                 plan_free(plan);
-                free(kept);
+                free(copy);
                 free(number);
                 free(id);
                 free(fallback_state);
@@ -293,7 +293,7 @@ static int install_plan(struct director *d, struct director_plan *plan)
         free(d->plan);
         free(d->checks_by_id);
         free(d->check_id);
-        d->plan = kept;
+        d->plan = copy;
         d->farm = farm;
         d->checks_by_id = number;
         d->check_id = id;

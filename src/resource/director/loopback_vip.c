@@ -25,7 +25,7 @@
  * that address in its own ARP requests. */
 static const struct {
         const char *name;
-        long least;
+        long minimum;
 } arp_sysctls[] = {
         {"arp_ignore", 1},
         {"arp_announce", 2},
@@ -217,15 +217,15 @@ static int suppress_arp(const struct loopback_vip *l, char *why)
         for (size_t i = 0; l->ip.family == AF_INET && i < ARRAY_SIZE(arp_sysctls); i++) {
                 long value = 0;
                 int error = read_sysctl(scope, arp_sysctls[i].name, &value);
-                if (!error && value < arp_sysctls[i].least) {
-                        error = write_sysctl(scope, arp_sysctls[i].name, arp_sysctls[i].least);
+                if (!error && value < arp_sysctls[i].minimum) {
+                        error = write_sysctl(scope, arp_sysctls[i].name, arp_sysctls[i].minimum);
                         changed = 1;
                 }
                 if (error) {
                         snprintf(
                                 why, LOOPBACK_MESSAGE_SIZE,
                                 "cannot set net.ipv4.conf.%s.%s to %ld: %s; this sysctl hides the virtual IP from ARP; set it manually, or make /proc/sys writable",
-                                scope, arp_sysctls[i].name, arp_sysctls[i].least, strerror(-error));
+                                scope, arp_sysctls[i].name, arp_sysctls[i].minimum, strerror(-error));
                         return error;
                 }
         }

@@ -47,14 +47,14 @@ int director_drains_set(struct drain_list *d, const struct ip *ip, uint16_t port
         return 0;
 }
 
-static int parse_number(const char *text, unsigned long most, unsigned long *ret_number)
+static int parse_number(const char *text, unsigned long maximum, unsigned long *ret_number)
 {
         char *rest;
 
         if (text[0] < '0' || text[0] > '9')
                 return -EINVAL;
         *ret_number = strtoul(text, &rest, 10);
-        return *rest || *ret_number > most ? -EINVAL : 0;
+        return *rest || *ret_number > maximum ? -EINVAL : 0;
 }
 
 int lb_service_key_parse(const char *text, struct lb_service_key *ret_key)

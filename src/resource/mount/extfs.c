@@ -54,12 +54,12 @@ static uint32_t load_le32(const uint8_t *at)
 
 static bool is_fsck_needed(const uint8_t *super)
 {
-        int16_t most = (int16_t)load_le16(super + SB_MAX_MOUNT_COUNT);
+        int16_t max_mount_count = (int16_t)load_le16(super + SB_MAX_MOUNT_COUNT);
         uint32_t interval = load_le32(super + SB_CHECK_INTERVAL), state = load_le16(super + SB_STATE);
         bool journal = load_le32(super + SB_FEATURE_COMPAT) & FEATURE_HAS_JOURNAL;
 
         return (state & STATE_ERROR) || (!journal && !(state & STATE_VALID)) ||
-               (most > 0 && load_le16(super + SB_MOUNT_COUNT) >= most) ||
+               (max_mount_count > 0 && load_le16(super + SB_MOUNT_COUNT) >= max_mount_count) ||
                (interval > 0 && (int64_t)load_le32(super + SB_LAST_CHECK) + interval < (int64_t)time(NULL));
 }
 

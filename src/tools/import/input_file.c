@@ -67,10 +67,10 @@ char *import_read_fd(struct import *im, int fd, const char *name)
                 import_reject_input(im, (struct input_location){name, 0}, "%s", why);
                 return NULL;
         }
-        char *kept = arena_strndup(&im->arena, text, strlen(text));
+        char *copy = arena_strndup(&im->arena, text, strlen(text));
         free(text);
-        strip_carriage_returns(kept);
-        return convert_to_utf8(im, name, kept);
+        strip_carriage_returns(copy);
+        return convert_to_utf8(im, name, copy);
 }
 
 char *import_read_file(struct import *im, const char *path)

@@ -53,12 +53,12 @@ static void parse_hosts_line(struct import *im, char *line)
 
         if (!word || ip_parse(word, &ip) != 0 || ip_is_loopback(&ip) || ip_is_link_local(&ip))
                 return;
-        struct ip *kept = arena_alloc(&im->arena, sizeof(*kept));
-        *kept = ip;
+        struct ip *copy = arena_alloc(&im->arena, sizeof(*copy));
+        *copy = ip;
         while ((word = strtok_r(NULL, " \t\r\n", &save)))
                 if (!arena_map_get(&im->machine.hosts, word))
                         arena_map_put(&im->machine.hosts, arena_strndup(&im->arena, word, strlen(word)),
-                                      kept);
+                                      copy);
 }
 
 void import_read_machine_info(struct import *im, const char *hosts)

@@ -26,9 +26,9 @@
 #include <string.h>
 #include <unistd.h>
 
-static bool add_ip(struct ip *list, size_t most, size_t *count, const char *text)
+static bool add_ip(struct ip *list, size_t maximum, size_t *count, const char *text)
 {
-        return *count < most && ip_parse(text, &list[(*count)++]) == 0;
+        return *count < maximum && ip_parse(text, &list[(*count)++]) == 0;
 }
 
 static bool parse_option(struct web_server *s, int option, char *value)

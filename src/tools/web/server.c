@@ -174,7 +174,7 @@ static void apply_secret_update(struct web_server *s, const struct secret_update
 {
         static char *certificate, *key;
         const char *path = s->secret_path[update->type];
-        char **kept = update->type == SECRET_KEY ? &key : &certificate, why[160];
+        char **stored = update->type == SECRET_KEY ? &key : &certificate, why[160];
 
         s->users_file_read |= update->type == SECRET_USERS;
         if (update->type == SECRET_USERS && update->error == ENOENT) {
@@ -195,8 +195,8 @@ static void apply_secret_update(struct web_server *s, const struct secret_update
                 int count = web_accounts_load(update->text);
                 log_info("web: read the password file %s; users loaded: %d", path, count);
         } else {
-                free(*kept);
-                *kept = strdup(update->text);
+                free(*stored);
+                *stored = strdup(update->text);
                 if (!certificate || !key)
                         return;
                 if (web_tls_install_certificate(certificate, key, why, sizeof(why)))

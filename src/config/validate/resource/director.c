@@ -142,17 +142,17 @@ static void validate_nft_server_count(struct config_tree *t, const struct config
                                       const struct config_virtual_service *v)
 {
         bool hashed = strcmp(v->scheduler, "sh") == 0 || strcmp(v->scheduler, "mh") == 0;
-        size_t most = hashed ? NFT_HASHED_SERVERS_MAX : NFT_SERVERS_MAX, count = v->has_fallback;
+        size_t maximum = hashed ? NFT_HASHED_SERVERS_MAX : NFT_SERVERS_MAX, count = v->has_fallback;
 
         for (char **name = v->pool; name && *name; name++) {
                 const struct config_pool *p = find_pool(d, *name);
                 count += p ? p->server_count : 0;
         }
-        if (config_is_strict() && count > most)
+        if (config_is_strict() && count > maximum)
                 config_error(t, v->place,
                              "virtual %s has %zu real servers%s, but backend = nft supports at most %zu with "
                              "scheduler = %s; remove servers or use backend = ipvs",
-                             v->name, count, v->has_fallback ? " including the fallback server" : "", most,
+                             v->name, count, v->has_fallback ? " including the fallback server" : "", maximum,
                              v->scheduler);
 }
 

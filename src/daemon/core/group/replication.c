@@ -225,8 +225,8 @@ static const char *role_name_on_node(const struct core *core, int group, int nod
 
 /* Fills in how far the replica on `node` lags behind the primary; -1 means unknown. If this node is the
  * primary, it knows the lag from the replica's confirmations. Otherwise the lag is the difference between the
- * log positions that the nodes last reported. `most` is the log position of the primary. */
-static void fill_replica_lag(const struct core *core, int group, int node, uint64_t most,
+ * log positions that the nodes last reported. `primary_position` is the log position of the primary. */
+static void fill_replica_lag(const struct core *core, int group, int node, uint64_t primary_position,
                              struct view_replica *c)
 {
         const struct replica_view *own = engine_get_replica_view(core->engine, group);
@@ -238,9 +238,10 @@ static void fill_replica_lag(const struct core *core, int group, int node, uint6
         bool unapplied = reported && own->status.replica[node].behind_seconds > 0 &&
                          config_replicated_resource(&core->config->group[group])->kind == RESOURCE_MARIADB;
 
-        c->behind = reported && !unapplied        ? (int64_t)own->status.replica[node].behind_bytes
-                    : c->position > 0 && most > 0 ? (int64_t)(most > c->position ? most - c->position : 0)
-                                                  : -1;
+        c->behind = reported && !unapplied ? (int64_t)own->status.replica[node].behind_bytes
+                    : c->position > 0 && primary_position > 0
+                            ? (int64_t)(primary_position > c->position ? primary_position - c->position : 0)
+                            : -1;
         c->behind_seconds = reported ? (int64_t)own->status.replica[node].behind_seconds : -1;
 }
 
@@ -262,7 +263,8 @@ void core_replication_view(const struct core *core, int group, struct view_group
 {
         const struct config_group *g = &core->config->group[group];
         const struct replica_view *own = engine_get_replica_view(core->engine, group);
-        uint64_t current = cluster_replication_instructions(core->cluster, (uint8_t)group).sync_set, most = 0;
+        uint64_t current = cluster_replication_instructions(core->cluster, (uint8_t)group).sync_set,
+                 primary_position = 0;
 
         if (!config_replicated_resource(g))
                 return;
@@ -281,12 +283,12 @@ void core_replication_view(const struct core *core, int group, struct view_group
                 c->position = cluster_replica_report(core->cluster, (uint8_t)group, g->node[i]).position;
                 c->lag_us = g->node[i] == core->self ? local_lag_us(g, own, c->counts) : -1;
                 if (strcmp(c->role, "leads") == 0)
-                        most = c->position;
+                        primary_position = c->position;
                 if (g->node[i] == core->self && own && own->has_report)
                         text_copy(c->text, sizeof(c->text), own->status.text);
         }
         for (int i = 0; i < v->replica_count; i++)
-                fill_replica_lag(core, group, g->node[i], most, &v->replica[i]);
+                fill_replica_lag(core, group, g->node[i], primary_position, &v->replica[i]);
 }
 
 uint32_t core_replication_digest(const struct core *core, int group)

@@ -79,12 +79,12 @@ void core_start_times_reindex(struct core *core, const struct config *old)
  * a systemd unit with Type=simple. */
 static span startup_grace_period(const struct config_group *g)
 {
-        span most = SPAN_ZERO;
+        span longest = SPAN_ZERO;
 
         for (size_t i = 0; i < g->resource_count; i++)
                 if (resource_type_of(&g->resource[i])->runs_user_program)
-                        most = span_max(most, g->resource[i].start_timeout);
-        return most;
+                        longest = span_max(longest, g->resource[i].start_timeout);
+        return longest;
 }
 
 bool core_check_in_startup_grace(const struct core *core, int group, int check)

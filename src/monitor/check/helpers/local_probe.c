@@ -182,7 +182,7 @@ static int process_matches_program(const char *pid, const char *program)
                (strcmp(get_basename(second), program) == 0 || strcmp(second, program) == 0);
 }
 
-static enum probe_exit_status probe_process(const char *program, long long least)
+static enum probe_exit_status probe_process(const char *program, long long minimum)
 {
         DIR *all = opendir("/proc");
         const struct dirent *entry;
@@ -203,9 +203,9 @@ static enum probe_exit_status probe_process(const char *program, long long least
                         count++;
         }
         closedir(all);
-        printf("%lld running, at least %lld required%s\n", count, least,
+        printf("%lld running, at least %lld required%s\n", count, minimum,
                dead > 0 ? " (zombie processes are not counted)" : "");
-        return count == 0 ? PROBE_EXIT_MISSING : count < least ? PROBE_EXIT_THRESHOLD : PROBE_EXIT_OK;
+        return count == 0 ? PROBE_EXIT_MISSING : count < minimum ? PROBE_EXIT_THRESHOLD : PROBE_EXIT_OK;
 }
 
 /* Returns the link speed in Mbit/s, or 0 if it is unknown, as for a bridge or an unplugged cable. */

@@ -165,7 +165,7 @@ static void evaluate_replies(const struct probe *p, struct probe_result *e)
         const struct check_icmp *want = &p->check->icmp;
         int lost = want->packets - p->received;
         span mean = p->received == 0 ? SPAN_ZERO : span_us(p->rtt_sum.us / p->received);
-        char is[DURATION_TEXT_SIZE], most[DURATION_TEXT_SIZE];
+        char is[DURATION_TEXT_SIZE], maximum[DURATION_TEXT_SIZE];
 
         if (p->received == 0) {
                 e->reason = REASON_DATAGRAM_TIMEOUT;
@@ -179,7 +179,7 @@ static void evaluate_replies(const struct probe *p, struct probe_result *e)
         } else if (want->rtt_max.us > 0 && mean.us > want->rtt_max.us) {
                 e->reason = REASON_THRESHOLD;
                 probe_set_message(e, "mean round trip time is %s, but the limit is %s",
-                                  duration_format(mean, is), duration_format(want->rtt_max, most));
+                                  duration_format(mean, is), duration_format(want->rtt_max, maximum));
         } else if (want->packets > 1) {
                 probe_set_message(e, "mean round trip %s, %d of %d packets lost", duration_format(mean, is),
                                   lost, want->packets);

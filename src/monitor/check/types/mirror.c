@@ -26,7 +26,7 @@ static void evaluate_replica_lag(const struct check_mirror *c, const struct lag_
 {
         bool lacks = l->missing_files > (uint64_t)c->files;
         span lag = span_ms(lacks ? l->behind_ms : l->since_contact_ms);
-        char late[DURATION_TEXT_SIZE], most[DURATION_TEXT_SIZE];
+        char late[DURATION_TEXT_SIZE], maximum[DURATION_TEXT_SIZE];
 
         if (lag.us <= c->behind.us) {
                 e->reason = l->role == LAG_NEW_REPLICA ? REASON_PENDING : REASON_OK;
@@ -37,18 +37,18 @@ static void evaluate_replica_lag(const struct check_mirror *c, const struct lag_
         e->reason = REASON_THRESHOLD;
         /* Round to seconds, so that the message changes less often. */
         duration_format(span_s(lag.us / 1000000), late);
-        duration_format(c->behind, most);
+        duration_format(c->behind, maximum);
         if (lacks)
                 probe_set_message(
                         e,
                         "%" PRIu64
                         " files have been missing from the checked server's copy for %s, but the limit is %s (setting 'behind')",
-                        l->missing_files, late, most);
+                        l->missing_files, late, maximum);
         else
                 probe_set_message(
                         e,
                         "the checked replica has had no contact with the active node for %s, but the limit is %s (setting 'behind')",
-                        late, most);
+                        late, maximum);
 }
 
 static void evaluate_response(const struct check_mirror *c, const char *line, struct probe_result *e)

@@ -104,14 +104,14 @@ static void dispatch_packet(struct neighbor_listener *listener, const struct nei
                 dispatch_to_bucket(listener, *to, packet);
 }
 
-static void receive_packets(struct neighbor_listener *listener, int most)
+static void receive_packets(struct neighbor_listener *listener, int max_packets)
 {
         struct neighbor_packet packet;
 
         if (listener->dispatching)
                 return;
         listener->dispatching = true;
-        for (int i = 0; i < most && listener->fd != -1; i++) {
+        for (int i = 0; i < max_packets && listener->fd != -1; i++) {
                 int r = neighbor_socket_receive(listener->fd, listener->family, &packet);
                 if (r == -EAGAIN)
                         break;

@@ -197,24 +197,24 @@ struct message_buffer {
 
 static int append_message_to_buffer(const struct nlmsghdr *message, void *user)
 {
-        struct message_buffer *kept = user;
+        struct message_buffer *replies = user;
         size_t size = NLMSG_ALIGN(message->nlmsg_len);
 
-        if (kept->size + size > kept->capacity) {
-                size_t capacity = 2 * kept->capacity + REPLY_SIZE;
-                char *bytes = realloc(kept->bytes, capacity);
+        if (replies->size + size > replies->capacity) {
+                size_t capacity = 2 * replies->capacity + REPLY_SIZE;
+                char *bytes = realloc(replies->bytes, capacity);
                 if (!bytes)
                         return MNL_CB_ERROR;
-                kept->bytes = bytes;
-                kept->capacity = capacity;
+                replies->bytes = bytes;
+                replies->capacity = capacity;
         }
-        assert(kept->bytes);
-        memcpy(kept->bytes + kept->size, message, message->nlmsg_len);
-        kept->size += size;
+        assert(replies->bytes);
+        memcpy(replies->bytes + replies->size, message, message->nlmsg_len);
+        replies->size += size;
         return MNL_CB_OK;
 }
 
-static int dump_once(struct netlink *n, uint16_t type, struct message_buffer *kept)
+static int dump_once(struct netlink *n, uint16_t type, struct message_buffer *replies)
 {
         char buffer[NETLINK_REQUEST_SIZE];
         struct nlmsghdr *request = netlink_begin_request(n, buffer, type, NLM_F_DUMP);
@@ -223,18 +223,18 @@ static int dump_once(struct netlink *n, uint16_t type, struct message_buffer *ke
                 mnl_nlmsg_put_extra_header(request, sizeof(struct ifinfomsg));
         else
                 mnl_nlmsg_put_extra_header(request, sizeof(struct ifaddrmsg));
-        return netlink_transact(n, request, append_message_to_buffer, kept);
+        return netlink_transact(n, request, append_message_to_buffer, replies);
 }
 
 int netlink_dump(struct netlink *n, uint16_t type, mnl_cb_t on_message, void *user)
 {
-        struct message_buffer kept = {0};
+        struct message_buffer replies = {0};
         int error = -EINTR;
         size_t from = 0;
 
         for (int i = 0; i < DUMP_TRIES && error == -EINTR; i++) {
-                from = kept.size;
-                error = dump_once(n, type, &kept);
+                from = replies.size;
+                error = dump_once(n, type, &replies);
         }
         if (error == -EINTR) {
                 error = -EAGAIN;
@@ -242,13 +242,13 @@ int netlink_dump(struct netlink *n, uint16_t type, mnl_cb_t on_message, void *us
                  * entry that another lacks. */
                 from = 0;
         }
-        for (size_t at = from; (error == 0 || error == -EAGAIN) && at < kept.size;) {
-                const struct nlmsghdr *message = (const struct nlmsghdr *)(kept.bytes + at);
+        for (size_t at = from; (error == 0 || error == -EAGAIN) && at < replies.size;) {
+                const struct nlmsghdr *message = (const struct nlmsghdr *)(replies.bytes + at);
                 if (on_message(message, user) == MNL_CB_ERROR)
                         error = -errno;
                 at += NLMSG_ALIGN(message->nlmsg_len);
         }
-        free(kept.bytes);
+        free(replies.bytes);
         return error;
 }
 

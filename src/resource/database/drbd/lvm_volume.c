@@ -48,7 +48,7 @@ uint64_t drbd_snapshot_min_size(const struct drbd_volume *v, uint64_t differs)
 uint64_t drbd_snapshot_size(const struct drbd_volume *v, uint64_t differs)
 {
         uint64_t all = v->size + v->size / 64 + SNAPSHOT_OVERHEAD_BYTES,
-                 least = drbd_snapshot_min_size(v, differs);
+                 minimum = drbd_snapshot_min_size(v, differs);
 
-        return v->group_free_bytes >= all ? all : v->group_free_bytes >= least ? least : 0;
+        return v->group_free_bytes >= all ? all : v->group_free_bytes >= minimum ? minimum : 0;
 }

@@ -430,8 +430,8 @@ void maria_mark_old_data_redundant(const struct data_settings *s);
  * received. */
 bool maria_preserve_old_data(struct data_context *d);
 /* Moves binary logs that are outside the data directory out of the way, after the data has been moved to
- * `kept`. Returns 0 or a negative errno. */
-int maria_preserve_external_logs(const struct maria_config *c, const char *kept);
+ * `preserved`. Returns 0 or a negative errno. */
+int maria_preserve_external_logs(const struct maria_config *c, const char *preserved);
 bool maria_preserve_relay_log(struct data_context *d);
 bool maria_is_relay_file(const char *file);
 

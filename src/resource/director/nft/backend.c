@@ -101,9 +101,9 @@ static void save_state(struct director *d)
 
 bool director_nft_was_used(const struct director *d)
 {
-        struct saved_state kept;
+        struct saved_state saved;
 
-        return load_saved_state(d, &kept);
+        return load_saved_state(d, &saved);
 }
 
 /* --- calls to haven-nft --- */
@@ -143,7 +143,7 @@ static void start_helper_job(struct director *d, enum nft_job_type what, const c
 static void start_apply_job(struct director *d, const char *how)
 {
         char path[DIRECTOR_PATH_SIZE], *text = NULL;
-        struct saved_state kept;
+        struct saved_state saved;
         size_t n = 0;
         FILE *to = open_memstream(&text, &n);
 
@@ -156,7 +156,7 @@ static void start_apply_job(struct director *d, const char *how)
         if (!to || fclose(to) != 0) {
                 director_fail_task(d, strerror(ENOMEM));
         } else {
-                if (d->task == TASK_START && !load_saved_state(d, &kept))
+                if (d->task == TASK_START && !load_saved_state(d, &saved))
                         /* Create the state file first, so that a process that starts after a crash knows that
                          * a table might exist. */
                         file_replace(director_state_path(d, "nft", path), "-\n", 2, 0600);
@@ -295,7 +295,7 @@ static bool is_ruleset_unchanged(const struct director *d)
  * not exist. */
 static void handle_probe_result(struct director *d, const char *digest)
 {
-        struct saved_state kept;
+        struct saved_state saved;
         bool known = d->nft.cache_valid && strcmp(digest, d->nft.digest) == 0;
 
         if (d->task == TASK_PROBE && !digest[0]) {
@@ -311,8 +311,8 @@ static void handle_probe_result(struct director *d, const char *digest)
         }
         if (!build_desired_table(d))
                 return;
-        if (!d->nft.cache_valid && load_saved_state(d, &kept) && strcmp(digest, kept.digest) == 0 &&
-            hash_table_contents(&d->desired) == kept.table_hash) {
+        if (!d->nft.cache_valid && load_saved_state(d, &saved) && strcmp(digest, saved.digest) == 0 &&
+            hash_table_contents(&d->desired) == saved.table_hash) {
                 text_copy(d->nft.digest, sizeof(d->nft.digest), digest);
                 complete_task(d);
         } else if (known) {

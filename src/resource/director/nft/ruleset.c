@@ -47,7 +47,7 @@ bool nft_supports_service(const struct virtual_service *s, char why[static NFT_E
         char key[SERVICE_KEY_TEXT_SIZE];
         char limit[48], scheduler[SCHEDULER_SIZE + 16];
         const char *no = NULL;
-        size_t most = uses_hash_scheduler(s) ? NFT_HASHED_SERVERS_MAX : NFT_SERVERS_MAX;
+        size_t maximum = uses_hash_scheduler(s) ? NFT_HASHED_SERVERS_MAX : NFT_SERVERS_MAX;
 
         snprintf(scheduler, sizeof(scheduler), "the scheduler %s", s->scheduler);
         if (s->key.mark)
@@ -67,8 +67,8 @@ bool nft_supports_service(const struct virtual_service *s, char why[static NFT_E
                 else if (r->upper)
                         no = "connection limits";
         }
-        if (s->count > most && !no) {
-                snprintf(limit, sizeof(limit), "more than %zu real servers", most);
+        if (s->count > maximum && !no) {
+                snprintf(limit, sizeof(limit), "more than %zu real servers", maximum);
                 no = limit;
         }
         if (no)
@@ -403,11 +403,11 @@ static int compare_by_endpoint(const void *one, const void *two)
 static struct service_server_pair *list_sorted_servers(const struct lb_table *t, char version,
                                                        size_t *ret_count)
 {
-        size_t most = 0, n = 0;
+        size_t maximum = 0, n = 0;
 
         for (size_t i = 0; i < t->count; i++)
-                most += t->service[i].count;
-        struct service_server_pair *all = calloc(most + 1, sizeof(*all));
+                maximum += t->service[i].count;
+        struct service_server_pair *all = calloc(maximum + 1, sizeof(*all));
         for (size_t i = 0; all && i < t->count; i++) {
                 const struct virtual_service *s = &t->service[i];
                 for (size_t k = 0; ip_version_digit(s) == version && k < s->count; k++)

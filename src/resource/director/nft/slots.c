@@ -16,9 +16,9 @@ static uint32_t greatest_common_divisor(uint32_t a, uint32_t b)
         return a;
 }
 
-/* Divides the weights by their greatest common divisor, and scales them down if their sum exceeds `most`.
+/* Divides the weights by their greatest common divisor, and scales them down if their sum exceeds `maximum`.
  * Returns the new sum. */
-static uint32_t normalize_weights(const uint32_t *weight, size_t count, uint32_t most, uint32_t *reduced)
+static uint32_t normalize_weights(const uint32_t *weight, size_t count, uint32_t maximum, uint32_t *reduced)
 {
         uint32_t common = 0;
         uint64_t sum = 0;
@@ -30,8 +30,8 @@ static uint32_t normalize_weights(const uint32_t *weight, size_t count, uint32_t
                 sum += common ? weight[i] / common : 0;
         for (size_t i = 0; i < count; i++) {
                 uint64_t w = common ? weight[i] / common : 0;
-                if (sum > most && w) {
-                        w = w * (most - count) / sum + 1; /* A nonzero weight gets at least one slot. */
+                if (sum > maximum && w) {
+                        w = w * (maximum - count) / sum + 1; /* A nonzero weight gets at least one slot. */
                 }
                 reduced[i] = (uint32_t)w;
                 total += reduced[i];

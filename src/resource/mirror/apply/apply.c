@@ -160,14 +160,14 @@ void round_load_queued_changes(struct apply_round *r, enum batch_phase part)
  * fits. */
 static void set_error_text(struct applier *c, const struct queued_change *w, int error)
 {
-        static const size_t most = 300;
+        static const size_t maximum = 300;
         char path[ITEM_PATH_SIZE];
 
         if (!item_path_join(w->dir, w->name, path))
                 text_copy(path, sizeof(path), w->name);
         size_t n = strlen(path);
-        text_format(c->error_text, sizeof(c->error_text), "%s%s: %s", n > most ? "..." : "",
-                    n > most ? path + n - most : path, strerror(-error));
+        text_format(c->error_text, sizeof(c->error_text), "%s%s: %s", n > maximum ? "..." : "",
+                    n > maximum ? path + n - maximum : path, strerror(-error));
 }
 
 void round_record_change_result(struct applier *c, const struct queued_change *w, int error)

@@ -121,13 +121,14 @@ static enum update_plan plan_same_name_update(struct applier *c, const struct qu
 static bool plan_append_to_renamed_file(struct applier *c, const struct queued_change *w, uint64_t number,
                                         struct in_place_update *u)
 {
-        uint64_t least = w->item.size - w->item.size / 8;
+        uint64_t min_size = w->item.size - w->item.size / 8;
         char name[WORK_NAME_SIZE];
         struct rename_source old;
         struct stat st;
 
         if (w->item.size < APPLY_LARGE_FILE_BYTES ||
-            !rename_reuse_shorter_file(c, w, number, u->old_size < least ? least : u->old_size + 1, &old))
+            !rename_reuse_shorter_file(c, w, number, u->old_size < min_size ? min_size : u->old_size + 1,
+                                       &old))
                 return false;
         if (tree_stat(c->tree, c->tree->work_fd[WORK_DIR_STAGING], apply_work_file_name(number, name), &st) ==
             -1) {

@@ -207,22 +207,22 @@ void rename_record_held_file(struct applier *c, uint64_t number, const struct it
 }
 
 bool rename_reuse_shorter_file(struct applier *c, const struct queued_change *w, uint64_t number,
-                               uint64_t least, struct rename_source *ret_file)
+                               uint64_t min_size, struct rename_source *ret_file)
 {
         struct recently_replaced_file *best = NULL;
         char name[WORK_NAME_SIZE];
 
         build_rename_source_list_once(c);
-        bool listed = manifest_find_shorter_rename_source(c->manifest, least, w->item.size, ret_file);
+        bool listed = manifest_find_shorter_rename_source(c->manifest, min_size, w->item.size, ret_file);
         if (listed)
-                least = ret_file->size + 1;
+                min_size = ret_file->size + 1;
         for (struct recently_replaced_file *f = c->renames.held;
              f < c->renames.held + ARRAY_SIZE(c->renames.held); f++)
-                if (f->size >= least && f->size < w->item.size &&
+                if (f->size >= min_size && f->size < w->item.size &&
                     faccessat(c->tree->work_fd[WORK_DIR_HELD], apply_work_file_name(f->number, name), F_OK,
                               AT_SYMLINK_NOFOLLOW) == 0) {
                         best = f;
-                        least = f->size + 1;
+                        min_size = f->size + 1;
                 }
         if (!best)
                 return listed && reuse_rename_source(c, w, number, ret_file);

@@ -11,10 +11,10 @@
  * false if there is no such file. */
 bool rename_reuse_file(struct applier *c, const struct queued_change *w, uint64_t number);
 /* Works like rename_reuse_file() for a file that may have been renamed and then appended to. Links the
- * largest reusable file that has at least `least` bytes and is shorter than the wanted file, and describes it
- * in `*ret_file`. The linked file is not modified. */
+ * largest reusable file that has at least `min_size` bytes and is shorter than the wanted file, and describes
+ * it in `*ret_file`. The linked file is not modified. */
 bool rename_reuse_shorter_file(struct applier *c, const struct queued_change *w, uint64_t number,
-                               uint64_t least, struct rename_source *ret_file);
+                               uint64_t min_size, struct rename_source *ret_file);
 /* Excludes the file at the path of `w` from the candidates for a rename, because that file is about to be
  * updated in place. */
 void rename_prevent_reuse(struct applier *c, const struct queued_change *w);

@@ -346,16 +346,16 @@ static int compare_by_name(const void *a, const void *b)
 /* Encodes each attribute as its null-terminated name, a 16-bit big-endian length and the value. */
 static size_t encode_xattrs(int fd, char *const *name, size_t count, uint8_t *to)
 {
-        static const size_t most = ITEM_EXTRA_MAX;
+        static const size_t maximum = ITEM_EXTRA_MAX;
         size_t used = 0;
 
         for (size_t i = 0; i < count; i++) {
                 size_t n = strlen(name[i]) + 1;
-                if (used + n + 2 > most)
+                if (used + n + 2 > maximum)
                         break;
-                ssize_t size = fgetxattr(fd, name[i], to + used + n + 2, most - used - n - 2);
+                ssize_t size = fgetxattr(fd, name[i], to + used + n + 2, maximum - used - n - 2);
                 /* With a buffer size of 0, fgetxattr() returns the size of the value without copying it. */
-                if (size == -1 || (size_t)size > most - used - n - 2)
+                if (size == -1 || (size_t)size > maximum - used - n - 2)
                         continue;
                 memcpy(to + used, name[i], n);
                 to[used + n] = (uint8_t)(size >> 8);

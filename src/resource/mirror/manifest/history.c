@@ -53,8 +53,8 @@ bool mirror_init_hash_seed(struct mirror *m, const uint8_t *seed)
                 m->hash = NULL;
                 known = true;
         }
-        bool kept = manifest_commit(m->manifest) == 0;
-        if (known && kept && !m->hash) {
+        bool committed = manifest_commit(m->manifest) == 0;
+        if (known && committed && !m->hash) {
                 memcpy(m->seed, own, sizeof(own));
                 m->hash = hash_new(own);
         }

@@ -62,11 +62,11 @@ bool manifest_find_rename_source(struct manifest *m, const struct item *is, stru
                find_rename_source_by_mtime(m, is, 0, INT64_MIN, INT64_MAX, ret_file);
 }
 
-bool manifest_find_shorter_rename_source(struct manifest *m, uint64_t least, uint64_t than,
+bool manifest_find_shorter_rename_source(struct manifest *m, uint64_t min_size, uint64_t than,
                                          struct rename_source *ret_file)
 {
         return read_rename_source_row(
-                m, manifest_prepare(m, SQL_REUSABLE_FIND_SHORTER, "ii", (int64_t)least, (int64_t)than),
+                m, manifest_prepare(m, SQL_REUSABLE_FIND_SHORTER, "ii", (int64_t)min_size, (int64_t)than),
                 ret_file);
 }
 

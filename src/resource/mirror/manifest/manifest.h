@@ -308,8 +308,8 @@ void manifest_build_rename_source_list(struct manifest *m);
 /* Finds a local file that can be reused for a rename and has the content of `is`, preferably with the same
  * mtime. */
 bool manifest_find_rename_source(struct manifest *m, const struct item *is, struct rename_source *ret_file);
-/* Finds the largest reusable file that has at least `least` and fewer than `than` bytes. Only files whose
+/* Finds the largest reusable file that has at least `min_size` and fewer than `than` bytes. Only files whose
  * name is deleted or is replaced by a smaller file are considered, as when a log is rotated. */
-bool manifest_find_shorter_rename_source(struct manifest *m, uint64_t least, uint64_t than,
+bool manifest_find_shorter_rename_source(struct manifest *m, uint64_t min_size, uint64_t than,
                                          struct rename_source *ret_file);
 void manifest_remove_rename_source(struct manifest *m, const char *dir, const char *name);

@@ -39,8 +39,8 @@ static void init_gear_table(uint64_t gear[static 256])
 /* Returns the size of the chunk that begins at `bytes`. */
 static size_t find_chunk_boundary(const uint64_t gear[static 256], const uint8_t *bytes, size_t n)
 {
-        size_t most = n < CHUNK_SIZE_MAX ? n : CHUNK_SIZE_MAX,
-               normal = most < CHUNK_SIZE_AVERAGE ? most : CHUNK_SIZE_AVERAGE, i = CHUNK_SIZE_MIN;
+        size_t maximum = n < CHUNK_SIZE_MAX ? n : CHUNK_SIZE_MAX,
+               normal = maximum < CHUNK_SIZE_AVERAGE ? maximum : CHUNK_SIZE_AVERAGE, i = CHUNK_SIZE_MIN;
         uint64_t print = 0;
 
         if (n <= CHUNK_SIZE_MIN)
@@ -50,12 +50,12 @@ static size_t find_chunk_boundary(const uint64_t gear[static 256], const uint8_t
                 if (!(print & BOUNDARY_MASK_STRICT))
                         return i + 1;
         }
-        for (; i < most; i++) {
+        for (; i < maximum; i++) {
                 print = (print << 1) + gear[bytes[i]];
                 if (!(print & BOUNDARY_MASK_LOOSE))
                         return i + 1;
         }
-        return most;
+        return maximum;
 }
 
 static bool split_into_chunks(struct chunker *k, int fd, uint64_t size, struct hasher *hash,

@@ -265,10 +265,10 @@ static int send_changes(struct connection *c, const struct proto_changes_request
         snapshot_reader_end_batch(&c->snapshots, a->unfinished == 0);
         pthread_mutex_lock(&s->lock);
         record_replica_progress(c, a);
-        uint32_t most = s->draining ? SHUTDOWN_POLL_MS : LONG_POLL_MAX_MS;
+        uint32_t maximum = s->draining ? SHUTDOWN_POLL_MS : LONG_POLL_MAX_MS;
         if (!a->full_listing && s->serving && s->version <= a->after_version &&
             s->resolved_version == c->resolved_version && a->long_poll_ms > 0)
-                mirror_server_wait_ms(s, a->long_poll_ms < most ? a->long_poll_ms : most);
+                mirror_server_wait_ms(s, a->long_poll_ms < maximum ? a->long_poll_ms : maximum);
         /* Read `resolved_version` before reading the manifest. The value stays valid, because a file that
          * vanishes in between gets a later version. */
         changes_end.resolved_version = c->resolved_version = s->resolved_version;

@@ -54,8 +54,8 @@ static size_t send_file_data_message(const struct file_sender *c, int fd, uint64
         bool is_large =
                 c->allow_large_messages && end - at > NORMAL_PAYLOAD_SIZE && channel_is_fast(c->channel);
         uint8_t *large = is_large ? channel_get_large_message_buffer(c->channel) : NULL;
-        size_t most = large ? LARGE_PAYLOAD_SIZE - (size_t)(at % LARGE_PAYLOAD_SIZE) : NORMAL_PAYLOAD_SIZE;
-        ssize_t n = pread(fd, large ? large + 8 : ordinary, end - at < most ? (size_t)(end - at) : most,
+        size_t maximum = large ? LARGE_PAYLOAD_SIZE - (size_t)(at % LARGE_PAYLOAD_SIZE) : NORMAL_PAYLOAD_SIZE;
+        ssize_t n = pread(fd, large ? large + 8 : ordinary, end - at < maximum ? (size_t)(end - at) : maximum,
                           (off_t)at);
         struct writer to;
 

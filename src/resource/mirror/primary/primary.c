@@ -127,10 +127,10 @@ static void mark_vanished_files_resolved(struct mirror_primary *l, uint64_t vers
 static void schedule_early_full_scan(struct mirror_primary *l)
 {
         /* Retry sooner after the first error, which may be transient. */
-        int64_t least =
+        int64_t minimum =
                 l->unscanned_ms == NOTHING_UNPUBLISHED ? BUSY_SCAN_INTERVAL_MS : FULL_SCAN_INTERVAL_MS;
         int64_t pause = SCAN_PAUSE_FACTOR * l->full_scan_duration_ms,
-                soon = mirror_now_ms() + (pause > least ? pause : least);
+                soon = mirror_now_ms() + (pause > minimum ? pause : minimum);
 
         if (!l->in_full_scan && l->next_full_scan_ms > soon)
                 l->next_full_scan_ms = soon;
@@ -348,14 +348,14 @@ bool primary_scan_full(struct mirror_primary *l)
          * all contents, which later scans do not, so estimate their duration from the number of files. */
         if (!l->serving && l->full_scan_duration_ms > each)
                 l->full_scan_duration_ms = each;
-        int64_t pause = full_scan_pause_ms(l), least = !whole           ? BUSY_SCAN_INTERVAL_MS
-                                                       : m->file_events ? FULL_SCAN_INTERVAL_MS
-                                                                        : POLL_SCAN_INTERVAL_MS;
+        int64_t pause = full_scan_pause_ms(l), minimum = !whole           ? BUSY_SCAN_INTERVAL_MS
+                                                         : m->file_events ? FULL_SCAN_INTERVAL_MS
+                                                                          : POLL_SCAN_INTERVAL_MS;
         if (l->scan.errors > 0)
-                pause = least = full_scan_pause_after_error_ms(l, pause);
+                pause = minimum = full_scan_pause_after_error_ms(l, pause);
         else
                 l->retry_ms = 0;
-        l->next_full_scan_ms = atomic_load(&m->stop) ? 0 : now + (pause > least ? pause : least);
+        l->next_full_scan_ms = atomic_load(&m->stop) ? 0 : now + (pause > minimum ? pause : minimum);
         return whole;
 }
 
@@ -549,10 +549,10 @@ static bool scan_rate_limited(struct mirror_primary *l)
                 return false;
         if (span_between(l->last_scan_end, now).us > 2 * span_ms(RESCAN_DELAY_MS).us)
                 l->burst_start = now;
-        span least = span_between(l->burst_start, now).us < span_ms(BURST_DURATION_MS).us
-                             ? span_ms(BURST_SCAN_INTERVAL_MS)
-                             : span_ms(RESCAN_DELAY_MS);
-        int64_t early = least.us - span_between(l->last_scan_end, now).us;
+        span minimum = span_between(l->burst_start, now).us < span_ms(BURST_DURATION_MS).us
+                               ? span_ms(BURST_SCAN_INTERVAL_MS)
+                               : span_ms(RESCAN_DELAY_MS);
+        int64_t early = minimum.us - span_between(l->last_scan_end, now).us;
         if (early > 0)
                 usleep((useconds_t)early);
         bool waits = path_set_has_entries(&l->scan.rescan_paths);

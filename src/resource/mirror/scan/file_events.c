@@ -115,11 +115,11 @@ int file_events_pending(const struct file_events *w)
         return ioctl(w->fd, FIONREAD, &n) == -1 ? 0 : n;
 }
 
-bool file_events_wait(const struct file_events *w, span most)
+bool file_events_wait(const struct file_events *w, span timeout)
 {
         struct pollfd p = {.fd = w->fd, .events = POLLIN};
         /* The timeout is less than a second. */
-        struct timespec t = {.tv_nsec = most.us > 0 ? most.us * 1000 : 0};
+        struct timespec t = {.tv_nsec = timeout.us > 0 ? timeout.us * 1000 : 0};
 
         return ppoll(&p, 1, &t, NULL) > 0;
 }
@@ -176,17 +176,17 @@ static void resolve_directory_handle(struct file_events *w, struct file_handle *
         close(fd);
 }
 
-/* Queues a scan of all remaining hard links of the file that `info` identifies, if it has at least `least`
- * links. */
-static void mark_inode_dirty(const struct file_events *w, struct fanotify_event_info_fid *info, nlink_t least,
-                             struct path_set *marks)
+/* Queues a scan of all remaining hard links of the file that `info` identifies, if it has at least
+ * `min_links` links. */
+static void mark_inode_dirty(const struct file_events *w, struct fanotify_event_info_fid *info,
+                             nlink_t min_links, struct path_set *marks)
 {
         struct stat st;
         int fd = open_by_handle_at(w->root, (struct file_handle *)info->handle, O_PATH | O_CLOEXEC);
 
         if (fd == -1)
                 return; /* The file had no other name. */
-        if (tree_stat(w->tree, fd, "", &st) == 0 && S_ISREG(st.st_mode) && st.st_nlink >= least)
+        if (tree_stat(w->tree, fd, "", &st) == 0 && S_ISREG(st.st_mode) && st.st_nlink >= min_links)
                 path_set_add_inode(marks, st.st_ino);
         close(fd);
 }

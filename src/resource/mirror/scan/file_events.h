@@ -20,8 +20,8 @@ void file_events_include_own_changes(struct file_events *w);
 int file_events_fd(const struct file_events *w);
 /* Returns a number that grows with the amount of queued events. */
 int file_events_pending(const struct file_events *w);
-/* Waits at most `most`, which must be less than a second. Returns true if events are queued. */
-bool file_events_wait(const struct file_events *w, span most);
+/* Waits at most `timeout`, which must be less than a second. Returns true if events are queued. */
+bool file_events_wait(const struct file_events *w, span timeout);
 /* Returns the table that records when files on this file system were last written. It includes only the
  * events that file_events_read() has read so far. */
 const struct write_tracker *file_events_write_tracker(const struct file_events *w);

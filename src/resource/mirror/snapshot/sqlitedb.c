@@ -48,9 +48,9 @@ static uint32_t load_le32(const uint8_t *b)
         return (uint32_t)b[3] << 24 | (uint32_t)b[2] << 16 | (uint32_t)b[1] << 8 | b[0];
 }
 
-static bool is_valid_block_size(uint32_t size, uint32_t least)
+static bool is_valid_block_size(uint32_t size, uint32_t min_size)
 {
-        return size >= least && size <= PAGE_SIZE_MAX && (size & (size - 1)) == 0;
+        return size >= min_size && size <= PAGE_SIZE_MAX && (size & (size - 1)) == 0;
 }
 
 /* Returns 1 if all bytes were read, 0 if the file ends earlier, or a negative errno. */

@@ -209,14 +209,14 @@ static void advance_oldest_minute(struct trash_share *s, int trash)
 static struct trash_share *find_largest_share(struct trash_usage *u, size_t share, int64_t cost)
 {
         struct trash_share *largest = NULL;
-        int64_t most = 0;
+        int64_t maximum = 0;
 
         for (size_t i = 0; i < TRASH_SHARE_COUNT; i++) {
                 int64_t bytes = u->share[i].bytes + (i == share ? cost : 0);
 
-                if (u->share[i].oldest_minute && u->share[i].bytes > 0 && bytes > most) {
+                if (u->share[i].oldest_minute && u->share[i].bytes > 0 && bytes > maximum) {
                         largest = &u->share[i];
-                        most = bytes;
+                        maximum = bytes;
                 }
         }
         return largest;

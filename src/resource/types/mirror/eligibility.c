@@ -303,7 +303,7 @@ static bool is_ahead_of_last_primary(const struct mirror_resource *m, const stru
 
 static void explain_lag(const struct mirror_resource *m, bool known, char *why, size_t size)
 {
-        char loss[SPAN_TEXT_SIZE], most[SPAN_TEXT_SIZE];
+        char loss[SPAN_TEXT_SIZE], maximum[SPAN_TEXT_SIZE];
         size_t n;
 
         /* Put the most important part first, because the status of a waiting group might show only the start
@@ -313,7 +313,7 @@ static void explain_lag(const struct mirror_resource *m, bool known, char *why, 
         else
                 n = text_format(why, size, "replication lag of %s exceeds the limit (setting loss = %s)",
                                 duration_format(data_loss_window(m), loss),
-                                span_format(m->r.config.mirror.loss, most));
+                                span_format(m->r.config.mirror.loss, maximum));
         if (!mirror_has_remote_primary(m))
                 n += text_format(why + n, size - n, "; start the other nodes, " ACCEPT_LOSS_HINT,
                                  m->r.config.name);

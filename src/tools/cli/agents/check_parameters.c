@@ -192,15 +192,15 @@ static void check_required_parameters(struct ocf_check_context *s)
 static void warn_if_timeout_short(const struct ocf_check_context *s, const char *word, span own,
                                   const char *action)
 {
-        span least = agents_recommended_timeout(s->meta, action, SPAN_ZERO);
+        span minimum = agents_recommended_timeout(s->meta, action, SPAN_ZERO);
         char text[SPAN_TEXT_SIZE], needed[SPAN_TEXT_SIZE];
 
-        if (own.us > 0 && own.us < least.us)
+        if (own.us > 0 && own.us < minimum.us)
                 print_diagnostic(
                         s, s->resource->place,
                         "ocf %s: %s = %s is shorter than the %s that the agent recommends, so a slow "
                         "operation might be treated as a failure; increase or remove the setting",
-                        s->resource->name, word, span_format(own, text), span_format(least, needed));
+                        s->resource->name, word, span_format(own, text), span_format(minimum, needed));
 }
 
 /* --- resources that use the same agent --- */

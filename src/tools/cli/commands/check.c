@@ -377,7 +377,7 @@ static void print_watch_sections(const struct config *c)
 static void warn_if_reload_slow(const struct config *c)
 {
         struct timespec used;
-        char least[SPAN_TEXT_SIZE];
+        char minimum[SPAN_TEXT_SIZE];
 
         if (clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &used) == -1)
                 return;
@@ -387,7 +387,7 @@ static void warn_if_reload_slow(const struct config *c)
         print_text_and_duration("reloading a configuration of this size delays heartbeats by about ", holds);
         print_text_and_duration(", but the failure timeout is ", c->dead);
         printf("; to avoid a false failover during a reload, set dead = %s or more in the cluster section\n",
-               span_format(span_multiply(holds, 2), least));
+               span_format(span_multiply(holds, 2), minimum));
 }
 
 static bool validate_agents(const struct arguments *a, const struct config *c)

@@ -89,10 +89,11 @@ static span get_percentile(const span *of, size_t count, size_t percent)
 
 static void print_latency_stats(const char *what, const span *of, size_t count)
 {
-        char half[DURATION_TEXT_SIZE], most[DURATION_TEXT_SIZE], slowest[DURATION_TEXT_SIZE];
+        char half[DURATION_TEXT_SIZE], maximum[DURATION_TEXT_SIZE], slowest[DURATION_TEXT_SIZE];
 
         printf("%s: median %s, 99th percentile %s, maximum %s\n", what, duration_format(of[count / 2], half),
-               duration_format(get_percentile(of, count, 99), most), duration_format(of[count - 1], slowest));
+               duration_format(get_percentile(of, count, 99), maximum),
+               duration_format(of[count - 1], slowest));
 }
 
 /* Checks that the slowest measured write and read of the tiebreaker disk fits within the configured timeouts,

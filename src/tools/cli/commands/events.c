@@ -161,7 +161,7 @@ enum cli_status command_events(const struct command *command, const struct argum
         bool all = a->given[OPTION_ALL], follow = a->given[OPTION_FOLLOW];
         struct event_reader r = {.args = a, .subject_filter = a->count ? a->positional[0] : NULL};
         const char *count = a->value[OPTION_COUNT];
-        int most = all ? ALL_NODES_EVENT_COUNT_MAX : EVENT_COUNT_MAX;
+        int maximum = all ? ALL_NODES_EVENT_COUNT_MAX : EVENT_COUNT_MAX;
         long n = REQUEST_EVENT_COUNT_DEFAULT;
         char *end;
 
@@ -169,9 +169,9 @@ enum cli_status command_events(const struct command *command, const struct argum
                 return command_usage_error(command, "--follow cannot be combined with --all");
         if (count) {
                 n = strtol(count, &end, 10);
-                if (*end || end == count || n < 0 || n > most)
+                if (*end || end == count || n < 0 || n > maximum)
                         return command_usage_error(command, "--count: '%s' is not a number from 0 to %d",
-                                                   count, most);
+                                                   count, maximum);
         }
         enum cli_status status = cli_connection_open(&r.connection, a->socket, false);
         if (status != CLI_OK)
@@ -182,7 +182,7 @@ enum cli_status command_events(const struct command *command, const struct argum
         r.collected = all || r.subject_filter ? json_array() : NULL;
         /* To filter by group or node, request as many events as possible and filter them in this process.
          * Filtering is not left to havend, so that it also works with a havend of an earlier release. */
-        send_events_request(&r, follow && !r.collected, r.subject_filter ? most : (int)n);
+        send_events_request(&r, follow && !r.collected, r.subject_filter ? maximum : (int)n);
         status = receive_events(&r);
         if (status == CLI_OK && follow && r.collected) {
                 json_decref(r.collected);

@@ -86,14 +86,14 @@ enum cli_status command_lock(const struct command *command, const struct argumen
         char directory[512], name[LOCK_NAME_LENGTH_MAX + 2];
         struct run_context r = {.name = name, .child.argv = a->positional + 1};
         const char *wait = a->value[OPTION_WAIT_FOR_LOCK];
-        span most = SPAN_ZERO;
+        span timeout = SPAN_ZERO;
 
         if (!text_is_valid_name(a->positional[0]) || strlen(a->positional[0]) > LOCK_NAME_LENGTH_MAX)
                 return command_usage_error(
                         command,
                         "'%s' is not a valid lock name: use up to %d letters, digits, '.', '_' and '-'",
                         a->positional[0], LOCK_NAME_LENGTH_MAX);
-        if (!parse_wait_option(wait, &most))
+        if (!parse_wait_option(wait, &timeout))
                 return command_usage_error(
                         command, "--wait: '%s' is not a duration, such as 30 (seconds) or 5m", wait);
         enum cli_status usage = run_parse_options(&r, command, a);
@@ -102,9 +102,9 @@ enum cli_status command_lock(const struct command *command, const struct argumen
         snprintf(name, sizeof(name), "@%s", a->positional[0]);
         if (!cli_get_run_dir(a->socket, directory, sizeof(directory)) || !run_context_open(&r, directory))
                 return CLI_PROGRAM_NOT_RUN;
-        bool waits = most.us > 0;
+        bool waits = timeout.us > 0;
         instant due = instant_add(instant_now(),
-                                  waits ? span_max(most, GRANT_TIMEOUT_MIN) : LEADER_ELECTION_TIMEOUT);
+                                  waits ? span_max(timeout, GRANT_TIMEOUT_MIN) : LEADER_ELECTION_TIMEOUT);
         int status = acquire_lock_and_run(&r, directory, waits, due);
         run_context_close(&r);
         return (enum cli_status)status;

@@ -31,7 +31,7 @@ int join_send_encrypted(int fd, struct join_keys *keys, const struct join_messag
         return error;
 }
 
-int join_receive_encrypted(int fd, struct join_keys *keys, size_t most, instant until,
+int join_receive_encrypted(int fd, struct join_keys *keys, size_t max_size, instant until,
                            struct join_message *ret_message)
 {
         uint8_t length[LENGTH_PREFIX_SIZE];
@@ -42,7 +42,7 @@ int join_receive_encrypted(int fd, struct join_keys *keys, size_t most, instant 
                 return error;
         reader_init(&r, length, LENGTH_PREFIX_SIZE);
         size_t n = reader_get_u32(&r);
-        if (n < 1 + JOIN_AUTH_TAG_SIZE || n > most + 1 + JOIN_AUTH_TAG_SIZE)
+        if (n < 1 + JOIN_AUTH_TAG_SIZE || n > max_size + 1 + JOIN_AUTH_TAG_SIZE)
                 return -EBADMSG;
         uint8_t *bytes = malloc(n);
         error = bytes ? join_read_exact(fd, bytes, n, until) : -ENOMEM;

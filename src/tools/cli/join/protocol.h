@@ -8,9 +8,9 @@
 
 /* Encrypts and sends a message. Returns 0 or a negative errno. */
 int join_send_encrypted(int fd, struct join_keys *keys, const struct join_message *m, instant until);
-/* Receives the next message, of at most `most` bytes. The caller frees `ret_message->bytes`. Returns 0,
+/* Receives the next message, of at most `max_size` bytes. The caller frees `ret_message->bytes`. Returns 0,
  * -EBADMSG if the message is malformed or not authentic, or another negative errno. */
-int join_receive_encrypted(int fd, struct join_keys *keys, size_t most, instant until,
+int join_receive_encrypted(int fd, struct join_keys *keys, size_t max_size, instant until,
                            struct join_message *ret_message);
 
 /* Run haven-join as the listener or as the client. Return the exit status. */

@@ -260,10 +260,10 @@ static void close_block(struct ka_parser *r, struct input_location at)
 
 static struct directive *add_directive(struct ka_parser *r, struct input_location at, size_t count)
 {
-        const char **kept = arena_alloc(&r->im->arena, count * sizeof(*kept));
+        const char **copy = arena_alloc(&r->im->arena, count * sizeof(*copy));
 
-        memcpy(kept, r->word, count * sizeof(*kept));
-        struct directive *d = directive_new(r->im, r->current_block, at, count, kept);
+        memcpy(copy, r->word, count * sizeof(*copy));
+        struct directive *d = directive_new(r->im, r->current_block, at, count, copy);
         d->comment = directive_take_comments(&r->comment);
         return d;
 }

@@ -177,9 +177,10 @@ static void convert_check_timing(struct import *im, struct import_item *check,
         int64_t seconds = interval ? parse_seconds(directive_word(interval, 1)) : 0;
 
         if (seconds > 0) {
-                int64_t most = strcmp(check->title, "command") == 0 ? 60 : 10;
+                int64_t maximum = strcmp(check->title, "command") == 0 ? 60 : 10;
                 import_set_value(im, check, "interval", "%s", directive_word(interval, 1));
-                import_set_value(im, check, "timeout", "%llds", (long long)(seconds < most ? seconds : most));
+                import_set_value(im, check, "timeout", "%llds",
+                                 (long long)(seconds < maximum ? seconds : maximum));
         }
         import_set_value(im, check, "fall", "1");
         import_set_value(im, check, "rise", "1");

@@ -35,13 +35,13 @@ static long long compute_resource_load(const struct pcm_top_resource *u, const c
  * never limits placement. */
 static double load_to_capacity_ratio(const struct pcm_importer *p, const char *name)
 {
-        double load = 0, least = INFINITY;
+        double load = 0, minimum = INFINITY;
 
         for (const struct pcm_top_resource *u = p->unit; u; u = u->next)
                 load += (double)compute_resource_load(u, name);
         for (int n = 0; n < p->node_count; n++)
-                least = fmin(least, (double)get_utilization(p->node_element[n], name));
-        return load / fmax(least, 0.5);
+                minimum = fmin(minimum, (double)get_utilization(p->node_element[n], name));
+        return load / fmax(minimum, 0.5);
 }
 
 static bool is_utilization_in_range(const struct pcm_importer *p, const char *name)
@@ -61,7 +61,7 @@ static const char *choose_load_attribute(const struct pcm_importer *p)
 {
         struct arena_map seen = {.arena = &p->im->arena};
         const char *measure = NULL;
-        double most = 0;
+        double maximum = 0;
 
         for (struct directive *e = p->root; e && seen.count < GROUPS_MAX; e = element_next(p->root, e)) {
                 const char *name = element_attribute(e, "name");
@@ -69,8 +69,8 @@ static const char *choose_load_attribute(const struct pcm_importer *p)
                     arena_map_get(&seen, name))
                         continue;
                 arena_map_put(&seen, name, e);
-                if (load_to_capacity_ratio(p, name) > most && is_utilization_in_range(p, name)) {
-                        most = load_to_capacity_ratio(p, name);
+                if (load_to_capacity_ratio(p, name) > maximum && is_utilization_in_range(p, name)) {
+                        maximum = load_to_capacity_ratio(p, name);
                         measure = name;
                 }
         }

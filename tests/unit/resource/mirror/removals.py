@@ -41,7 +41,7 @@ REMOVALS = [
     ("M3", "no full scan follows the loss of file events", "primary/primary.c",
      "\n        if (marks.needs_full_scan)\n", "\n        if (false)\n", "scenarios events_lost_in_mid_look"),
     ("M3", "a primary that receives file events never repeats the full scan", "primary/primary.c",
-     "now + (pause > least ? pause : least);", "INT64_MAX;", "scenarios events_lost_in_mid_look"),
+     "now + (pause > minimum ? pause : minimum);", "INT64_MAX;", "scenarios events_lost_in_mid_look"),
     ("M3", "a replica never rescans its own directory", "replica/local_scan.c",
      "mirror_now_ms() >= f->next_full_scan_ms", "false", "copies changes_that_no_event_tells"),
     ("M4", "a file is read even if it has only just been changed", "scan/content.c",

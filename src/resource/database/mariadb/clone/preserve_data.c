@@ -159,14 +159,14 @@ bool maria_is_relay_file(const char *file)
         return is_file_of_log(file, MARIA_RELAY_LOG_NAME);
 }
 
-/* Creates the directory for the preserved binary logs, and a symbolic link to it in `kept`. The link is
+/* Creates the directory for the preserved binary logs, and a symbolic link to it in `preserved`. The link is
  * created first, so that a retry after an interruption finds and uses the same directory. */
-static int make_preserved_binlog_directory(const char *base, const char *kept,
+static int make_preserved_binlog_directory(const char *base, const char *preserved,
                                            char target[static MARIA_PATH_SIZE])
 {
         char link[MARIA_PATH_SIZE], prefix[MARIA_PATH_SIZE];
 
-        text_format(link, sizeof(link), "%s/" BINLOG_LINK_NAME, kept);
+        text_format(link, sizeof(link), "%s/" BINLOG_LINK_NAME, preserved);
         text_format(prefix, sizeof(prefix), "%s.haven", base);
         ssize_t n = readlink(link, target, MARIA_PATH_SIZE - 1);
         if (n > 0)
@@ -175,10 +175,10 @@ static int make_preserved_binlog_directory(const char *base, const char *kept,
                 return -errno;
         if (mkdir(target, 0700) == -1 && errno != EEXIST)
                 return -errno;
-        return maria_dir_sync(kept);
+        return maria_dir_sync(preserved);
 }
 
-int maria_preserve_external_logs(const struct maria_config *c, const char *kept)
+int maria_preserve_external_logs(const struct maria_config *c, const char *preserved)
 {
         char directory[DATA_PATH_SIZE], target[MARIA_PATH_SIZE] = "", path[2 * MARIA_PATH_SIZE];
         const char *name = maria_split_path(c->log_bin, directory, sizeof(directory));
@@ -191,7 +191,7 @@ int maria_preserve_external_logs(const struct maria_config *c, const char *kept)
                 if (!is_file_of_log(e->d_name, name))
                         continue;
                 if (target[0] == '\0')
-                        r = make_preserved_binlog_directory(c->log_bin, kept, target);
+                        r = make_preserved_binlog_directory(c->log_bin, preserved, target);
                 text_format(path, sizeof(path), "%s/%s", target, e->d_name);
                 if (r == 0 && renameat(dirfd(dir), e->d_name, AT_FDCWD, path) == -1)
                         r = -errno;
@@ -211,22 +211,22 @@ int maria_preserve_external_logs(const struct maria_config *c, const char *kept)
 
 bool maria_preserve_relay_log(struct data_context *d)
 {
-        char prefix[MARIA_PATH_SIZE], kept[MARIA_PATH_SIZE], path[2 * MARIA_PATH_SIZE];
+        char prefix[MARIA_PATH_SIZE], preserved[MARIA_PATH_SIZE], path[2 * MARIA_PATH_SIZE];
         DIR *dir = opendir(d->settings.data);
         int r = dir == NULL ? -errno : 0;
 
-        make_unique_path(maria_private_path(&d->settings, "relay-log", prefix), kept);
+        make_unique_path(maria_private_path(&d->settings, "relay-log", prefix), preserved);
         for (const struct dirent *e; dir != NULL && r == 0 && (e = readdir(dir)) != NULL;) {
-                text_format(path, sizeof(path), "%s/%s", kept, e->d_name);
-                if (maria_is_relay_file(e->d_name) && ((mkdir(kept, 0700) == -1 && errno != EEXIST) ||
+                text_format(path, sizeof(path), "%s/%s", preserved, e->d_name);
+                if (maria_is_relay_file(e->d_name) && ((mkdir(preserved, 0700) == -1 && errno != EEXIST) ||
                                                        renameat(dirfd(dir), e->d_name, AT_FDCWD, path) == -1))
                         r = -errno;
         }
         if (dir != NULL)
                 closedir(dir);
         if (r != 0)
-                data_set_status(d, "cannot move the relay log to %s: %s", kept, data_error_text(-r));
-        else if (maria_dir_sync(kept) == 0)
-                data_log_event(d, "the relay log that could not be applied is saved in %s", kept);
+                data_set_status(d, "cannot move the relay log to %s: %s", preserved, data_error_text(-r));
+        else if (maria_dir_sync(preserved) == 0)
+                data_log_event(d, "the relay log that could not be applied is saved in %s", preserved);
         return r == 0;
 }

@@ -36,16 +36,16 @@ static const char *skip_whitespace(const char *at)
         return at;
 }
 
-/* Parses a number of at most `most`. Unless `after` is NUL, also consumes that character, which must follow
- * the number. */
-static bool parse_number(const char **at, char after, uint64_t most, uint64_t *ret)
+/* Parses a number of at most `maximum`. Unless `after` is NUL, also consumes that character, which must
+ * follow the number. */
+static bool parse_number(const char **at, char after, uint64_t maximum, uint64_t *ret)
 {
         char *end;
 
         if (!isdigit((unsigned char)**at))
                 return false;
         *ret = strtoull(*at, &end, 10);
-        if (*ret > most || (after != '\0' && *end != after))
+        if (*ret > maximum || (after != '\0' && *end != after))
                 return false;
         *at = after == '\0' ? end : end + 1;
         return true;

@@ -144,10 +144,10 @@ uint32_t pg_limit_configured_value(const struct data_context *d, int limit)
 {
         uint32_t value = pg_conf_number(get_user_conf(d), limit_parameters[limit].name,
                                         limit_parameters[limit].fallback);
-        uint32_t least =
+        uint32_t minimum =
                 strcmp(limit_parameters[limit].name, "max_wal_senders") == 0 ? count_nodes(d) + 2 : 0;
 
-        return value > least ? value : least;
+        return value > minimum ? value : minimum;
 }
 
 uint32_t pg_limit_in_control_file(const struct pg_control_data *control, int limit)
@@ -175,9 +175,10 @@ static void override_max_settings(const struct data_context *d, const struct pg_
                                      "each replica needs a replication slot");
 }
 
-static unsigned long long clamp(unsigned long long value, unsigned long long least, unsigned long long most)
+static unsigned long long clamp(unsigned long long value, unsigned long long minimum,
+                                unsigned long long maximum)
 {
-        return value < least ? least : value > most ? most : value;
+        return value < minimum ? minimum : value > maximum ? maximum : value;
 }
 
 /* Sizes WAL retention (wal_keep_size and max_slot_wal_keep_size) according to the size of the disk. haven

@@ -112,7 +112,7 @@ void pg_sync_names_build(const struct data_context *d, uint64_t nodes, char *to,
         /* Find a number of leading dummy names that gives every node a different position in
          * synchronous_standby_names than before. A WAL sender's priority then shows whether it has read the
          * new value. Each node rules out at most one number, so the loop below ends. */
-        int dummies = 0, most = __builtin_popcountll(nodes) + 2;
+        int dummies = 0, maximum = __builtin_popcountll(nodes) + 2;
 
         text_copy(to, size, empty_standby_list(d));
         if (nodes == 0)
@@ -121,7 +121,7 @@ void pg_sync_names_build(const struct data_context *d, uint64_t nodes, char *to,
              at += strlen(DUMMY_STANDBY_NAME))
                 dummies++;
         do {
-                dummies = (dummies + 1) % most;
+                dummies = (dummies + 1) % maximum;
                 format_standby_list(d, nodes, dummies, to, size);
         } while (!all_priorities_differ(d, nodes, to, before));
 }

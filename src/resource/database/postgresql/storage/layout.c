@@ -546,14 +546,14 @@ static bool may_directory_be_in_use(const struct data_context *d, const char *na
 }
 
 size_t pg_layout_find_leftover_dirs(const struct data_context *d, char (*ret_paths)[PG_PATH_SIZE],
-                                    size_t most)
+                                    size_t maximum)
 {
         char record[PG_PATH_SIZE];
         DIR *dir = opendir(build_state_path(d, "", record));
         const struct dirent *entry;
         size_t n = 0;
 
-        while (dir != NULL && n < most && (entry = readdir(dir)) != NULL) {
+        while (dir != NULL && n < maximum && (entry = readdir(dir)) != NULL) {
                 const char *dot = strchr(entry->d_name, '.');
                 char *path = ret_paths[n];
 

@@ -48,10 +48,10 @@ bool pg_layout_move_aside(struct data_context *d, bool keep);
 /* Moves the WAL and each tablespace into the directory that the administrator chose for it, if that directory
  * is free. First completes any interrupted move. Must be called before the server is started. */
 bool pg_layout_move_into_place(struct data_context *d);
-/* Finds up to `most` temporary WAL or tablespace directories (unfinished copies and discarded data) that can
- * be deleted, and returns their number. */
+/* Finds up to `maximum` temporary WAL or tablespace directories (unfinished copies and discarded data) that
+ * can be deleted, and returns their number. */
 size_t pg_layout_find_leftover_dirs(const struct data_context *d, char (*ret_paths)[PG_PATH_SIZE],
-                                    size_t most);
+                                    size_t maximum);
 
 /* A directory that receives part of a new copy (clone_destination.c). */
 struct pg_clone_destination {
