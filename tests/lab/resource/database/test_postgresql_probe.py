@@ -51,6 +51,12 @@ def test_a_locked_catalog_is_not_a_hang(group, catalog):
     session.close()
 
 
+def has_checkpointed_since_promotion(node):
+    with open(node.log(), errors="replace", encoding="utf-8") as f:
+        log = f.read().rpartition("ready to accept connections")[2]
+    return "checkpoint complete" in log.partition("checkpoint starting: immediate force wait")[2]
+
+
 def test_a_full_disk_and_a_missing_replica_are_not_a_hang(group):
     g = group("alpha", "beta")
     disk = os.path.join(g.place, "disk")
@@ -59,6 +65,8 @@ def test_a_full_disk_and_a_missing_replica_are_not_a_hang(group):
     g.nodes["alpha"].data = disk + "/data"
     try:
         alpha, beta = g.first("alpha")
+        # haven requests a checkpoint shortly after a promotion, and PostgreSQL crashes if a checkpoint finds the disk full.
+        wait_for(lambda: has_checkpointed_since_promotion(alpha), WAIT, alpha.story, 0.1)
         beta.kill()
         session = subprocess.Popen([POSTGRESQL + "/psql", "-X", "-h", "127.0.0.1", "-p", str(alpha.port), "-U", "postgres", "-c",
                                     "create table waiting (n int)"], stderr=subprocess.DEVNULL)
