@@ -18,13 +18,13 @@ static int compare_addresses(const void *one, const void *two)
 int local_addresses_read(struct local_addresses *o)
 {
         struct ifaddrs *all;
-        size_t maximum = 0;
+        size_t capacity = 0;
 
         if (getifaddrs(&all) == -1)
                 return -errno;
         for (const struct ifaddrs *i = all; i; i = i->ifa_next)
-                maximum++;
-        struct local_addresses read = {.ip = calloc(maximum + 1, sizeof(*read.ip))};
+                capacity++;
+        struct local_addresses read = {.ip = calloc(capacity + 1, sizeof(*read.ip))};
         for (const struct ifaddrs *i = all; i && read.ip; i = i->ifa_next) {
                 struct ip *ip = &read.ip[read.count];
                 if (!i->ifa_addr || (i->ifa_addr->sa_family != AF_INET && i->ifa_addr->sa_family != AF_INET6))

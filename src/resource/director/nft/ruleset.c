@@ -403,11 +403,11 @@ static int compare_by_endpoint(const void *one, const void *two)
 static struct service_server_pair *list_sorted_servers(const struct lb_table *t, char version,
                                                        size_t *ret_count)
 {
-        size_t maximum = 0, n = 0;
+        size_t capacity = 0, n = 0;
 
         for (size_t i = 0; i < t->count; i++)
-                maximum += t->service[i].count;
-        struct service_server_pair *all = calloc(maximum + 1, sizeof(*all));
+                capacity += t->service[i].count;
+        struct service_server_pair *all = calloc(capacity + 1, sizeof(*all));
         for (size_t i = 0; all && i < t->count; i++) {
                 const struct virtual_service *s = &t->service[i];
                 for (size_t k = 0; ip_version_digit(s) == version && k < s->count; k++)

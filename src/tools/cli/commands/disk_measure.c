@@ -89,10 +89,10 @@ static span get_percentile(const span *of, size_t count, size_t percent)
 
 static void print_latency_stats(const char *what, const span *of, size_t count)
 {
-        char half[DURATION_TEXT_SIZE], maximum[DURATION_TEXT_SIZE], slowest[DURATION_TEXT_SIZE];
+        char median[DURATION_TEXT_SIZE], p99[DURATION_TEXT_SIZE], slowest[DURATION_TEXT_SIZE];
 
-        printf("%s: median %s, 99th percentile %s, maximum %s\n", what, duration_format(of[count / 2], half),
-               duration_format(get_percentile(of, count, 99), maximum),
+        printf("%s: median %s, 99th percentile %s, maximum %s\n", what,
+               duration_format(of[count / 2], median), duration_format(get_percentile(of, count, 99), p99),
                duration_format(of[count - 1], slowest));
 }
 

@@ -18,7 +18,7 @@
 static const struct {
         const char *name;
         void (*read)(struct import *im, int count, char *const *word);
-        int minimum; /* minimum number of arguments after the product's name */
+        int min_arguments; /* minimum number of arguments after the product's name */
         const char *words;
 } importers[] = {
         {"keepalived", import_keepalived, 1,
@@ -90,7 +90,7 @@ enum cli_status command_import(const struct command *command, const struct argum
                         command,
                         "cannot import from '%s'; use keepalived, heartbeat, mon, ldirectord or pacemaker",
                         a->positional[0]);
-        if (a->count - 1 < importers[i].minimum)
+        if (a->count - 1 < importers[i].min_arguments)
                 return command_usage_error(command, "%s: missing argument; specify %s", importers[i].name,
                                            importers[i].words);
         import_init(&im);

@@ -184,29 +184,29 @@ static void warn_changed_advert_intervals(struct keepalived_importer *k, int64_t
 
 static void convert_timing(struct keepalived_importer *k, struct import_item *cluster)
 {
-        int64_t minimum = INT64_MAX, dead = 0;
+        int64_t heartbeat_us = INT64_MAX, dead = 0;
         struct directive *directive = NULL;
 
         for (const struct ka_instance *i = k->instance; i; i = i->next)
                 for (int n = 0; n < k->node_count; n++) {
                         struct directive *d = directive_lookup(i->block[n], "advert_int");
                         int64_t advert = ka_parse_time_us(d, US_PER_SECOND);
-                        if (!i->block[n] || advert >= minimum)
+                        if (!i->block[n] || advert >= heartbeat_us)
                                 continue;
-                        minimum = advert < 10000 ? 10000 : advert;
-                        dead = master_down_interval(k, i, minimum);
+                        heartbeat_us = advert < 10000 ? 10000 : advert;
+                        dead = master_down_interval(k, i, heartbeat_us);
                         directive = d ? d : i->block[n];
                 }
         if (!directive)
                 return;
-        warn_changed_advert_intervals(k, minimum);
-        if (minimum > 10 * US_PER_SECOND) {
+        warn_changed_advert_intervals(k, heartbeat_us);
+        if (heartbeat_us > 10 * US_PER_SECOND) {
                 import_add_remark(k->im, REMARK_CHANGED, directive->location, NULL,
                                   "advert_int was reduced to haven's maximum heartbeat interval of 10 s");
-                minimum = 10 * US_PER_SECOND;
+                heartbeat_us = 10 * US_PER_SECOND;
         }
         dead = (dead + 99999) / 100000 * 100000;
-        import_set_value(k->im, cluster, "heartbeat", "%s", ka_format_time_us(k->im, minimum));
+        import_set_value(k->im, cluster, "heartbeat", "%s", ka_format_time_us(k->im, heartbeat_us));
         import_set_value(
                 k->im, cluster, "dead", "%s",
                 ka_format_time_us(k->im, dead > 300LL * US_PER_SECOND ? 300LL * US_PER_SECOND : dead));

@@ -50,7 +50,7 @@ static void format_expiry_date(const ASN1_TIME *end, int days, char *text, size_
         snprintf(text, size, "in %d day%s (%s)", days, days == 1 ? "" : "s", date);
 }
 
-static void check_certificate_validity(const struct probe *p, X509 *certificate, int minimum, bool verify,
+static void check_certificate_validity(const struct probe *p, X509 *certificate, int min_days, bool verify,
                                        struct probe_result *e)
 {
         long verified = SSL_get_verify_result(p->ssl);
@@ -75,12 +75,12 @@ static void check_certificate_validity(const struct probe *p, X509 *certificate,
                 return;
         }
         format_expiry_date(X509_get0_notAfter(certificate), days, end, sizeof(end));
-        if (days < minimum) {
+        if (days < min_days) {
                 e->reason = REASON_THRESHOLD;
                 probe_set_message(
                         e,
                         "the certificate expires %s, but at least %d days of remaining validity are required",
-                        end, minimum);
+                        end, min_days);
                 return;
         }
         e->reason = REASON_OK;
