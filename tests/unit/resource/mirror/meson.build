@@ -21,4 +21,5 @@ if sqlite.found() and zstd.found() and xxhash.found()
   test('mirror-random', mirror_random, timeout: 120)
   test('mirror-random-writers', mirror_random, args: ['1', '4', '70', 'writers'], timeout: 120)
   test('mirror-random-damage', mirror_random, args: ['1', '4', '70', 'damage'], timeout: 120)
+  test('mirror-removal-patterns', find_program('removals.py'), args: '--check')
 endif

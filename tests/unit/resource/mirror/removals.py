@@ -2,6 +2,7 @@
 """It can fail: takes one rule at a time out of the mirror, and shows which test notices.
 
     removals.py BUILD [--all] [--write] [PART-OF-A-NAME ...]
+    removals.py --check     only verifies that each text still occurs in the source
 
 Each row is built by itself and meets the test known to notice it; with --all, all of them, and random schedules. --write
 renews the table in docs/mirror-rules.md. Fails when a text is no longer there, or when nobody notices a removal though
@@ -56,15 +57,15 @@ REMOVALS = [
      "                (void)sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WRITE);\n", "                ;\n",
      "scenarios written_through_an_old_mapping"),
     ("M5", "a replica fetches files before it creates their directories", "apply/apply.c",
-     "        error = error ? error : apply_directories(&r, told);\n"
-     "        error = error ? error : round_apply_files(&r, told);\n",
-     "        error = error ? error : round_apply_files(&r, told);\n"
-     "        error = error ? error : apply_directories(&r, told);\n",
+     "        error = error ? error : apply_directories(&r, published);\n"
+     "        error = error ? error : round_apply_files(&r, published);\n",
+     "        error = error ? error : round_apply_files(&r, published);\n"
+     "        error = error ? error : apply_directories(&r, published);\n",
      "copies a_new_directory_comes_with_its_files"),
     ("M5", "names with the same inode are treated as one file without further checks", "scan/hard_links.c",
      "        if (r->ctime != k->ctime)\n", "        if (false)\n", "scenarios two_names_one_stale"),
-    ("M5", "content is attributed to the file that previously had the same name", "scan/content.c",
-     "        if (before.st_ino != seen)\n                return CONTENT_DEFERRED;\n", "",
+    ("M5", "content is attributed to the file that previously had the same name", ["scan/content.c", "snapshot/scan.c"],
+     ["if (before.st_ino != seen)", "if (st.st_ino != t->expected_inode)"], ["if (false)", "if (false)"],
      "scenarios another_file_takes_the_name_amid_a_look"),
     ("M5", "the other hard links of a changed file are not scanned", "scan/hard_links.c",
      "                path_set_add_name(&k->scan->rescan_paths, dir, r->name);\n", "                ;\n", "scenarios two_names_one_stale"),
@@ -79,7 +80,7 @@ REMOVALS = [
      "            !k->rescan_paths.needs_full_scan && l->next_full_scan_ms != 0 && !l->in_full_scan)",
      "true)", "scenarios moved_and_old_name_used_again"),
     ("M6", "content is considered found although it could not be recorded in the manifest", "primary/primary.c",
-     "                l->next_full_scan_ms = 0;\n                l->resolved_version = sight;\n",
+     "                l->next_full_scan_ms = 0;\n                l->resolved_version = resolved;\n",
      "                l->next_full_scan_ms = 0;\n",
      "scenarios found_and_not_written_down"),
     ("M7", "a restarted primary continues its previous timeline", "manifest/history.c",
@@ -189,7 +190,7 @@ REMOVALS = [
      "        if (goal == MIRROR_GOAL_PRIMARY && !m->status.position.timeline && !mirror_main.desired.begin) {\n", "        if (false) {\n",
      "program nobody_leads_without_a_whole_copy"),
     ("M20", "a replica ignores the age of unpublished changes", "replica/replica.c",
-     "now - told.unpublished_ms", "now", "lag a_busy_file_is_unpublished_until_it_is_read"),
+     "now - changes_end.unpublished_ms", "now", "lag a_busy_file_is_unpublished_until_it_is_read"),
     ("M20", "a scan with read errors counts as complete", "primary/primary.c",
      "!scanned || l->scan.errors > 0", "!scanned", "lag a_read_error_counts_as_lag"),
     ("M21", "the primary stops without a full scan", "primary/shutdown.c",
@@ -299,7 +300,7 @@ def play(build, test, objects):
     return ", ".join(dict.fromkeys(names)) or next((line for line in said.splitlines() if line), "ends by %d" % done.returncode)
 
 
-def remove(build, row):
+def changed_sources(row):
     _, name, files, before, after, _ = row
     texts = {}
     for file, old, new in zip(listed(files), listed(before), listed(after)):
@@ -310,7 +311,11 @@ def remove(build, row):
         if found != 1:
             sys.exit("%s: %s has %d times what is to be removed: the rule has moved, and the row with it" % (name, file, found))
         texts[file] = texts[file].replace(old, new)
-    return {file: build.compile(file, text) for file, text in texts.items()}
+    return texts
+
+
+def remove(build, row):
+    return {file: build.compile(file, text) for file, text in changed_sources(row).items()}
 
 
 def cell(row, notices):
@@ -325,6 +330,10 @@ def cell(row, notices):
 def main():
     words = [w for w in sys.argv[1:] if not w.startswith("--")]
     find, write = "--all" in sys.argv, "--write" in sys.argv
+    if "--check" in sys.argv:
+        for row in REMOVALS:
+            changed_sources(row)
+        return 0
     if not words:
         print(__doc__)
         return 2
