@@ -3,7 +3,7 @@ commands = {} # programs that users run
 helpers = {}  # programs that haven runs
 plugins = {}  # shared objects that helpers load
 
-# The layers, from the bottom up (docs/architecture.md). tests/layers checks that no #include points upwards.
+# The layers, from the bottom up (docs/internals/architecture.md). tests/layers checks that no #include points upwards.
 subdir('base')
 subdir('cluster')
 subdir('resource/types') # only lists files; the settings of each type are part of the configuration library

@@ -1,4 +1,5 @@
-/* Scenarios in which a node's data is restored or replaced (replication rule K7 of docs/rules.md). */
+/* Scenarios in which a node's data is restored or replaced (replication rule K7 of
+ * docs/internals/rules.md). */
 #include "scenarios/replication_helpers.h"
 
 /* Tests replication rule K7. Data that was restored from a backup must not count as up to date, even if the

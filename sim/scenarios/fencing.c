@@ -1,6 +1,6 @@
 /* Scenarios for groups with exclusive data, which only one node may use at a time. When the owner stops
  * responding, a failover requires proof that the owner has stopped: fencing, a watchdog reset or an
- * operator's confirmation (docs/rules.md, rules 14 and 15). */
+ * operator's confirmation (docs/internals/rules.md, rules 14 and 15). */
 #include "scenarios/scenario.h"
 
 #include "world/arbiter_model.h"

@@ -1,5 +1,5 @@
-/* Scenarios that change the timing, the members or the haven release of a running cluster (docs/rules.md,
- * rules 26 and 27). */
+/* Scenarios that change the timing, the members or the haven release of a running cluster
+ * (docs/internals/rules.md, rules 26 and 27). */
 #include "scenarios/scenario.h"
 
 #include "world/arbiter_model.h"

@@ -1,5 +1,6 @@
 /* Scenarios with asynchronous replicas, replicas that are never promoted, and strict mode, which blocks
- * writes while no replica is synchronous. They test replication rules K9 to K11 of docs/rules.md. */
+ * writes while no replica is synchronous. They test replication rules K9 to K11 of
+ * docs/internals/rules.md. */
 #include "scenarios/replication_helpers.h"
 
 #include <string.h>

@@ -1,5 +1,5 @@
-/* Scenarios in which group0 has replicated data. They test replication rules K1 to K8 of docs/rules.md,
- * except K7, which is tested in data_restore.c. */
+/* Scenarios in which group0 has replicated data. They test replication rules K1 to K8 of
+ * docs/internals/rules.md, except K7, which is tested in data_restore.c. */
 #include "scenarios/replication_helpers.h"
 
 #include <string.h>

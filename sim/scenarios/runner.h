@@ -1,6 +1,6 @@
-/* Scenarios: scripted sequences of faults that random schedules alone do not find. docs/safety.md cites them
- * by name. Each scenario runs with several seeds, so that its faults occur in every phase of the heartbeat
- * interval. */
+/* Scenarios: scripted sequences of faults that random schedules alone do not find. docs/internals/safety.md
+ * cites them by name. Each scenario runs with several seeds, so that its faults occur in every phase of the
+ * heartbeat interval. */
 #pragma once
 
 #include <stdbool.h>

@@ -1,9 +1,9 @@
 /* The model of the disk arbiter. Each node runs the real voting code (src/quorum/disk/voter.c) on simulated
  * sectors. Operations can be slow or fail, and an interrupted write can leave a torn sector.
  *
- * The model assumes two properties that the real I/O code ensures and docs/protocol-arbiters.md states.
- * First, a node has at most one write in progress, even across restarts. Second, no write from an earlier
- * boot reaches the disk after the first write of the next boot. */
+ * The model assumes two properties that the real I/O code ensures and docs/internals/protocol-arbiters.md
+ * states. First, a node has at most one write in progress, even across restarts. Second, no write from an
+ * earlier boot reaches the disk after the first write of the next boot. */
 #include "world/disk_arbiter.h"
 #include "world/arbiter_model.h"
 

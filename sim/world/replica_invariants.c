@@ -1,5 +1,5 @@
 /* Checks the simulated databases against the rules for asynchronous replicas, never-promoted replicas and
- * strict mode (replication rules K9 to K11 in docs/rules.md). */
+ * strict mode (replication rules K9 to K11 in docs/internals/rules.md). */
 #include "world/replica_invariants.h"
 
 void world_check_awaited_replicas(struct world *w, uint8_t node, uint64_t waits)

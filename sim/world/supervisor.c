@@ -53,7 +53,7 @@ void sim_supervisor_update_deadline(struct world *w, struct machine *m)
         /* The supervisor acts half a safety margin after the lease ends, plus a random delay that stays
          * within the margin. Automatic tuning may have shortened the margin since the delay was drawn. With a
          * very short margin, the real supervisor is slower than this, and the lease filter blocks the
-         * addresses instead (docs/safety.md). */
+         * addresses instead (docs/internals/safety.md). */
         span late = span_min(m->release_late, max_release_delay(m));
         span after = span_us(cluster_timing(m->cluster).margin.us / 2 + late.us);
         m->release_at = machine_to_world_time(m, instant_add(m->shared_state.lease_end, after));

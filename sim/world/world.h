@@ -10,7 +10,7 @@
  *     core        the haven-core process of a simulated node
  *     holder      a node that really runs a group, whatever the replicated state says
  *     story       the event log entries of all nodes
- *     I1 to I5    the guarantees of docs/safety.md
+ *     I1 to I5    the guarantees of docs/internals/safety.md
  *     I6          the guarantee that no acknowledged database write is lost
  *
  * Nodes and groups are identified by their indices. Nodes 0, 1 and 2 are named alpha, beta and gamma. By

@@ -3,7 +3,7 @@
  *
  * The state machine has no side effects: it makes no system calls, reads no clock, allocates no memory and
  * has no global state. The caller passes in events with their times, and gets back a list of things to do.
- * The code cites the safety rules of docs/rules.md by number. settings.h defines the settings.
+ * The code cites the safety rules of docs/internals/rules.md by number. settings.h defines the settings.
  *
  * The caller handles each event as follows:
  *

@@ -105,7 +105,7 @@ struct assignment {
         uint8_t move_target;
         uint64_t failed; /* bit i: the group has failed on node i */
         /* The next three fields are for groups with replicated data (replication rules K1 to K8 in
-         * docs/rules.md). */
+         * docs/internals/rules.md). */
         /* The synchronous set: bit i is set if node i has every acknowledged write. If both `sync_set` and
          * `serial` are 0, the initial data has not been chosen yet. If only `sync_set` is 0, it is unknown
          * which node has the latest data, and an operator must choose. */
@@ -205,9 +205,9 @@ static inline bool epoch_is_none(struct epoch e)
         return e.n == 0;
 }
 
-/* Returns the highest feature level that this release supports (docs/rules.md, rule 27). A new field that
- * older releases can safely ignore needs no new level. A feature that all nodes must obey is used only after
- * the document's `feature_level` has reached the level that introduced it. */
+/* Returns the highest feature level that this release supports (docs/internals/rules.md, rule 27). A new
+ * field that older releases can safely ignore needs no new level. A feature that all nodes must obey is used
+ * only after the document's `feature_level` has reached the level that introduced it. */
 uint8_t release_max_feature_level(void);
 /* Feature level for synchronous sets. The cluster moves to it only if a group has replicated data. */
 #define FEATURE_REPLICATION 2

@@ -17,9 +17,9 @@
  *   left      u64, remaining microseconds; 0: until an operator ends it
  *
  * To add a field, append it to its enum, and handle it in put_..._fields() and decode_..._field(). Older
- * releases keep an unknown field in place and pass it on (docs/rules.md, rule 27). A known field must have
- * exactly the content that is listed below. If ignoring a field would be unsafe, it is written only after the
- * document's feature level has reached that of the release that introduced it. */
+ * releases keep an unknown field in place and pass it on (docs/internals/rules.md, rule 27). A known field
+ * must have exactly the content that is listed below. If ignoring a field would be unsafe, it is written only
+ * after the document's feature level has reached that of the release that introduced it. */
 #define FORMAT_VERSION 1
 
 enum document_field {

@@ -1,6 +1,6 @@
 /* The message that nodes exchange. There is only one type, which carries the complete state of its sender and
- * is sent repeatedly. Nothing depends on the arrival of one particular message (docs/rules.md, rule 17), and
- * a newer message replaces all earlier ones.
+ * is sent repeatedly. Nothing depends on the arrival of one particular message (docs/internals/rules.md, rule
+ * 17), and a newer message replaces all earlier ones.
  *
  * This is the decoded form; src/net/heartbeat encodes and sends it. Nodes are identified by their indices,
  * which are the same on all nodes whose `members` digests are equal. */

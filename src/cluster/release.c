@@ -1,4 +1,4 @@
-/* The feature level that this release supports (docs/rules.md, rule 27). */
+/* The feature level that this release supports (docs/internals/rules.md, rule 27). */
 #include "cluster/document.h"
 
 /* The feature levels are:

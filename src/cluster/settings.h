@@ -1,5 +1,6 @@
 /* The settings and size limits of the cluster state machine (cluster.h), which decides which node runs each
- * group. The caller derives the settings from the configuration file. Rule numbers refer to docs/rules.md. */
+ * group. The caller derives the settings from the configuration file. Rule numbers refer to
+ * docs/internals/rules.md. */
 #pragma once
 
 #include "base/instant.h"

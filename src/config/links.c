@@ -188,8 +188,8 @@ const struct config_serial *config_link_serial(const struct config *c, int link,
         return find_serial_line(c, (size_t)node, (size_t)other, c->link[link].number);
 }
 
-/* Sizes for estimating a heartbeat on a serial line (docs/protocol.md). HEARTBEAT_BYTES is the size of the
- * leader's heartbeat, with framing but without the replicated state. Each group adds
+/* Sizes for estimating a heartbeat on a serial line (docs/internals/protocol.md). HEARTBEAT_BYTES is the size
+ * of the leader's heartbeat, with framing but without the replicated state. Each group adds
  * HEARTBEAT_BYTES_PER_GROUP. A test compares these values with real packets. Each byte takes ten bits on the
  * line. */
 #define HEARTBEAT_BYTES           190

@@ -2,9 +2,9 @@
  * promise: what it has told the other nodes and must not contradict after a restart of haven-core.
  *
  * The supervisor creates the ledger in a memfd and shares it with haven-core. haven-core updates it before
- * sending a message (docs/rules.md, rule 5), and a restarted haven-core continues from it. If the lease
- * expires and haven-core has not released the resources, the supervisor releases those that the ledger lists
- * (rule 18). Fields that both processes write are atomic. The ledger contains no pointers.
+ * sending a message (docs/internals/rules.md, rule 5), and a restarted haven-core continues from it. If the
+ * lease expires and haven-core has not released the resources, the supervisor releases those that the ledger
+ * lists (rule 18). Fields that both processes write are atomic. The ledger contains no pointers.
  *
  * The ledger survives `haven restart`, so a later release must be able to read the ledger of an earlier one.
  * New fields may only be appended to struct shared_state, where the memory already exists and is zero. Each

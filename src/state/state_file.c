@@ -29,7 +29,7 @@
  *
  * A release extends the format by adding a field at the end of the enum. An older release skips an unknown
  * field, and drops it when it writes the file again. If the tag has the bit FIELD_REQUIRED, the older release
- * treats the whole state as invalid instead of using a part of it (docs/rules.md, rule 6). */
+ * treats the whole state as invalid instead of using a part of it (docs/internals/rules.md, rule 6). */
 #define STATE_MAGIC       0x48565354u
 #define STATE_VERSION     1
 #define STATE_HEADER_SIZE 10

@@ -3,8 +3,8 @@
  *
  * The state directory has two files. `boot` counts the starts of the supervisor, which writes it before it
  * starts haven-core. `cluster` holds everything else, and is written by haven-core. A node that lacks either
- * file has no vote (docs/rules.md, rule 6). Only `haven init` can create a voter without the approval of a
- * leader. */
+ * file has no vote (docs/internals/rules.md, rule 6). Only `haven init` can create a voter without the
+ * approval of a leader. */
 #pragma once
 
 #include "base/instant.h"

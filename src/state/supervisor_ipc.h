@@ -55,8 +55,8 @@
 
 /* haven-core must begin to release the resources when the lease expires. If it has not done so after this
  * delay, the supervisor releases them by force. This delay is part of the time M that the other nodes allow
- * for the release (docs/safety.md, "Durations"). The supervisor must kill the processes and remove the
- * addresses within the rest of M. */
+ * for the release (docs/internals/safety.md, "Durations"). The supervisor must kill the processes and remove
+ * the addresses within the rest of M. */
 #define FORCED_RELEASE_DELAY span_ms(20)
 
 /* Exit statuses of havend and haven-core. */

@@ -20,7 +20,7 @@ HERE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "ldirectord")
 FEW = ["marks.cf", "combined.cf", "external.cf", "fallback-forms.cf", "long-page.cf", "perl-patterns.cf", "ports.cf", "quiescent.cf",
        "schedulers.cf", "url-of-its-own.cf", "wrong-monitorfile.cf", "wrong-pair-parted.cf"]
 FOR_REAL = ["marks.cf", "wrong-pair-parted.cf"]
-# argued for in docs/director.md
+# argued for in docs/internals/director.md
 DIFFERENT = ["example-pop.cf", "leading-zero.cf", "no-servers.cf", "persistent-zero.cf", "sections.cf",
              "thresholds.cf", "wrong-comment-after-yes.cf", "wrong-crlf.cf", "wrong-logfile.cf", "wrong-two-colons.cf", "wrong-underscore.cf"]
 WWW = """checkinterval=1

@@ -1,7 +1,8 @@
 /* Sends this node's problem report to the other nodes, and keeps their reports. Used by haven-core.
  *
  * A report is sent in pieces that are attached to heartbeats. Pieces may be lost, duplicated or reordered.
- * Nothing here affects safety, and nothing is stored on disk. docs/protocol.md describes the format. */
+ * Nothing here affects safety, and nothing is stored on disk. docs/internals/protocol.md describes the
+ * format. */
 #pragma once
 
 #include "base/bytes.h"

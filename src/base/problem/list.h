@@ -32,7 +32,8 @@ int problem_list_merge(struct problem_list *cluster, const struct problem_list *
  * destroys the order that problem_list_merge() needs, so it must be called after the last merge. */
 void problem_list_sort_by_priority(struct problem_list *list);
 
-/* Encodes a node's list of problems as docs/protocol.md describes. The caller frees *ret_bytes. Returns 0 or
+/* Encodes a node's list of problems as docs/internals/protocol.md describes. The caller frees *ret_bytes.
+ * Returns 0 or
  * -ENOMEM. */
 int problem_list_encode(const struct problem_list *list, uint8_t **ret_bytes, size_t *ret_n);
 /* Replaces the contents of `list` with the decoded report. Returns 0, or -EBADMSG or -ENOMEM with the list

@@ -1,10 +1,10 @@
 /* The interface between the cluster state machine and a strong arbiter (witness, disk, etcd or fence).
  *
  * To the state machine, a strong arbiter is one more voter that never becomes the leader. Like a node, it
- * votes in elections, supports the leader's lease and stores the replicated state (docs/rules.md, rules 1, 4,
- * 6, 7 and 20 to 24). The state machine puts a request into output.arbiter_request. haven-core delivers the
- * request to the arbiter, and returns the reply as CLUSTER_EV_ARBITER. A reply may be lost, because the state
- * machine repeats the request for as long as it needs a reply.
+ * votes in elections, supports the leader's lease and stores the replicated state (docs/internals/rules.md,
+ * rules 1, 4, 6, 7 and 20 to 24). The state machine puts a request into output.arbiter_request. haven-core
+ * delivers the request to the arbiter, and returns the reply as CLUSTER_EV_ARBITER. A reply may be lost,
+ * because the state machine repeats the request for as long as it needs a reply.
  *
  * Every arbiter must implement the requests as follows. `highest_term` is the highest term of any VOTE or
  * RENEW that the arbiter has granted.
@@ -46,7 +46,7 @@
  * it was restored from an old copy.
  *
  * An arbiter that cannot store the replicated state (fence) returns the requester's `newest` as `stored`.
- * docs/safety.md describes the consequences. */
+ * docs/internals/safety.md describes the consequences. */
 #pragma once
 
 #include "base/instant.h"

@@ -1,5 +1,5 @@
-/* An arbiter whose state is one key in a store with compare-and-swap, such as etcd (docs/rules.md, rule
- * 24).
+/* An arbiter whose state is one key in a store with compare-and-swap, such as etcd (docs/internals/rules.md,
+ * rule 24).
  *
  * The store has no clock and makes no decisions. Each node reads the key, and itself applies the rules of a
  * witness (witness_vote.h) to the value. It writes the result on the condition that the key still has the

@@ -1,5 +1,5 @@
 /* The fence arbiter of a two-node cluster: a node gets the vote of its peer while the peer is confirmed to be
- * powered off (docs/rules.md, rule 23).
+ * powered off (docs/internals/rules.md, rule 23).
  *
  * Like all of src/cluster, this code has no side effects. haven-core keeps one instance next to the state
  * machine, and uses it to answer the state machine's arbiter requests. The vote is granted from the start of

@@ -1,6 +1,6 @@
 /* Decides when requests are sent to a strong arbiter, and processes its replies. A strong arbiter is one more
- * voter that never becomes the leader (docs/rules.md, rules 1, 4, 6, 7 and 20). arbiter.h defines the
- * requests and what each reply guarantees. */
+ * voter that never becomes the leader (docs/internals/rules.md, rules 1, 4, 6, 7 and 20). arbiter.h defines
+ * the requests and what each reply guarantees. */
 #include "cluster/cluster_internal.h"
 
 #include <stdio.h>

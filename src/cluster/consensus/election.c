@@ -1,5 +1,5 @@
-/* Leader election: terms, candidacies and votes (docs/rules.md, rules 1-8). The protocol follows Raft, with
- * pre-votes (sections 5.2 and 9.6).
+/* Leader election: terms, candidacies and votes (docs/internals/rules.md, rules 1-8). The protocol follows
+ * Raft, with pre-votes (sections 5.2 and 9.6).
  *
  * A leader is elected quickly, but waits before it takes groups from silent nodes. A voter refuses to vote
  * only within the election timeout (E) after a message from its leader. Each vote states how long ago the

@@ -1,6 +1,7 @@
 /* Fencing, and the other ways to establish that a silent node has stopped its groups. The record that a node
  * may still run a group (struct unconfirmed_stop) is cleared without a report from the node if the node is
- * confirmed to be off, or if its watchdog has had time to reset it (docs/rules.md, rules 14, 15 and 23).
+ * confirmed to be off, or if its watchdog has had time to reset it (docs/internals/rules.md, rules 14, 15 and
+ * 23).
  *
  * The leader decides which node to fence, and haven-core operates the fence devices. The result is recorded
  * in the replicated state, so that every later leader knows it. The watchdog wait begins when every lease

@@ -1,7 +1,7 @@
-/* The exchange between the leader and its followers (docs/rules.md, rules 3, 4, 9 and 10). The leader obtains
- * its lease from the acknowledgments of a quorum, grants leases within that lease, and commits the versions
- * that a quorum has stored. A follower acknowledges the leader's messages, and accepts its leases and its
- * replicated state. */
+/* The exchange between the leader and its followers (docs/internals/rules.md, rules 3, 4, 9 and 10). The
+ * leader obtains its lease from the acknowledgments of a quorum, grants leases within that lease, and commits
+ * the versions that a quorum has stored. A follower acknowledges the leader's messages, and accepts its
+ * leases and its replicated state. */
 #include "cluster/cluster_internal.h"
 #include "cluster/freeze/freeze.h"
 

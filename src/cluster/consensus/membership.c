@@ -1,5 +1,5 @@
-/* Changes of the voters and of the timing, which are part of the replicated state (docs/rules.md, rule
- * 26).
+/* Changes of the voters and of the timing, which are part of the replicated state (docs/internals/rules.md,
+ * rule 26).
  *
  * A configuration file only proposes values. When the voters are online and have the same file, the leader
  * changes the values in effect to the configured ones. It does so in steps, each of which is safe together

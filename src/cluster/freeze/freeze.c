@@ -1,4 +1,4 @@
-/* Freezes and resumes the groups of this node (freeze.h; docs/rules.md, rules 40 to 45). */
+/* Freezes and resumes the groups of this node (freeze.h; docs/internals/rules.md, rules 40 to 45). */
 #include "cluster/freeze/freeze.h"
 
 #include "base/duration.h"

@@ -1,6 +1,7 @@
-/* Freezing lets a group survive a short disturbance without a restart (docs/rules.md, rules 40 to 42). A node
- * that loses its lease or its network removes the group's virtual IPs and freezes the group's processes. The
- * node resumes the group under the same epoch if no other node has served the group in the meantime.
+/* Freezing lets a group survive a short disturbance without a restart (docs/internals/rules.md, rules 40 to
+ * 42). A node that loses its lease or its network removes the group's virtual IPs and freezes the group's
+ * processes. The node resumes the group under the same epoch if no other node has served the group in the
+ * meantime.
  *
  * A frozen group is in the state OWNERSHIP_STARTING, so code that does not know about freezing treats the
  * group as held but not running. These functions are for use in src/cluster only. */

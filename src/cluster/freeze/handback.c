@@ -1,4 +1,4 @@
-/* The leader's decisions about frozen groups (freeze.h; docs/rules.md, rule 42).
+/* The leader's decisions about frozen groups (freeze.h; docs/internals/rules.md, rule 42).
  *
  * A failover does not wait for an owner that has frozen the group. If that owner returns while its successor
  * is still starting the group, the leader hands the group back. A handback is recorded like a switchover from

@@ -1,4 +1,4 @@
-/* Keeps a frozen group on this node after its epoch has ended (park.h; docs/rules.md, rule 43). */
+/* Keeps a frozen group on this node after its epoch has ended (park.h; docs/internals/rules.md, rule 43). */
 #include "cluster/freeze/park.h"
 
 #include "cluster/freeze/freeze.h"

@@ -1,6 +1,6 @@
-/* A parked group is a frozen group whose epoch has ended (docs/rules.md, rule 43). The node keeps the frozen
- * processes because it expects to get the group back, for example by a failback. The start under the new
- * epoch then only resumes the processes.
+/* A parked group is a frozen group whose epoch has ended (docs/internals/rules.md, rule 43). The node keeps
+ * the frozen processes because it expects to get the group back, for example by a failback. The start under
+ * the new epoch then only resumes the processes.
  *
  * A parked group is in the state OWNERSHIP_STOPPING with `released` set, like a group whose stop has removed
  * everything exclusive. It is in the state OWNERSHIP_WARM once the leader has assigned it to this node again.

@@ -1,4 +1,5 @@
-/* Cluster-wide locks, implemented as groups that are in no configuration file (docs/rules.md, rule 36).
+/* Cluster-wide locks, implemented as groups that are in no configuration file (docs/internals/rules.md, rule
+ * 36).
  *
  * A program on any node requests a lock by name. Its node repeats the name in its messages until the leader
  * has added the lock to the replicated state. From then on, the lock has epochs, an entry in shared memory,

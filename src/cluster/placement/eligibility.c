@@ -89,9 +89,9 @@ enum eligibility eligibility_of_node(const struct cluster *c, uint8_t g, uint8_t
 }
 
 /* Returns whether the node has been stable for long enough to allow a failback. Each further failure within
- * ten minutes doubles the wait, so that a flapping node causes few moves (docs/safety.md, invariant I5). For
- * the same reason, the node must also wait after its penalty has decreased, that is, after one of its health
- * checks has recovered. */
+ * ten minutes doubles the wait, so that a flapping node causes few moves (docs/internals/safety.md, invariant
+ * I5). For the same reason, the node must also wait after its penalty has decreased, that is, after one of
+ * its health checks has recovered. */
 static bool is_stable_for_failback(const struct cluster *c, const struct cluster_group *g, uint8_t node)
 {
         const struct peer *p = &c->peer[node];

@@ -1,6 +1,6 @@
-/* Delays the failback to a node that keeps losing its network (docs/rules.md, rule 46). consensus/receive.c
- * counts how often a peer has gone offline. This file counts what consensus/receive.c cannot see: a lost
- * carrier on any node, and the lost lease of this node. */
+/* Delays the failback to a node that keeps losing its network (docs/internals/rules.md, rule 46).
+ * consensus/receive.c counts how often a peer has gone offline. This file counts what consensus/receive.c
+ * cannot see: a lost carrier on any node, and the lost lease of this node. */
 #include "cluster/freeze/freeze.h"
 
 /* failback delay after a node's second disturbance; each further one doubles the delay */

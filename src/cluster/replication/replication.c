@@ -1,5 +1,5 @@
-/* This node's part in groups whose data is replicated to each of their nodes (docs/rules.md, K1 to K11).
- * sync_set.c has the leader's part.
+/* This node's part in groups whose data is replicated to each of their nodes (docs/internals/rules.md, K1 to
+ * K11). sync_set.c has the leader's part.
  *
  * The replicated state records the synchronous set (`sync_set`): the nodes that have every acknowledged
  * write. The primary acknowledges a write only after all of these nodes have it. The group's owner requests

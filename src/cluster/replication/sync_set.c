@@ -1,5 +1,5 @@
 /* The leader's part in groups with replicated data: it records the synchronous set, which determines the
- * nodes that may take over the group (docs/rules.md, K1 to K11). */
+ * nodes that may take over the group (docs/internals/rules.md, K1 to K11). */
 #include "cluster/cluster_internal.h"
 
 /* how long other nodes are preferred after the primary has exited */

@@ -1,7 +1,7 @@
 /* The durations of the cluster protocol, all derived from two settings: the heartbeat interval (`heartbeat`,
  * H) and the failure timeout (`dead`, D).
  *
- * The durations must satisfy the inequalities in docs/safety.md ("Durations"), which timing_check()
+ * The durations must satisfy the inequalities in docs/internals/safety.md ("Durations"), which timing_check()
  * implements. Clock readings of different nodes are never compared. Only the rates of the clocks matter, and
  * each may be wrong by at most DRIFT_PERCENT. */
 #pragma once
@@ -51,5 +51,5 @@ span timing_add_drift(span x);
 
 /* Returns whether nodes retransmit unanswered messages before the next heartbeat is due. */
 bool timing_uses_retransmission(const struct timing *t);
-/* Returns whether the inequalities in docs/safety.md hold. */
+/* Returns whether the inequalities in docs/internals/safety.md hold. */
 bool timing_check(const struct timing *t);

@@ -1,5 +1,5 @@
 /* Which groups and resources can be frozen instead of being stopped when a node loses its lease (setting
- * `freeze-timeout`; docs/rules.md, rule 40). */
+ * `freeze-timeout`; docs/internals/rules.md, rule 40). */
 #pragma once
 
 #include "config/config.h"

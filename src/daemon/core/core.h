@@ -432,8 +432,8 @@ void core_on_state_saved(void *user, int error);
  * reason and fills in `ret_start` so that this node starts without the right to vote. */
 void core_load_state(struct core *core, struct cluster_start_params *ret_start);
 /* Returns whether this release of haven can use the saved state. The result is false if the cluster has
- * enabled features of a newer release (docs/rules.md, rule 27); the reason is then printed to standard
- * error. */
+ * enabled features of a newer release (docs/internals/rules.md, rule 27); the reason is then printed to
+ * standard error. */
 bool core_is_saved_state_supported(const struct persistent_state *state);
 
 /* config/settings.c */

@@ -1,6 +1,6 @@
 /* The center of haven-core: passes each event to the cluster state machine and carries out the resulting
- * actions. Safety requires this order: first update the shared memory (docs/rules.md, rule 5), then start and
- * stop resources, and only then send messages. */
+ * actions. Safety requires this order: first update the shared memory (docs/internals/rules.md, rule 5), then
+ * start and stop resources, and only then send messages. */
 #include "daemon/core/core.h"
 
 #include "base/log.h"

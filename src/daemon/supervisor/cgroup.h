@@ -12,8 +12,8 @@
 
 /* Name suffix of the cgroup for database servers, which is a sibling of the supervisor's cgroup. These
  * servers are spared when the supervisor kills the groups' processes. Replication rules K1 to K8
- * (docs/rules.md) ensure that a former primary cannot endanger the data, so killing it would only make crash
- * recovery necessary. */
+ * (docs/internals/rules.md) ensure that a former primary cannot endanger the data, so killing it would only
+ * make crash recovery necessary. */
 #define CGROUP_DATABASE_SUFFIX ".data"
 
 /* Finds the directory of this process's cgroup from the contents of /proc/self/mountinfo and

@@ -60,7 +60,7 @@ void supervisor_acquire_protections(struct supervisor *s)
  *
  * Without the old count, there is no way to know whether the state file is current, so the file is renamed
  * and the node starts without state. The new count is based on the clock, like that of `haven init`, so that
- * it is higher than any that a peer remembers (docs/rules.md, rule 6). */
+ * it is higher than any that a peer remembers (docs/internals/rules.md, rule 6). */
 static uint64_t recreate_boot_count(const char *state_dir)
 {
         char path[PATH_SIZE], backup[PATH_SIZE + 8];

@@ -113,7 +113,7 @@ bool supervisor_detach(struct supervisor *s);
  * or logs the reason and returns an exit status. */
 int supervisor_reattach(struct supervisor *s);
 
-/* forced_release.c: enforcing the lease (level 2 in docs/safety.md, "Fencing") */
+/* forced_release.c: enforcing the lease (level 2 in docs/internals/safety.md, "Fencing") */
 /* Stops this node's groups by force if the lease has expired and haven-core has not stopped them. Sets
  * `lease_due` to the time of the next check. */
 void supervisor_enforce_lease(struct supervisor *s, instant now);
@@ -131,7 +131,7 @@ void supervisor_kill_leftover_processes(struct supervisor *s, instant now);
 /* Removes the eBPF lease filter at shutdown, unless a virtual IP may still be on an interface. */
 void supervisor_remove_lease_gate(struct supervisor *s);
 
-/* watchdog.c: the watchdog (level 4 in docs/safety.md, "Fencing") */
+/* watchdog.c: the watchdog (level 4 in docs/internals/safety.md, "Fencing") */
 /* Arms the watchdog when haven-core asks for it, sends keepalives while that is safe, and resets the machine
  * on request. */
 void watchdog_update(struct supervisor *s, instant now);

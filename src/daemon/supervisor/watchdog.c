@@ -1,11 +1,11 @@
 /* The supervisor's control of the watchdog device, which resets the machine when it gets no keepalives
- * (linux/watchdog.h, Documentation/watchdog/watchdog-api.rst). This is level 4 in docs/safety.md,
+ * (linux/watchdog.h, Documentation/watchdog/watchdog-api.rst). This is level 4 in docs/internals/safety.md,
  * "Fencing".
  *
- * Keepalives are sent only while the lease is valid or no exclusive resource is held (docs/rules.md, rule
- * 31). Once they stop, the other nodes rely on this machine being reset within twice the watchdog's timeout.
- * The factor of two is needed because the kernel sends one more keepalive if havend dies
- * (state/watchdog.h).
+ * Keepalives are sent only while the lease is valid or no exclusive resource is held
+ * (docs/internals/rules.md, rule 31). Once they stop, the other nodes rely on this machine being reset within
+ * twice the watchdog's timeout. The factor of two is needed because the kernel sends one more keepalive if
+ * havend dies (state/watchdog.h).
  *
  * Opening the device also counts as a keepalive. It is therefore opened only after the first haven-core has
  * stopped everything that an earlier havend may have left. The watchdog is disarmed only at a clean shutdown

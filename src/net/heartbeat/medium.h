@@ -31,7 +31,7 @@ struct medium;
 struct medium_hooks {
         /* A packet has arrived, apparently from `node`. A packet that is longer than `max_size` is truncated
          * to `max_size` + 1 bytes. `from` is the source address, or NULL if the medium has no addresses.
-         * `received` is read from the clock after the packet was read (docs/rules.md, rule 19). */
+         * `received` is read from the clock after the packet was read (docs/internals/rules.md, rule 19). */
         void (*on_packet)(void *user, int node, int link, const struct ip *from, const uint8_t *bytes,
                           size_t n, instant received);
         /* Input was rejected before authentication, as PACKET_UNKNOWN_ADDRESS or PACKET_NOISE. */

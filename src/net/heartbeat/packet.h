@@ -1,8 +1,8 @@
 /* The wire format of a message between nodes, and the reasons for rejecting a packet.
  *
  * A packet consists of an unencrypted header, an encrypted body and an authentication tag. cipher.h produces
- * the outer form, and this file encodes the body. docs/protocol.md gives the exact format of both. These
- * functions keep no state. */
+ * the outer form, and this file encodes the body. docs/internals/protocol.md gives the exact format of both.
+ * These functions keep no state. */
 #pragma once
 
 #include "cluster/message.h"

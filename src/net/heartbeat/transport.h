@@ -5,7 +5,8 @@
  * A message that `on_message` delivers was created by the node that it names, for this node and in this
  * cluster. It is newer than all earlier messages from that node. Two checks are left to the caller. The first
  * is whether the sender currently receives this node's messages, which the field `echo` shows. The second is
- * whether the sender has the same list of nodes, which the field `members` shows (docs/rules.md, rule 26). */
+ * whether the sender has the same list of nodes, which the field `members` shows (docs/internals/rules.md,
+ * rule 26). */
 #pragma once
 
 #include "cluster/message.h"

@@ -3,9 +3,9 @@
  * A multicast or broadcast link has a single socket. A unicast link has one socket per peer (udp_socket.h),
  * for this reason: packets for a machine that is off wait in the kernel for ARP or neighbor discovery for up
  * to three seconds, and fill the socket's send buffer. With a shared socket, they would block the packets for
- * the running nodes (docs/rules.md, rule 32). All sockets of a link have the same address and port, because
- * nodes identify senders by their address. If a socket cannot be opened, for example because this node's
- * address is missing, this is retried every second.
+ * the running nodes (docs/internals/rules.md, rule 32). All sockets of a link have the same address and port,
+ * because nodes identify senders by their address. If a socket cannot be opened, for example because this
+ * node's address is missing, this is retried every second.
  *
  * Every packet names the one node that it is meant for, even on a multicast or broadcast link. The other
  * nodes receive it too, and transport.c drops it there. */

@@ -2,8 +2,8 @@
  *
  * These packets are encrypted and authenticated with the cluster key, like heartbeats (cipher.h). Their
  * packet key is derived with a different name than the cluster's (witness_key_derivation_name()), so that a
- * heartbeat cannot be mistaken for one of these packets, or the reverse. docs/protocol-arbiters.md gives the
- * exact format. These functions keep no state. */
+ * heartbeat cannot be mistaken for one of these packets, or the reverse. docs/internals/protocol-arbiters.md
+ * gives the exact format. These functions keep no state. */
 #pragma once
 
 #include "cluster/arbiter/witness_vote.h"

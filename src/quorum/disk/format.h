@@ -9,8 +9,8 @@
  *
  * All writes are whole blocks of 4096 bytes. A record is valid only if its checksum, its position and the
  * disk's UUID are correct. The checksum detects torn writes. The authentication tag, which is keyed with the
- * cluster key, proves that a cluster node wrote the record. docs/protocol-arbiters.md specifies every byte.
- * These functions make no system calls. */
+ * cluster key, proves that a cluster node wrote the record. docs/internals/protocol-arbiters.md specifies
+ * every byte. These functions make no system calls. */
 #pragma once
 
 #include "cluster/document.h"

@@ -194,8 +194,8 @@ static void track_peer_record_change(struct disk_voter *v, uint8_t node, const s
                         p->writer.core != r->writer.core);
 
         /* Treat every change of a record, whatever its content, as a possible lease renewal. Assume the
-         * latest time at which the change can have happened, which is the end of this read (docs/rules.md,
-         * rule 21). */
+         * latest time at which the change can have happened, which is the end of this read
+         * (docs/internals/rules.md, rule 21). */
         if (!v->ready || changed)
                 p->changed = result->read_ended;
         if (!changed)

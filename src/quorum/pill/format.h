@@ -14,8 +14,8 @@
  * and considers the node reset when the watchdog timeout has passed or a new boot ID appears. A lack of
  * updates proves nothing, because the node may only have lost the disk.
  *
- * docs/protocol-arbiters.md specifies every byte. Except for pill_read_boot_id(), these functions make no
- * system calls. */
+ * docs/internals/protocol-arbiters.md specifies every byte. Except for pill_read_boot_id(), these functions
+ * make no system calls. */
 #pragma once
 
 #include "base/instant.h"

@@ -9,9 +9,9 @@
  * the state file just before the server is promoted. The epoch ends when the server stops being the primary,
  * and can then never be entered again.
  *
- * haven-data implements the parts of the replication rules (K1 to K11 in docs/rules.md) that all engines
- * share. It records which epochs have ended, checks to which group the data belongs, and checks that the data
- * matches this node's state file (persistent_state.h). */
+ * haven-data implements the parts of the replication rules (K1 to K11 in docs/internals/rules.md) that all
+ * engines share. It records which epochs have ended, checks to which group the data belongs, and checks that
+ * the data matches this node's state file (persistent_state.h). */
 #pragma once
 
 #include "resource/database/persistent_state.h"

@@ -1,12 +1,12 @@
 /* The protocol between haven-core and haven-data: message structures and their JSON encoding.
  *
- * haven-data manages one database server for one replicated resource (docs/architecture.md). haven-core
- * starts it as root with `haven-data ENGINE`, and passes a SOCK_SEQPACKET socket as descriptor 3. Each
- * message is one JSON object of at most DATA_MESSAGE_SIZE_MAX bytes. haven-core sends the settings first, and
- * then the complete desired state ("want") whenever it changes. haven-data sends the complete observed state
- * (struct data_observed_state) whenever it changes and at least once per second. It also sends one-time
- * events for the log. A change of the settings requires a new haven-data process; the server keeps running,
- * and the new process takes it over.
+ * haven-data manages one database server for one replicated resource (docs/internals/architecture.md).
+ * haven-core starts it as root with `haven-data ENGINE`, and passes a SOCK_SEQPACKET socket as descriptor 3.
+ * Each message is one JSON object of at most DATA_MESSAGE_SIZE_MAX bytes. haven-core sends the settings
+ * first, and then the complete desired state ("want") whenever it changes. haven-data sends the complete
+ * observed state (struct data_observed_state) whenever it changes and at least once per second. It also sends
+ * one-time events for the log. A change of the settings requires a new haven-data process; the server keeps
+ * running, and the new process takes it over.
  *
  *   core        {"settings": {"cluster": "shop", "group": "shop-db", "resource": "main", "self": "alpha",
  *                "data": "/var/lib/postgresql/15/main", "port": 0, "config": "", "programs": "",

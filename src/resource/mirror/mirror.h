@@ -2,7 +2,7 @@
  * (primary/primary.c), and a replica applies the primary's changes (replica/replica.c). One role runs at a
  * time, in its own thread; reconcile.c starts and stops it as haven-core requests.
  *
- * docs/mirror-rules.md defines the terms, and the rules M1 to M31 that the comments cite. */
+ * docs/internals/mirror-rules.md defines the terms, and the rules M1 to M31 that the comments cite. */
 #pragma once
 
 #include "base/net/ip.h"

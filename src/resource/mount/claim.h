@@ -6,8 +6,8 @@
  *     cluster 16 | node 4 | term 20 | number in the term 24
  *
  * The term and the number together are the epoch, which identifies one assignment of the group
- * (docs/safety.md, 5). Each assignment has a higher epoch than all earlier ones, even after a reboot. The
- * term increases only with a leader election, so 20 bits are enough. */
+ * (docs/internals/safety.md, 5). Each assignment has a higher epoch than all earlier ones, even after a
+ * reboot. The term increases only with a leader election, so 20 bits are enough. */
 #pragma once
 
 #include <stdbool.h>

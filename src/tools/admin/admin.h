@@ -9,8 +9,8 @@
  *               passes it on to the other nodes.
  *
  * Every call may block. A function with a `why` parameter returns false or NULL on failure, and writes the
- * reason there. Functions that return JSON return a new reference unless they say otherwise. docs/apply.md
- * describes the protocol. */
+ * reason there. Functions that return JSON return a new reference unless they say otherwise.
+ * docs/internals/apply.md describes the protocol. */
 #pragma once
 
 #include "config/config.h"

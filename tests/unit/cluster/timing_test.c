@@ -1,4 +1,4 @@
-/* Every duration of the safety argument, against the inequalities of docs/safety.md. */
+/* Every duration of the safety argument, against the inequalities of docs/internals/safety.md. */
 #include "cluster/timing/timing.h"
 
 #include <setjmp.h>

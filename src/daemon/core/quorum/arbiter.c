@@ -1,7 +1,7 @@
 /* Passes the cluster state machine's requests to the configured arbiter (quorum tiebreaker). This file also
  * implements the arbiters `ping` and `none`, which decide locally whether this node may continue without the
- * nodes that it cannot reach (safety rules 20 and 25 in docs/rules.md). They are called weak because both
- * sides of a partition can get their vote. Each of the other arbiters has its own file. */
+ * nodes that it cannot reach (safety rules 20 and 25 in docs/internals/rules.md). They are called weak
+ * because both sides of a partition can get their vote. Each of the other arbiters has its own file. */
 #include "base/duration.h"
 #include "config/node_overrides.h"
 #include "daemon/core/quorum/arbiter_diagnosis.h"

@@ -1,6 +1,6 @@
-/* Unfencing in haven-core (docs/rules.md, rule 38). Some fence devices cut a node's access to shared storage
- * instead of its power. Unfencing is the step that gives a node this access. A group with `exclusive = data`
- * starts only on a node that has been unfenced. */
+/* Unfencing in haven-core (docs/internals/rules.md, rule 38). Some fence devices cut a node's access to
+ * shared storage instead of its power. Unfencing is the step that gives a node this access. A group with
+ * `exclusive = data` starts only on a node that has been unfenced. */
 #pragma once
 
 #include "daemon/core/core.h"

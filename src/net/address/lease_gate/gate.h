@@ -1,5 +1,5 @@
 /* The eBPF lease filter ("gate"), with which the kernel itself drops the traffic of a virtual IP once the
- * node's lease has expired. See docs/lease-gate.md.
+ * node's lease has expired. See docs/internals/lease-gate.md.
  *
  * Two small programs (gate.bpf.c) are attached at the ingress and egress of every interface. They drop a
  * packet if it concerns a registered address and the lease has expired. The deadline is one word of shared

@@ -6,8 +6,9 @@
  * The resource is `started` on the primary, and `stopped` on the replicas.
  *
  * An epoch is one assignment of the group to a node. A server that has stopped being the primary may not
- * become the primary again in the same epoch (rule K5 in docs/rules.md). A failed primary is therefore never
- * restarted in place; the cluster assigns the group to this or another node with a new epoch. */
+ * become the primary again in the same epoch (rule K5 in docs/internals/rules.md). A failed primary is
+ * therefore never restarted in place; the cluster assigns the group to this or another node with a new
+ * epoch. */
 #include "resource/types/database/database.h"
 
 #include "base/log.h"

@@ -1,5 +1,5 @@
 /* Decides whether this node may become the primary of a mirror (mirror rules M19 to M22 in
- * docs/mirror-rules.md).
+ * docs/internals/mirror-rules.md).
  *
  * The nodes compare their replication positions through notes, which are short strings that are replicated to
  * all nodes (struct engine_note_store). A position consists of a timeline (`line`), which a new primary

@@ -1,4 +1,4 @@
-/* Ensures that the switchover of a mirror loses no files (mirror rule M21 in docs/mirror-rules.md).
+/* Ensures that the switchover of a mirror loses no files (mirror rule M21 in docs/internals/mirror-rules.md).
  *
  * The target catches up while the primary is still serving. The primary then stops and sends its last
  * changes. If the next primary has not received them, the old one publishes its last position, and no node
