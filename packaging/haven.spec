@@ -5,7 +5,7 @@
 %global firewalld_services %{_prefix}/lib/firewalld/services
 
 Name:           haven
-Version:        0.3.0
+Version:        0.4.0
 Release:        1%{?dist}
 Summary:        High availability for services on two or more servers
 License:        GPL-2.0-or-later
@@ -191,5 +191,8 @@ fi
 %{_libdir}/pkgconfig/libhaven.pc
 
 %changelog
+* Wed Dec 30 2026 The haven maintainers <maintainers@haven.example.org> - 0.4.0-1
+- New upstream release
+
 * Mon Dec 28 2026 The haven maintainers <maintainers@haven.example.org> - 0.3.0-1
 - First RPM packages
