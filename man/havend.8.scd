@@ -186,14 +186,16 @@ a persistent volume. With Docker, add CAP_NET_ADMIN to the default capabilities.
 following command also adds the most important optional capabilities:
 
 ```
-docker run --init --network host --stop-timeout 100 \\
+docker run -d --init --restart unless-stopped --network host \\
+    --stop-timeout 100 --tmpfs /run \\
     --cap-add NET_ADMIN --cap-add NET_RAW \\
     --cap-add IPC_LOCK --cap-add SYS_NICE --cap-add BPF --cap-add PERFMON \\
     -v /etc/haven:/etc/haven -v /var/lib/haven:/var/lib/haven \\
     IMAGE havend -f -n NODE
 ```
 
-Under systemd, capabilities are granted by *CapabilityBoundingSet=* and, for a user other than root, *AmbientCapabilities=*.
+Podman needs a systemd unit to start the container at boot; _packages.md_ has a Quadlet file. Under systemd, capabilities are granted by
+*CapabilityBoundingSet=* and, for a user other than root, *AmbientCapabilities=*.
 
 ## Required capabilities
 
@@ -325,8 +327,8 @@ _/run/haven/unconfirmed.conf_
 	haven does not restore the previous configuration if you first reload again, edit the configuration file, or stop and start havend.
 
 _/run/haven/restart-times_
-	The measured start and stop times of slow groups, from which automatic tuning derives the failure timeout. The file preserves these times
-	across *haven restart*.
+	The measured start and stop times of slow groups, from which automatic tuning derives the failure timeout. The file preserves these
+	times across *haven restart*.
 
 _/run/haven/web.logins_
 	The login sessions of the dashboard (see *haven-web*(5)). Only root can read this file.
