@@ -176,6 +176,29 @@ static void test_restore_after_accept_loss(struct scenario_context *s)
         scenario_expect_writes(s, span_ms(100));
 }
 
+/* Tests replication rule K12. Beta is off while an operator chooses alpha's data. Its saved state then lacks
+ * that choice, and it must not take that state for the current one. */
+static void test_absent_node_learns_choice(struct scenario_context *s)
+{
+        accept_loss_and_promote_alpha(s);
+        struct epoch choice = world_replication_instructions(s->w, 0).data_choice;
+        scenario_expect(s, !epoch_is_none(choice), "the choice was not recorded");
+        reconnect_replication(s);
+        world_set_service_faults(s->w, 0, (struct service_faults){0});
+        scenario_run_for(s, span_s(8));
+        scenario_issue_command(s, COMMAND_MOVE, 0, 2, SPAN_ZERO);
+        scenario_run_for(s, span_s(3));
+        scenario_expect_holder(s, 0, 2);
+        world_power_on(s->w, 1);
+        struct replication_instructions known = {0};
+        for (int ms = 0; ms < 3000 && (!known.revision || known.stale); ms++) {
+                scenario_run_for(s, span_ms(1));
+                known = world_replication_instructions(s->w, 1);
+        }
+        scenario_expect(s, !known.stale && epoch_equal(known.data_choice, choice),
+                        "the returning node does not know the choice");
+}
+
 const struct scenario scenarios_data_restore[] = {
         REPLICATION_SCENARIO("copies-backup-is-put-back",
                              "K7: data restored from a backup does not count as up to date",
@@ -196,4 +219,8 @@ const struct scenario scenarios_data_restore[] = {
                 "copies-restored-after-the-choice",
                 "K7: an operator's acceptance of data loss expires once a replica becomes synchronous",
                 test_restore_after_accept_loss),
+        REPLICATION_SCENARIO(
+                "copies-choice-reaches-absent-node",
+                "K12: a node that was off learns of an operator's choice before it resynchronizes",
+                test_absent_node_learns_choice),
         {0}};

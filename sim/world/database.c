@@ -550,6 +550,11 @@ void world_allow_data_loss(struct world *w)
                 w->databases->loss_accepted = true;
 }
 
+struct replication_instructions world_replication_instructions(const struct world *w, uint8_t node)
+{
+        return get_database(w, 0, node)->applied;
+}
+
 uint32_t world_acked_write_count(const struct world *w, uint8_t group)
 {
         return w->databases[group].last_acked.offset;

@@ -244,6 +244,8 @@ void world_back_up_data(struct world *w, uint8_t node);
 bool world_restore_data(struct world *w, uint8_t node, bool nothing);
 /* Tells the invariant checks that an operator is about to accept the loss of writes. */
 void world_allow_data_loss(struct world *w);
+/* Returns the instructions that the node's database of group 0 is following. */
+struct replication_instructions world_replication_instructions(const struct world *w, uint8_t node);
 /* Returns the number of the group's writes that were acknowledged to clients. */
 uint32_t world_acked_write_count(const struct world *w, uint8_t group);
 

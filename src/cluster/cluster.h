@@ -482,6 +482,10 @@ struct replication_instructions {
         /* Nodes that are configured as asynchronous replicas and are not in `sync_set` (replication rule
          * K9). */
         uint64_t asynchronous;
+        /* The operator's last choice of the group's data. With `stale`, there may be a later choice that this
+         * node has not learned of (replication rule K12). */
+        struct epoch data_choice;
+        bool stale;
 };
 struct replication_instructions cluster_replication_instructions(const struct cluster *c, uint8_t group);
 /* Returns what the node last reported about its copy of the data. For this node, returns the current

@@ -113,6 +113,9 @@ struct assignment {
         /* Sequence number of the last change to `sync_set`. It only increases. */
         uint32_t serial;
         enum initial_data initial_data;
+        /* Identifies the last time that an operator chose the group's data; none if that has never happened
+         * (replication rule K12). */
+        struct epoch data_choice;
         /* If this entry is a lock (groups/lock.c), its name including LOCK_NAME_PREFIX; "" for a group. The
          * name is stored here because no configuration file contains it. */
         char lock[DOCUMENT_NAME_SIZE];

@@ -159,6 +159,10 @@ static void decode_group_field(enum group_field tag, struct reader *r, struct as
                 a->migration.epoch = decode_epoch(r);
                 fail_unless(r, !epoch_is_none(a->migration.epoch));
                 break;
+        case GROUP_FIELD_DATA_CHOICE:
+                a->data_choice = decode_epoch(r);
+                fail_unless(r, !epoch_is_none(a->data_choice));
+                break;
         case GROUP_FIELD_COUNT: break;
         }
 }

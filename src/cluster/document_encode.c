@@ -107,6 +107,11 @@ static void put_group_fields(struct writer *w, const struct assignment *a)
                 put_epoch(w, a->migration.epoch);
                 writer_end_part(w, content);
         }
+        if (!epoch_is_none(a->data_choice)) {
+                content = writer_begin_field(w, GROUP_FIELD_DATA_CHOICE);
+                put_epoch(w, a->data_choice);
+                writer_end_part(w, content);
+        }
 }
 
 static void put_groups(struct writer *w, const struct document *d)

@@ -59,6 +59,7 @@ enum group_field {
         GROUP_FIELD_LOCK,        /* the lock's name, 2 to 31 bytes; requires FEATURE_LOCKS */
         GROUP_FIELD_MAINTENANCE, /* remaining time u64, resource u32; requires FEATURE_MAINTENANCE */
         GROUP_FIELD_MIGRATION,   /* source u8, target u8, source_epoch, epoch; requires FEATURE_MIGRATION */
+        GROUP_FIELD_DATA_CHOICE, /* epoch; omitted if there is none */
         GROUP_FIELD_COUNT
 };
 

@@ -341,11 +341,22 @@ static bool may_mark_initial_data(const struct cluster *c, uint8_t g, const stru
                (a->initial_data == INITIAL_DATA_EMPTY && k->state != REPLICA_DATA_STALE);
 }
 
+/* Returns whether the committed entry `a` has the operator's last choice of the group's data (replication
+ * rule K12). The state that a node reads from its disk can name the present primary and still lack that
+ * choice. */
+static bool knows_last_data_choice(const struct cluster *c, uint8_t g, const struct assignment *a)
+{
+        const struct assignment *newest = group_assignment(c, g);
+
+        return c->leader != NODE_NONE && c->has_newest_state && newest &&
+               epoch_equal(newest->data_choice, a->data_choice);
+}
+
 static struct replication_instructions build_replication_instructions(const struct cluster *c, uint8_t g)
 {
         const struct group_replication *k = &c->replication[g];
         const struct assignment *a = committed_assignment(c, g);
-        struct replication_instructions s = {.upstream = NODE_NONE};
+        struct replication_instructions s = {.upstream = NODE_NONE, .stale = true};
 
         if (a && replication_is_supported(c)) {
                 bool ours = is_self(c, a->owner), in = a->sync_set & node_bit(c->settings->self);
@@ -357,6 +368,8 @@ static struct replication_instructions build_replication_instructions(const stru
                 s.may_mark = in && (k->state == REPLICA_DATA_MARKED || k->was_out_of_sync ||
                                     may_mark_initial_data(c, g, a));
                 s.upstream = choose_upstream_node(c, g, a);
+                s.data_choice = a->data_choice;
+                s.stale = !knows_last_data_choice(c, g, a);
         }
         s.strict = c->settings->group[g].strict;
         s.asynchronous = c->settings->group[g].asynchronous & ~s.sync_set;
@@ -376,7 +389,8 @@ static bool instructions_equal(const struct replication_instructions *a,
         return a->sync_set == b->sync_set && epoch_equal(a->epoch, b->epoch) && a->serial == b->serial &&
                a->may_mark == b->may_mark && a->initial_data == b->initial_data &&
                a->upstream == b->upstream && a->wait == b->wait && a->may_join == b->may_join &&
-               a->strict == b->strict && a->asynchronous == b->asynchronous;
+               a->strict == b->strict && a->asynchronous == b->asynchronous &&
+               epoch_equal(a->data_choice, b->data_choice) && a->stale == b->stale;
 }
 
 void replication_update_instructions(struct cluster *c)

@@ -250,5 +250,6 @@ enum command_error replication_accept_data_loss(struct cluster *c, uint8_t g, ui
         if (!peer_is_online(c, node) || state == REPLICA_DATA_UNKNOWN || state == REPLICA_DATA_NONE)
                 return COMMAND_ERR_NO_DATA;
         choose_authoritative_copy(c, g, node, INITIAL_DATA_CHOSEN);
+        edit_assignment(c, g)->data_choice = leader_next_epoch(c);
         return COMMAND_OK;
 }

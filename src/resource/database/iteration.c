@@ -90,6 +90,10 @@ int data_begin_primary_epoch(struct data_context *d)
         const struct data_persistent_state before = d->persistent;
         d->persistent.led = d->desired.epoch;
         d->persistent.left = false;
+        if (d->desired.begin != DATA_START_VERIFIED) { /* This is the data that the cluster has chosen. */
+                d->persistent.choice = d->desired.choice;
+                d->persistent.restored = false;
+        }
         r = save_persistent_state(d);
         /* The new epoch could not be saved, so restore the old one. Otherwise a server that is already the
          * primary would report an epoch to haven-core that is not on disk. */

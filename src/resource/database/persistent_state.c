@@ -80,6 +80,8 @@ int data_state_load(const struct data_settings *s, struct data_persistent_state 
         m.unproven = json_is_true(json_object_get(json, "unproven"));
         m.seen_out = json_is_true(json_object_get(json, "seen_out"));
         m.left = json_is_true(json_object_get(json, "left"));
+        m.restored = json_is_true(json_object_get(json, "restored"));
+        (void)parse_epoch_member(json, "choice", &m.choice); /* Earlier releases do not write it. */
         m.serial = (uint32_t)json_integer_value(json_object_get(json, "serial"));
         text_copy(m.note, sizeof(m.note),
                   json_is_string(json_object_get(json, "note"))
@@ -145,6 +147,8 @@ int data_state_save(const struct data_settings *s, const struct data_persistent_
         json_object_set_new(json, "followed", json_string(m->followed));
         set_epoch_member(json, "led", m->led);
         json_object_set_new(json, "left", json_boolean(m->left));
+        set_epoch_member(json, "choice", m->choice);
+        json_object_set_new(json, "restored", json_boolean(m->restored));
         json_object_set_new(json, "note", json_string(m->note));
         return save_json_file(s->memory, json);
 }
@@ -213,6 +217,10 @@ int data_marker_write(const struct data_settings *s, struct data_persistent_stat
 
         if (r != 0)
                 return r;
+        /* An existing replica that becomes synchronous for the first time as it is has followed the choice
+         * with which haven took over the database. */
+        if (!data_state_node_ever_had_data(m))
+                m->choice = want->choice;
         m->epoch = want->epoch;
         m->serial = want->serial;
         m->unproven = false;

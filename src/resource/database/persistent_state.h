@@ -33,6 +33,9 @@ struct data_persistent_state {
         /* The server is no longer the primary of epoch `led`, and must not be promoted in that epoch
          * again. */
         bool left;
+        /* The operator's choice from which the local data derives (desired.choice, keep_data.h). */
+        struct epoch choice;
+        bool restored; /* `haven database adopt` has begun, and the cluster has not started with the data yet. */
         char note[DATA_ENGINE_NOTE_SIZE]; /* Private state of the engine. */
 };
 

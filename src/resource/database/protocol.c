@@ -152,6 +152,8 @@ size_t data_desired_state_encode(const struct data_settings *s, const struct dat
         json_object_set_new(json, "asynchronous", node_mask_to_json(s, want->asynchronous));
         json_object_set_new(json, "delay", json_integer(want->delay));
         json_object_set_new(json, "hung", epoch_to_json(want->hung));
+        json_object_set_new(json, "choice", epoch_to_json(want->choice));
+        json_object_set_new(json, "stale", json_boolean(want->stale));
         return json_encode_and_release(json, text, size);
 }
 
@@ -439,6 +441,8 @@ static void read_desired_state(struct decoder *r, struct data_desired_state *w)
                 .order = read_number(r, "order", INT64_MAX)};
         w->switchover = read_epoch(r, "switchover");
         w->hung = read_epoch(r, "hung");
+        w->choice = read_epoch(r, "choice");
+        w->stale = json_is_true(get_field(r, "stale"));
         read_string(r, "document", w->document, sizeof(w->document));
         if (!text_is_sanitized(w->document))
                 set_decode_error(r, "document", "contains control characters or invalid UTF-8");

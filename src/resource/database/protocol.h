@@ -19,7 +19,8 @@
  *                "wait": ["beta"], "may_join": [], "set": ["alpha", "beta"], "serial": 12,
  *                "committed": true, "mark": true, "begin": "kept"|"empty"|"chosen", "alone": false,
  *                "lost": false, "order": 31, "strict": false, "asynchronous": ["gamma"], "delay": 3600,
- *                "document": "0000000100000000a5", "switchover": "7.130"|null, "hung": "7.128"|null}
+ *                "document": "0000000100000000a5", "switchover": "7.130"|null, "hung": "7.128"|null,
+ *                "choice": "5.64"|null, "stale": false}
  *   haven-data  {"role": "starting"|"follower"|"leader"|"down"|"failed", "epoch": "7.129"|null,
  *                "left": "7.128"|null, "data": "unknown"|"none"|"found"|"marked"|"stale", "full": false,
  *                "lag": 15, "position": 50331976, "text": "...", "order": 31, "waits": ["beta"],
@@ -164,6 +165,10 @@ struct data_desired_state {
         /* haven-core has declared the primary of this epoch hung. Kill the server if it is still the primary
          * in that epoch. */
         struct epoch hung;
+        /* Identifies the operator's last choice of the group's data, if any. With `stale`, this node has no
+         * current cluster state, so there may be a later choice (keep_data.h). */
+        struct epoch choice;
+        bool stale;
 };
 
 enum data_role {

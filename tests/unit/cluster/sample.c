@@ -128,7 +128,7 @@ void sample_largest_document(struct document *ret_document)
                 a->from = a->move_target = 0;
                 a->admin = GROUP_DISABLED;
                 a->maintenance.on = true;
-                a->migration.epoch.n = 1;
+                a->migration.epoch.n = a->data_choice.n = 1;
                 a->run_mode = GROUP_CHANGING_TO_SINGLE_OWNER;
                 a->failed = a->sync_set = 1;
                 a->unconfirmed_count = UNCONFIRMED_STOPS_MAX;
@@ -148,7 +148,8 @@ static bool assignments_equal(const struct assignment *a, const struct assignmen
             !epoch_equal(a->epoch, b->epoch) || a->from != b->from || a->admin != b->admin ||
             a->move_target != b->move_target || a->failed != b->failed || a->run_mode != b->run_mode ||
             a->sync_set != b->sync_set || a->serial != b->serial || a->initial_data != b->initial_data ||
-            a->unconfirmed_count != b->unconfirmed_count || strcmp(a->lock, b->lock) != 0)
+            a->unconfirmed_count != b->unconfirmed_count || strcmp(a->lock, b->lock) != 0 ||
+            !epoch_equal(a->data_choice, b->data_choice))
                 return false;
         if (a->from != NODE_NONE && !epoch_equal(a->from_epoch, b->from_epoch))
                 return false;

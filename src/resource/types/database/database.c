@@ -210,6 +210,8 @@ static struct data_desired_state build_desired_state(const struct database_resou
                                        .lost = may_abort_pending_writes(c),
                                        .switchover = c->switchover.epoch,
                                        .hung = c->hung_epoch,
+                                       .choice = k->data_choice,
+                                       .stale = k->stale,
                                        .begin = convert_bootstrap_mode(k->initial_data)};
 
         snprintf(w.document, sizeof(w.document), "%08x%02x%08x", k->version.term, k->version.author,
@@ -232,6 +234,7 @@ static bool is_same_desired_state(const struct data_desired_state *a, const stru
                a->begin == b->begin && a->alone == b->alone && a->lost == b->lost &&
                epoch_equal(a->switchover, b->switchover) && epoch_equal(a->hung, b->hung) &&
                a->strict == b->strict && a->asynchronous == b->asynchronous && a->delay == b->delay &&
+               epoch_equal(a->choice, b->choice) && a->stale == b->stale &&
                strcmp(a->document, b->document) == 0;
 }
 

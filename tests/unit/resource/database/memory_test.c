@@ -1,7 +1,9 @@
 /* K7: a copy proves itself by a mark beside the data and a memory that lies elsewhere. */
 #include "resource/database/persistent_state.h"
 
+#include "base/file.h"
 #include "base/text.h"
+#include "resource/database/keep_data.h"
 
 #include <errno.h>
 #include <setjmp.h>
@@ -80,6 +82,47 @@ static void test_life_of_a_copy(void **state)
         assert_int_equal(data_marker_validate(&s, &m), DATA_REPLICA_VERIFIED);
 }
 
+static void load_recorded_state(const char *more, struct data_persistent_state *ret_state)
+{
+        char text[512];
+        size_t n = text_format(
+                text, sizeof(text),
+                "{\"cluster\": \"lab\", \"group\": \"g\", \"resource\": \"r\", \"node\": \"alpha\", "
+                "\"epoch\": \"3.4\", \"serial\": 5, \"led\": \"0.0\"%s}",
+                more);
+
+        assert_int_equal(file_replace(s.memory, text, n, 0600), 0);
+        assert_int_equal(data_state_load(&s, ret_state), 0);
+}
+
+static void test_data_from_before_a_choice_must_be_kept(void **state)
+{
+        static struct data_context d;
+
+        load_recorded_state("", &d.persistent);
+        assert_false(data_must_be_kept(&d));
+        d.desired.stale = true;
+        assert_true(data_must_be_kept(&d));
+        d.desired = (struct data_desired_state){.epoch = {6, 1}, .serial = 9, .choice = {5, 64}};
+        assert_true(data_must_be_kept(&d));
+        /* Becoming synchronous again does not show that the chosen data is complete. */
+        assert_int_equal(data_marker_write(&s, &d.persistent, &d.desired), 0);
+        assert_true(data_must_be_kept(&d));
+
+        load_recorded_state(", \"choice\": \"5.64\", \"restored\": true", &d.persistent);
+        assert_true(data_must_be_kept(&d));
+        load_recorded_state(", \"choice\": \"5.64\", \"restored\": false", &d.persistent);
+        assert_int_equal(data_state_save(&s, &d.persistent), 0);
+        assert_int_equal(data_state_load(&s, &d.persistent), 0);
+        assert_false(data_must_be_kept(&d));
+        d.desired.choice = (struct epoch){7, 128};
+        assert_true(data_must_be_kept(&d));
+
+        d.persistent = (struct data_persistent_state){0}; /* a replica from before haven */
+        assert_int_equal(data_marker_write(&s, &d.persistent, &d.desired), 0);
+        assert_false(data_must_be_kept(&d));
+}
+
 static void test_damaged(void **state)
 {
         struct data_persistent_state m;
@@ -127,6 +170,7 @@ static void test_another_name(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {cmocka_unit_test(test_life_of_a_copy),
+                                           cmocka_unit_test(test_data_from_before_a_choice_must_be_kept),
                                            cmocka_unit_test(test_damaged),
                                            cmocka_unit_test(test_another_name)};
 
