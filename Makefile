@@ -1,62 +1,57 @@
-# Thin: Meson and Ninja do the work.
+# Shortcuts for Meson and Ninja. `make help` prints the text after each ##.
 BUILD ?= build
 FUZZ_SECONDS ?= 60
 
-# The programs. `make test` and its parts add the tests to the same directory, and make warnings errors there.
-all: $(BUILD)/build.ninja
+all: $(BUILD)/build.ninja ## Build the programs in build/bin
 	ninja -C $(BUILD)
 
-# Where Debian's loader and pkg-config look for libhaven: without dpkg-dev meson does not know, and takes lib64.
+# Debian's loader and pkg-config search this directory. Without dpkg-dev, Meson would choose lib64.
 LIBDIR = $(addprefix --libdir=lib/,$(shell test -e /etc/debian_version && gcc -print-multiarch 2>/dev/null))
 
 $(BUILD)/build.ninja:
 	meson setup $(BUILD) -Dtests=false $(LIBDIR)
 
+# Adds the tests to the build directory, and turns warnings into errors.
 with-tests: deps-test $(BUILD)/build.ninja
 	meson configure $(BUILD) -Dtests=true -Dwerror=true
 	ninja -C $(BUILD)
 
-# Installs the missing packages with apt; the network is not used if none is missing. Without apt, only names them.
-deps:
+# The network is not used if no package is missing.
+deps: ## Install the missing build dependencies with apt; without apt, list them
 	packaging/install-dependencies build run
 
-deps-demo:
+deps-demo: ## Also install the packages for the demo
 	packaging/install-dependencies build run demo
 
-deps-test:
+deps-test: ## Also install the packages for 'make test'
 	packaging/install-dependencies build run demo test
 
-deps-test-full:
+deps-test-full: ## Also install the packages for 'make test-full'
 	packaging/install-dependencies build run demo test full
 
-# Linters, unit tests, simulator, sanitizers, and a real failover of every feature (as root), with fixed seeds.
-test: deps-test
+test: deps-test ## Run linters, unit tests, simulator, sanitizers and a failover of each feature (as root)
 	tests/all
 
-# All tests: also the rest of the lab, storms with random seeds, guests, fresh roots, other architectures, newer servers.
-test-full: deps-test-full
+test-full: deps-test-full ## Run all tests, including random faults, virtual machines and other architectures
 	tests/all --full
 
-test-unit: with-tests
+test-unit: with-tests ## Run the unit tests and the simulator
 	tests/reachable meson test -C $(BUILD) --no-suite lab
 
-test-lab: with-tests
+test-lab: with-tests ## Run the lab tests with real servers (as root)
 	tests/reachable meson test -C $(BUILD) --suite lab --no-suite quick --verbose
 
-# Random schedules of every size and every arbiter until told to stop: Ctrl-C prints what they came to.
-nightly: with-tests
+nightly: with-tests ## Simulate random faults until Ctrl-C, then print a summary
 	$(BUILD)/sim/haven-sim --forever --arbiter all --jobs $$(nproc)
 
-# What Debian's ldirectord makes of our files, written down anew. It wants libdbi-perl, libdbd-mysql-perl, libdbd-pg-perl
-# and libnet-inet6glue-perl besides.
-ldirectord-record: deps-test
+# Also requires libdbi-perl, libdbd-mysql-perl, libdbd-pg-perl and libnet-inet6glue-perl.
+ldirectord-record: deps-test ## Record again how Debian's ldirectord interprets the test files
 	tests/guest/ldirectord/record
 
-# Takes each rule out of the brain and shows what catches that.
-rules: deps-test
+rules: deps-test ## Remove each safety rule in turn, and show which test detects the removal
 	tests/rules/run
 
-# The clang build: sanitizers, fuzzers, and what the linters read the flags from.
+# The linters read their compiler flags from the clang build.
 CLANG_OPTIONS = -Dwerror=true -Dfuzz=true -Db_sanitize=address,undefined -Db_lundef=false -Doptimization=0 -Dc_args=-gline-tables-only \
 	-Dc_link_args=-fuse-ld=lld
 
@@ -66,43 +61,47 @@ $(BUILD)/clang/build.ninja:
 clang-options:
 	@echo $(CLANG_OPTIONS)
 
-clang: deps-test $(BUILD)/clang/build.ninja
+clang: deps-test $(BUILD)/clang/build.ninja ## Build with clang, sanitizers and fuzzers
 	ninja -C $(BUILD)/clang
 
-fuzz: clang
+fuzz: clang ## Run each fuzzer for FUZZ_SECONDS
 	tests/fuzz/run $(BUILD)/clang $(FUZZ_SECONDS)
 
-lint: clang
+lint: clang ## Check the formatting and run the linters
 	tests/format || [ $$? = 77 ]
 	tests/lint $(BUILD)/clang
 
-# A web server survives the loss of its machine under ten thousand fetches; as root.
-demo: demo-built
+demo: demo-built ## Cut the power of a web server during ten thousand requests (as root)
 	HAVEN_BUILD=$(BUILD) demo/run
 
-# The same, left running to play with.
-demo-up: demo-built
+demo-up: demo-built ## Start the demo cluster and leave it running
 	HAVEN_BUILD=$(BUILD) demo/run up
 
-demo-down:
+demo-down: ## Remove the demo cluster
 	HAVEN_BUILD=$(BUILD) demo/run down
 
 demo-built: deps-demo all
 	ninja -C $(BUILD) lab-tools
 
-# Below PREFIX (/usr/local); DESTDIR is put before it. A warning never stops an installation, not even after `make test`.
-install: deps $(BUILD)/build.ninja
+# Warnings do not stop an installation, even in a build directory that `make test` has configured.
+install: deps $(BUILD)/build.ninja ## Install below DESTDIR and PREFIX (default: /usr/local)
 	meson configure $(BUILD) -Dtests=false -Dwerror=false $(if $(PREFIX),--prefix=$(PREFIX))
 	ninja -C $(BUILD)
 	meson install -C $(BUILD) --no-rebuild
 
-# What `make install` put there; the configuration, the key and what the node remembers stay.
-uninstall: $(BUILD)/build.ninja
+uninstall: $(BUILD)/build.ninja ## Remove the installed files, but keep the configuration, key and state
 	packaging/uninstall $(BUILD)
 
-# Debian packages, in build/deb.
-deb: deps
+deb: deps ## Build Debian packages in build/deb
 	packaging/make-deb $(BUILD)/deb
 
+docs: ## Build the manual as a searchable site in build/site
+	packaging/install-dependencies docs
+	packaging/make-site $(BUILD)/site
+	@echo "Open $(abspath $(BUILD))/site/index.html in a browser."
+
+help: ## List the targets
+	@awk -F ':.* ## ' '/^[a-z-]+:.* ## / {printf "  %-18s %s\n", $$1, $$2}' Makefile
+
 .PHONY: all with-tests deps deps-demo deps-test deps-test-full ldirectord-record nightly rules test test-full test-unit test-lab clang \
-	clang-options fuzz lint demo demo-up demo-down demo-built install uninstall deb
+	clang-options fuzz lint demo demo-up demo-down demo-built install uninstall deb docs help

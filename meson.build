@@ -58,6 +58,8 @@ subdir('bin')
 subdir('tests/lab')
 subdir('man')
 subdir('packaging')
+install_subdir('docs', strip_directory: true, exclude_directories: 'examples/applications/__pycache__',
+               install_dir: get_option('datadir') / 'doc/haven', install_tag: 'doc')
 if get_option('tests')
   subdir('sim')
   subdir('tests/unit')

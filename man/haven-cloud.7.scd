@@ -173,7 +173,7 @@ failure, haven quotes the program's standard error.
 |  any other
 :  A temporary error.
 
-The file _docs/examples/cloud/hetzner-robot_ in haven's source is an example.
+The file _examples/cloud/hetzner-robot_ in the documentation directory is an example.
 
 # LIMITS
 

@@ -15,7 +15,7 @@ haven-ldirectord - standalone load balancer that reads ldirectord.cf files
 and takes failed servers out of service.
 
 Anything that calls ldirectord, such as a line in _haresources_ or an init script, can call *haven-ldirectord* instead. To switch from
-ldirectord, make _/etc/ha.d/resource.d/ldirectord_ a link to *haven-ldirectord*. _docs/from-ldirectord.md_ describes how to do this without
+ldirectord, make _/etc/ha.d/resource.d/ldirectord_ a link to *haven-ldirectord*. _from-ldirectord.md_ describes how to do this without
 downtime, and how to replace the Heartbeat cluster manager as well.
 
 *haven-ldirectord* looks for the configuration file at _/etc/ha.d/CONFIG_, _/etc/ha.d/conf/CONFIG_ and _CONFIG_, in that order. The default
@@ -93,8 +93,8 @@ keeps running.
 The file is parsed as ldirectord parses it, including the quirks that existing files rely on. An empty line ends a section. Within a
 section, *#* starts a comment even inside quotes. *quiescent* defaults to *no*.
 
-_docs/internals/director.md_ lists the differences from ldirectord. If one of these differences affects your file, *haven-ldirectord* prints a warning
-at startup. The main differences are:
+_internals/director.md_ lists the differences from ldirectord. If one of these differences affects your file, *haven-ldirectord* prints a
+warning at startup. The main differences are:
 
 - Trailing blanks and Windows carriage returns at the end of a line are ignored. A byte-order mark is also ignored.
 - A file that is empty, damaged (contains NUL bytes), not a regular file or larger than 8 MiB is rejected, and the previous table stays in
@@ -120,8 +120,8 @@ The following directives send notifications, run programs or control the daemon:
 
 *execute*
 	Names another configuration file. A second *haven-ldirectord* daemon runs for the named file. Starting, reloading or stopping the first
-	daemon does the same to the second. The first daemon sets up its own virtual services before it starts the second daemon. The directive can
-	be given several times.
+	daemon does the same to the second. The first daemon sets up its own virtual services before it starts the second daemon. The directive
+	can be given several times.
 
 *fallbackcommand*
 	Command to run when a virtual service goes down or comes up. Its arguments are an action, _ADDRESS:PORT_ and the protocol. The action

@@ -243,7 +243,7 @@ backend db
 ```
 
 Configure Prometheus to scrape the nodes. The address of the Prometheus server must be listed in the *trusted* setting. Use a separate job
-for each cluster. The directory _docs/examples_ contains alert rules and a Grafana dashboard.
+for each cluster. The documentation's directory _examples_ contains alert rules and a Grafana dashboard.
 
 ```
 scrape_configs:

@@ -79,9 +79,10 @@ _leader_ is the node that makes decisions for the cluster; the leader is not nec
 	- *healthy*: *haven health* would exit with status 0.
 
 *events* [_GROUP_|_NODE_] [*-f*|*--follow*] [*--json*] [*-n*|*--count* _NUMBER_]
-	Prints the last 20 events of this node, or the last _NUMBER_ (at most 1000), each with its time and cause. If you give a _GROUP_ or _NODE_,
-	the command prints only the events about that group or node. *-f* continues to print new events, even across restarts of havend. *--json*
-	prints one object per line. The document _events-and-metrics.md_ lists all event kinds. The following kinds are not self-explanatory:
+	Prints the last 20 events of this node, or the last _NUMBER_ (at most 1000), each with its time and cause. If you give a _GROUP_ or
+	_NODE_, the command prints only the events about that group or node. *-f* continues to print new events, even across restarts of havend.
+	*--json* prints one object per line. The document _events-and-metrics.md_ lists all event kinds. The following kinds are not
+	self-explanatory:
 
 	- *timing*: the cluster has automatically adjusted the heartbeat interval (the *heartbeat* setting) and the failure timeout (the *dead*
 	  setting).
@@ -92,8 +93,9 @@ _leader_ is the node that makes decisions for the cluster; the leader is not nec
 
 *events* *-a*|*--all* [_GROUP_|_NODE_] [*--json*] [*-n*|*--count* _NUMBER_]
 	Merges the events of all reachable nodes into one list of at most 200 events. The events are sorted by their timestamps, each of which
-	comes from the clock of the node that recorded the event. Each event names the node that recorded it. Nodes that do not respond are listed
-	on standard error. A node that does not respond is either down or runs an old release of haven that cannot send its events to other nodes.
+	comes from the clock of the node that recorded the event. Each event names the node that recorded it. Nodes that do not respond are
+	listed on standard error. A node that does not respond is either down or runs an old release of haven that cannot send its events to
+	other nodes.
 
 *explain* _GROUP_
 	Explains why the group runs on its current node, or why it is not running. The output shows whether each of the group's nodes could run
@@ -117,7 +119,8 @@ _leader_ is the node that makes decisions for the cluster; the leader is not nec
 	exit status is 1 if the check fails. Example: haven checks --try 'http { url = http://10.0.0.111/ }'
 
 *agents* [_AGENT_] [*--json*]
-	Lists the resource agents on this machine, or describes one agent with its parameters, timeouts and intervals. havend need not be running.
+	Lists the resource agents on this machine, or describes one agent with its parameters, timeouts and intervals. havend need not be
+	running.
 
 *agents* *--try* _SECTION_ [*--yes*] [_FILE_]
 	Tests whether a resource agent behaves as a cluster requires (see *haven-agents*(5)). The command runs the agent's start, monitor and
@@ -190,9 +193,9 @@ takes two to four bytes).
 	*haven-mirror*(5). For DRBD disks, the command lists the LVM snapshots in which haven has saved data that conflicts with the other
 	node's data; see *haven-databases*(5).
 
-	*--accept-loss* lets the group run with this node's copy of _DIRECTORY_, even though that copy is outdated. Newer changes that exist only
-	on other nodes are lost. Use *--force* after you have replaced the disk that holds _DIRECTORY_: haven then copies all files from the
-	active node again.
+	*--accept-loss* lets the group run with this node's copy of _DIRECTORY_, even though that copy is outdated. Newer changes that exist
+	only on other nodes are lost. Use *--force* after you have replaced the disk that holds _DIRECTORY_: haven then copies all files from
+	the active node again.
 
 *files* *--receiver* _NAME_
 	Prints a configuration file for the server _NAME_, which is outside the cluster and receives copies of mirrored directories. See
@@ -459,7 +462,7 @@ The pause gives each node time to rewrite its data on the quorum disk with the n
 	Converts a keepalived configuration to an equivalent _haven.conf_. The result is written to standard output or, with *-o*, to the file
 	_NEW_, which must not exist yet. keepalived has one configuration file per node. Give one _NODE_=_FILE_ argument for each file, where
 	_NODE_ is the host name of the node. The VRRP priorities in the files determine the order in which each group prefers the nodes. See
-	_docs/from-keepalived.md_. A file with more than 2048 VRRP instances is refused.
+	_from-keepalived.md_. A file with more than 2048 VRRP instances is refused.
 
 	The command prints a conversion report on standard error; each entry names the input file and line that it refers to. The report lists
 	the settings that behave differently after the conversion, the settings that were omitted and why, and what you must still add.
@@ -494,14 +497,14 @@ The pause gives each node time to rewrite its data on the quorum disk with the n
 	For a two-node cluster that uses fencing, the generated configuration uses the fence devices as the quorum tiebreaker (*arbiter fence*).
 	Secret parameters of fence agents, such as passwords, are never written to standard output. With *-o*, haven includes these secrets and
 	creates the output file with mode 600. After the conversion, the command compares the generated configuration with the input, and
-	reports every resource, constraint and fencing setting that was not converted. See _docs/from-pacemaker.md_.
+	reports every resource, constraint and fencing setting that was not converted. See _from-pacemaker.md_.
 
 # SETTING UP NODES
 
 *firewall* [*-n*|*--node* _NODE_] [*--remove*] [_FILE_]
 	Prints *nft*(8) firewall rules that protect the addresses of this node's heartbeat links. With these rules, only cluster nodes can send
-	heartbeats to these addresses, ping them, or connect to them for mirrored files or *haven apply*. The rules also protect the multicast and
-	broadcast addresses to which heartbeats are sent. No other traffic is affected.
+	heartbeats to these addresses, ping them, or connect to them for mirrored files or *haven apply*. The rules also protect the multicast
+	and broadcast addresses to which heartbeats are sent. No other traffic is affected.
 
 	The rules are in a separate table, *inet haven*. Loading the rules replaces that whole table, so you can safely load them more than
 	once. If another table drops traffic to the heartbeat port, you must open the port in that table, because one nftables table cannot
@@ -576,17 +579,17 @@ The pause gives each node time to rewrite its data on the quorum disk with the n
 # QUORUM DISK
 
 *disk* *init* _DEVICE_ [*-c*|*--config* _FILE_] [*--nodes* _NUMBER_] [*--force*]
-	Formats _DEVICE_ as this cluster's quorum disk, which provides the tie-breaking vote (see *haven-arbiters*(5)). _DEVICE_ is a
-	block device that all nodes share, or a file on a shared file system. A file that does not exist is created. Run the command once, on one
+	Formats _DEVICE_ as this cluster's quorum disk, which provides the tie-breaking vote (see *haven-arbiters*(5)). _DEVICE_ is a block
+	device that all nodes share, or a file on a shared file system. A file that does not exist is created. Run the command once, on one
 	node, while havend is stopped on all nodes, because formatting erases the quorum data that running nodes keep on the disk.
 
 	haven uses 64 KiB of the device, plus one slot of 576 KiB per node. To be able to add nodes later without stopping the cluster, use
 	*--nodes* to reserve slots for up to 16 nodes. Each node that you add to the cluster takes one of the spare slots. If you remove a node,
 	its slot on the disk does not become available to another node.
 
-	*haven disk init* refuses to format a device that is mounted or too small, or to which a cluster node is currently writing. If the device
-	contains a file system, a partition table, the data of an earlier *haven disk init* or any other data, the command overwrites it only
-	with *--force*.
+	*haven disk init* refuses to format a device that is mounted or too small, or to which a cluster node is currently writing. If the
+	device contains a file system, a partition table, the data of an earlier *haven disk init* or any other data, the command overwrites it
+	only with *--force*.
 
 *disk* *show* _DEVICE_ [*--json*]
 	Prints which cluster the quorum disk _DEVICE_ belongs to, and the last record that each node wrote to it. The disk counts as one vote in
@@ -656,6 +659,12 @@ Every command accepts *--json*. A script can tell from the JSON output whether t
 
 *NO_COLOR*
 	If set and not empty, disables colored output on a terminal. Color is also disabled if *TERM* is dumb or unset.
+
+# FILES
+
+_/usr/share/doc/haven_
+	The documentation directory, with the files that the manual pages name, such as _problems.md_. _README.md_ is its index. After
+	*make install*, the directory is _/usr/local/share/doc/haven_.
 
 # EXAMPLES
 

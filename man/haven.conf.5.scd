@@ -164,9 +164,9 @@ remove nodes, replace the cluster key, and change a node's heartbeat links, one 
 
 	A value other than 0s also keeps haven from raising the failure timeout for groups that restart slowly (see *profile*).
 
-	With *dead-least = 0s*, haven chooses the lower limit itself. The limit is normally 170ms, a timeout that requires only ten heartbeats per
-	second. With more than about 170 virtual IPs, haven raises the limit, up to 500ms. If haven-core (the havend process that manages the
-	node's resources) is restarted, it needs the extra time to regain control of all the virtual IPs. Range: 0s to 1s. Default: 0s.
+	With *dead-least = 0s*, haven chooses the lower limit itself. The limit is normally 170ms, a timeout that requires only ten heartbeats
+	per second. With more than about 170 virtual IPs, haven raises the limit, up to 500ms. If haven-core (the havend process that manages
+	the node's resources) is restarted, it needs the extra time to regain control of all the virtual IPs. Range: 0s to 1s. Default: 0s.
 
 *warn* = _TIME_
 	Warning threshold for a heartbeat link. haven issues a warning when no heartbeat has arrived on a link for this long. The value must lie
@@ -209,12 +209,12 @@ remove nodes, replace the cluster key, and change a node's heartbeat links, one 
 	*haven*(8)). The value *everybody* allows all local users. Default: none.
 
 *gate* = *try*|*require*|*off*
-	Controls the kernel packet filter (eBPF) that blocks a node's virtual IPs when its lease expires (see *havend*(8)). The lease is the node's
-	time-limited permission to use virtual IPs. As soon as the lease expires, the filter drops all packets to and from the virtual IPs,
-	including ARP and neighbor discovery requests for them. The filter works even if no haven process is running.
+	Controls the kernel packet filter (eBPF) that blocks a node's virtual IPs when its lease expires (see *havend*(8)). The lease is the
+	node's time-limited permission to use virtual IPs. As soon as the lease expires, the filter drops all packets to and from the virtual
+	IPs, including ARP and neighbor discovery requests for them. The filter works even if no haven process is running.
 
-	With *try*, haven uses this packet filter if the kernel permits it. With *require*, a node that cannot load the packet filter brings up no
-	virtual IP. *off* disables the filter. *haven status* shows whether the filter is in use.
+	With *try*, haven uses this packet filter if the kernel permits it. With *require*, a node that cannot load the packet filter brings up
+	no virtual IP. *off* disables the filter. *haven status* shows whether the filter is in use.
 
 	haven also gives each virtual IP a short lifetime, after which the kernel removes the address. The kernel counts this lifetime in whole
 	seconds. Without the packet filter, a node whose haven processes all hang might therefore answer on the virtual IP for up to 2 s after
@@ -267,10 +267,10 @@ share no cable and no switch are recommended. A node can have at most 8 links of
 
 *local-address* = _LIST_
 	The addresses that are configured on the node itself, if the node is behind one-to-one network address translation (1:1 NAT). *address*
-	then lists the public addresses at which the other nodes reach this node. Give one local address for each entry of *address*, in the same
-	order. For a link without NAT, repeat the entry of *address*. The node binds its heartbeats and all other traffic between the nodes to
-	the local addresses. The NAT must translate both directions and must not change port numbers. A *gluster* resource cannot be used behind
-	NAT. Default: the same as *address*.
+	then lists the public addresses at which the other nodes reach this node. Give one local address for each entry of *address*, in the
+	same order. For a link without NAT, repeat the entry of *address*. The node binds its heartbeats and all other traffic between the nodes
+	to the local addresses. The NAT must translate both directions and must not change port numbers. A *gluster* resource cannot be used
+	behind NAT. Default: the same as *address*.
 
 *interfaces* = _LIST_
 	The node's own names for network interfaces, as "_NAME_=_OWN-NAME_" pairs. With *interfaces = {"eth0=ens18"}*, this node uses ens18
@@ -404,9 +404,9 @@ address for each interface.
 
 *announce-interval* = _TIME_
 	Interval at which the active node repeats its gratuitous ARP or neighbor advertisement for as long as it has the virtual IP. Use this
-	setting if a switch or router forgets the location of the address, or misses the announcements after a failover. With 0s, haven announces
-	the address only after the address has moved, the network link has come back up, or another host has claimed the address. Other values
-	must be at least 1s. Range: 0s to 31d. Default: 0s.
+	setting if a switch or router forgets the location of the address, or misses the announcements after a failover. With 0s, haven
+	announces the address only after the address has moved, the network link has come back up, or another host has claimed the address.
+	Other values must be at least 1s. Range: 0s to 31d. Default: 0s.
 
 *announce-repeat* = _NUMBER_
 	Number of copies of each periodic announcement. Requires *announce-interval*. Range: 1 to 20. Default: 1.
@@ -466,22 +466,22 @@ address for each interface.
 
 *bgp* = *no*|*bird*|*frr*
 	Routing daemon that announces the virtual IP by BGP, for a network in which ARP cannot move an address. The prefix length must be /32 or
-	/128. haven adds the address to the loopback interface, so the settings *device*, *verify*, *broadcast*, *announce-interval*, *route* and
-	*table* do not apply. Default: no.
+	/128. haven adds the address to the loopback interface, so the settings *device*, *verify*, *broadcast*, *announce-interval*, *route*
+	and *table* do not apply. Default: no.
 
 	haven does not configure the daemon. haven marks the address in the kernel with a metric, which is lower after each move of the group.
-	Configure the daemon to export the marked addresses, with the metric as the MED (multi-exit discriminator). For BIRD, the mark is a route
-	in the main table that has protocol 94 and the address as its source. Import it with *learn* and *preference 200* if *krt_source = 94 &&
-	krt_prefsrc = net.ip*, and export it with *bgp_med = krt_metric*. For FRR, the mark is the metric of the address itself. Redistribute its
-	connected route, unless the metric is 1000001. The file docs/bgp.md in haven's source has complete configurations.
+	Configure the daemon to export the marked addresses, with the metric as the MED (multi-exit discriminator). For BIRD, the mark is a
+	route in the main table that has protocol 94 and the address as its source. Import it with *learn* and *preference 200* if *krt_source =
+	94 && krt_prefsrc = net.ip*, and export it with *bgp_med = krt_metric*. For FRR, the mark is the metric of the address itself.
+	Redistribute its connected route, unless the metric is 1000001. The guide _bgp.md_ has complete configurations.
 
-	A node is eligible for the group only while its daemon has an established session for the address family. If the daemon cannot be queried,
-	or does not export the route within 5 seconds, the node runs the group only if no other node can. *haven status* shows whether the daemon
-	announces the address.
+	A node is eligible for the group only while its daemon has an established session for the address family. If the daemon cannot be
+	queried, or does not export the route within 5 seconds, the node runs the group only if no other node can. *haven status* shows whether
+	the daemon announces the address.
 
 *bgp-socket* = _PATH_
-	Control socket of the routing daemon, through which haven queries the sessions and announcements. Default: _/run/bird/bird.ctl_ for BIRD,
-	and _/run/frr/bgpd.vty_ for FRR.
+	Control socket of the routing daemon, through which haven queries the sessions and announcements. Default: _/run/bird/bird.ctl_ for
+	BIRD, and _/run/frr/bgpd.vty_ for FRR.
 
 *bgp-sessions* = _LIST_
 	BGP sessions through which clients reach the address. haven ignores all other sessions. Use this setting if the daemon also has sessions
@@ -657,8 +657,8 @@ group web {
 alert exec { command = /usr/local/bin/page-me  on = {down, split, blocked} }
 ```
 
-The directory _docs/examples_ has more examples: two nodes that are each other's standby; clusters with a witness, a shared disk or fence
-devices; and a director.
+The documentation's directory _examples_ has more examples: two nodes that are each other's standby; clusters with a witness, a shared disk
+or fence devices; and a director.
 
 # FILES
 

@@ -158,7 +158,8 @@ fi
 
 %files common
 %license COPYING
-%doc README.md docs
+%doc README.md
+%{_datadir}/doc/haven
 %dir %{_sysconfdir}/haven
 %{_sbindir}/haven
 %{_datadir}/bash-completion/completions/haven

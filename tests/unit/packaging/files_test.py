@@ -3,6 +3,7 @@ import fnmatch
 import json
 import os
 import re
+import subprocess
 import xml.etree.ElementTree as xml
 from pathlib import Path
 
@@ -80,3 +81,25 @@ def test_the_documented_containers_start_after_a_reboot():
         assert commands and all("--restart unless-stopped" in command and "--tmpfs /run" in command for command in commands)
     assert "WantedBy=multi-user.target" in guide
     assert re.search(r"AddCapability=(.*)", guide)[1].split() == re.findall(r"--cap-add (\w+)", guide)
+
+
+def test_every_document_that_a_manual_page_or_message_names_is_installed_and_uninstalled(tmp_path):
+    build = os.environ["HAVEN_BUILD"]
+    subprocess.run(["meson", "install", "-C", build, "--no-rebuild", "--quiet", "--tags", "doc", "--destdir", tmp_path], check=True)
+    names = set()
+    for page in (ROOT / "man").glob("*.scd"):
+        text = page.read_text(encoding="utf-8")
+        names |= set(re.findall(r"([a-z][a-z/-]*\.md)", text)) | set(re.findall(r"_(examples[^_ ]*)_", text))
+    for source in (ROOT / "src").rglob("*.c"):
+        names |= set(re.findall(r'"[^"\n]*?([a-z-]+\.md)\b[^"\n]*"', re.sub(r"(?s)/\*.*?\*/", "", source.read_text(encoding="utf-8"))))
+    directory = Path(str(tmp_path) + expand("%{_datadir}/doc/haven"))
+    assert "problems.md" in names and [name for name in names if not (directory / name).exists()] == []
+    assert "usr/share/doc/haven\n" in (ROOT / "debian/haven-common.install").read_text(encoding="utf-8")
+    subprocess.run([ROOT / "packaging/uninstall", build], env=dict(os.environ, DESTDIR=str(tmp_path)), check=True)
+    assert list(tmp_path.rglob("*haven*")) == []
+
+
+def test_make_help_lists_every_target_that_is_not_internal():
+    listed = subprocess.run(["make", "-s", "-C", ROOT, "help"], capture_output=True, text=True, check=True).stdout
+    targets = set(re.findall(r"(?m)^([a-z][a-z-]*):", (ROOT / "Makefile").read_text(encoding="utf-8")))
+    assert targets - set(re.findall(r"(?m)^  (\S+)", listed)) == {"with-tests", "clang-options", "demo-built"}

@@ -1,1 +1,2 @@
 test('packaging-files', pytest, args: ['-q', '-p', 'no:cacheprovider', files('files_test.py')], env: {'HAVEN_BUILD': meson.project_build_root()})
+test('packaging-site', pytest, args: ['-q', '-p', 'no:cacheprovider', files('site_test.py')], timeout: 300)
