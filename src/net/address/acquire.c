@@ -7,6 +7,7 @@
 #include "net/address/address.h"
 
 #include "base/system/privilege.h"
+#include "net/address/remove.h"
 
 #include <errno.h>
 #include <string.h>
@@ -169,12 +170,10 @@ void address_cancel_early_probe(struct address *a)
 bool address_is_in_kernel(const struct address *a)
 {
         const struct interfaces *all = &a->manager->interfaces;
-        const struct net_interface *lo =
-                strcmp(a->wanted_device, "lo") == 0 ? NULL : interfaces_by_name(all, "lo");
         const struct local_address *here = NULL;
 
         while ((here = address_table_find(&all->addresses, &a->ip, here)) != NULL)
-                if (!lo || here->ifindex != lo->index)
+                if (vip_owns_entry(all, here, a->prefix, a->ifindex))
                         return true;
         return false;
 }

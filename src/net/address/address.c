@@ -5,6 +5,7 @@
 
 #include "base/handle.h"
 #include "base/text.h"
+#include "net/address/remove.h"
 #include "net/address/tcp_reset.h"
 
 #include <assert.h>
@@ -343,7 +344,7 @@ void address_announce(struct address *a)
         vip_announce_restart(a, now);
 }
 
-/* Removes the address from the kernel. Returns 0 if it is gone, or a negative errno. Without privileges, the
+/* Removes haven's own entry of the address. Returns 0 if it is gone, or a negative errno. Without privileges, the
  * kernel returns EPERM even for an absent address, so in that case this function checks whether the address
  * exists. */
 static int remove_from_kernel(struct address *a)
@@ -398,13 +399,17 @@ int address_release(struct address *a)
         vip_routes_remove(a);
         if (address_effective_ifindex(a))
                 r = remove_from_kernel(a);
+        if (r == 0) {
+                interfaces_record_address(&a->manager->interfaces, &local, false);
+                r = vip_remove_entries(&a->manager->requests, &a->manager->interfaces, &a->ip, a->prefix,
+                                       a->ifindex);
+        }
         cancel_tasks_and_listening(a);
         if (r < 0) {
                 /* The address could not be removed, so block its traffic in the lease filter instead. */
                 vip_gate_add_address(a->manager, &a->ip, a->prefix, false);
                 return r;
         }
-        interfaces_record_address(&a->manager->interfaces, &local, false);
         address_mark_removed_in_gate(a);
         if (a->ifindex)
                 address_set_state(a, ADDRESS_ABSENT, "not assigned: released");

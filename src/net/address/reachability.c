@@ -1,6 +1,7 @@
 /* Checks periodically whether the gateways and `verify` hosts of the virtual IPs reply to this node. */
 #include "net/address/reachability.h"
 
+#include "base/file.h"
 #include "base/text.h"
 #include "net/address/address.h"
 
@@ -261,13 +262,36 @@ void address_set_isolation_callback(struct address *a, address_isolation_fn *on_
         a->on_isolation = on_cut_off;
 }
 
+static bool is_arp_ignore_zero(const char *device)
+{
+        char path[64 + IFNAMSIZ], value[8];
+
+        text_format(path, sizeof(path), "/proc/sys/net/ipv4/conf/%s/arp_ignore", device);
+        return file_read(path, value, sizeof(value)) > 0 && value[0] == '0';
+}
+
+/* By default, Linux answers an ARP request for an address on any of its interfaces. */
+static void describe_exposed_copy(const struct address *a, char text[static REACHABILITY_TEXT_SIZE])
+{
+        const struct interfaces *all = &a->manager->interfaces;
+        const struct net_interface *link = interfaces_by_address(all, &a->ip);
+
+        if (a->ip.family == AF_INET && !address_is_held(a) && link && !link->in_vrf &&
+            !address_is_in_kernel(a) && is_arp_ignore_zero("all") && is_arp_ignore_zero(a->device))
+                text_format(
+                        text, REACHABILITY_TEXT_SIZE,
+                        "the address is on %s of this standby node, and the node answers ARP requests for it on "
+                        "%s, because the sysctl arp_ignore is 0",
+                        link->name, a->device);
+}
+
 void address_get_problems(const struct address *a, struct address_problems *ret_findings)
 {
         const struct net_interface *link = interfaces_by_index(&a->manager->interfaces, a->ifindex);
         char ip[IP_TEXT_SIZE], neighbor[IP_TEXT_SIZE];
 
         ret_findings->conflict[0] = ret_findings->unverified[0] = ret_findings->off_subnet[0] = '\0';
-        ret_findings->unannounced[0] = '\0';
+        ret_findings->unannounced[0] = ret_findings->exposed_copy[0] = '\0';
         if (link && link->infiniband)
                 text_format(
                         ret_findings->unannounced, REACHABILITY_TEXT_SIZE,
@@ -276,6 +300,7 @@ void address_get_problems(const struct address *a, struct address_problems *ret_
         if (!a->endpoint || !a->carrier)
                 return;
         conflict_describe(a, ret_findings->conflict);
+        describe_exposed_copy(a, ret_findings->exposed_copy);
         for (size_t i = 0; a->state == ADDRESS_HELD && i < a->required_count; i++) {
                 const struct neighbor *n = reachability_find_neighbor(a, &a->queried[i]);
                 if (n && n->replies > 0 && !vip_verify_has_replied(a, &n->ip))

@@ -61,6 +61,8 @@ struct address_problems {
         char off_subnet[REACHABILITY_TEXT_SIZE];
         /* haven cannot send ARP or NDP announcements on the interface, although it has neighbors. */
         char unannounced[REACHABILITY_TEXT_SIZE];
+        /* The address is not held, but this node answers ARP requests for a copy that haven does not remove. */
+        char exposed_copy[REACHABILITY_TEXT_SIZE];
 };
 
 /* Called from the loop when the node has become cut off from the address's clients, or reaches them again. */

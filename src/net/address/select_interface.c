@@ -5,11 +5,10 @@
 
 #include "base/log.h"
 #include "base/text.h"
+#include "net/address/remove.h"
 
-#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 
 /* How often an address that is waiting for a default route looks for one. haven does not subscribe to route
  * notifications, because a router can have a million routes. */
@@ -56,31 +55,6 @@ static const struct net_interface *select_interface(struct address *a)
         return link;
 }
 
-/* Enables the promote_secondaries sysctl on the interface, and returns true if it is in effect. Without it,
- * Linux removes all IPv4 addresses of a network together with the first one. Removing a virtual IP that was
- * added before the node's own address would then remove that address too. */
-static bool enable_promote_secondaries(const struct net_interface *link)
-{
-        char path[64 + IFNAMSIZ], value = '0';
-
-        snprintf(path, sizeof(path), "/proc/sys/net/ipv4/conf/%s/promote_secondaries", link->name);
-        int fd = open(path, O_RDWR | O_CLOEXEC);
-        /* /proc can be read-only, as in a container. The setting might be enabled already, because systemd
-         * enables it for all interfaces, so at least read it. */
-        if (fd == -1)
-                fd = open(path, O_RDONLY | O_CLOEXEC);
-        if (fd == -1)
-                return false;
-        if (read(fd, &value, 1) == 1 && value == '0' && pwrite(fd, "1", 1, 0) == 1) {
-                value = '1';
-                log_info("%s: enabled promote_secondaries (a sysctl), so that removing a virtual IP does not "
-                         "remove other addresses",
-                         link->name);
-        }
-        close(fd);
-        return value != '0';
-}
-
 /* How long the value of the promote_secondaries sysctl is cached. The cache avoids reading /proc for each of
  * a thousand addresses that are added to one interface at once. */
 #define SYSCTL_CACHE_MAX_AGE span_ms(100)
@@ -92,7 +66,9 @@ static bool ensure_promote_secondaries(struct vip_manager *t, const struct net_i
 
         if (p->ifindex != link->index || instant_reached(now, instant_add(p->read_at, SYSCTL_CACHE_MAX_AGE)))
                 *p = (struct promote_secondaries_cache){
-                        .ifindex = link->index, .read_at = now, .promotes = enable_promote_secondaries(link)};
+                        .ifindex = link->index,
+                        .read_at = now,
+                        .promotes = vip_enable_promote_secondaries(&t->requests, link) == 0};
         return p->promotes;
 }
 

@@ -131,8 +131,8 @@ void address_acquire(struct address *a, bool probe, instant lease_end);
 void address_start_early_probe(struct address *a);
 /* Cancels the duplicate address probe that address_start_early_probe() began, and discards its result. */
 void address_cancel_early_probe(struct address *a);
-/* Returns true if the address is on any interface, regardless of who added it. An address on lo is ignored
- * unless lo is the configured device, because a load balancer's real servers keep the virtual IP there. */
+/* Returns true if the address is on any interface, whichever program has added it. remove.h lists the entries
+ * that do not count, such as a real server's copy on lo. */
 bool address_is_in_kernel(const struct address *a);
 /* Takes over an address that an earlier haven-core has left in the kernel. It is then held as after
  * address_acquire(), but is announced only if its verification fails. */
@@ -159,7 +159,7 @@ void address_expire_lease(struct address *a);
  * carrier. */
 void address_announce(struct address *a);
 /* Releases the address. First resets its TCP connections for at most 20 ms, so that clients notice. Then
- * removes the address synchronously and reports ADDRESS_EV_RELEASED. The call is safe in every state. Returns
+ * removes every entry of the address (remove.h) and reports ADDRESS_EV_RELEASED. The call is safe in every state. Returns
  * 0, or a negative errno if the address is still in the kernel. */
 int address_release(struct address *a);
 

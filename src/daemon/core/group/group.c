@@ -619,7 +619,8 @@ void core_remove_leftover_vips(struct core *core)
                         const struct config_resource *r = &config->group[g - 1].resource[i - 1];
                         if (r->kind != RESOURCE_ADDRESS || kept & 1ULL << (g - 1))
                                 continue;
-                        int error = vip_remover_remove(&removal, &r->address.ip, r->address.prefix, 0);
+                        int error = vip_remover_remove(&removal, &r->address.ip, r->address.prefix,
+                                                       if_nametoindex(r->address.device));
                         if (error)
                                 log_warning(
                                         "cannot remove address %s, which an earlier run of havend left on this node: %s; remove it with 'ip address del'",

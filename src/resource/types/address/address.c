@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "config/resource/mac.h"
 #include "net/address/reachability.h"
+#include "resource/engine/group/group.h"
 #include "resource/types/address/address_provider.h"
 #include "resource/types/address/bgp_announcement.h"
 
@@ -18,6 +19,24 @@ struct address_resource {
         struct bgp_announcement *bgp; /* NULL unless the address is announced by BGP. */
         /* The cloud provider that routes the address. NULL unless the setting `provider` is present. */
         struct address_provider *provider;
+        /* The removals of the address while its group was not running here. A series of removals ends
+         * STRAY_SERIES_GAP after its last one. */
+        struct {
+                unsigned count;
+                instant series_end;
+                int error; /* The result of the last removal. */
+        } stray;
+};
+
+#define STRAY_SERIES_GAP span_s(30)
+
+static const struct problem_type address_on_standby = {
+        .code = "address-on-standby",
+        .severity = SEVERITY_WARNING,
+        .delay_s = 2,
+        .remedy =
+                "remove the address from the node's network configuration, and stop the program that adds it; "
+                "a real server for direct routing needs the sysctl arp_ignore = 1",
 };
 
 static const struct problem_type address_conflict = {
@@ -276,11 +295,72 @@ static void vip_resource_probe(struct resource *r)
         resource_report(r, RESOURCE_EV_FOUND_RUNNING, "%s", "");
 }
 
+static bool has_realserver_resource(const struct resource *r)
+{
+        const struct config *c = r->context->setup.config;
+
+        for (const struct config_group *g = c->group; g < c->group + c->group_count; g++)
+                for (const struct config_resource *o = g->resource; o < g->resource + g->resource_count; o++)
+                        if (o->kind == RESOURCE_REALSERVER &&
+                            ip_equal(config_resource_ip(o), &r->config.address.ip))
+                                return true;
+        return false;
+}
+
+/* Returns true if another program has added the address while its group does not run on this node. */
+static bool is_stray(struct resource *r)
+{
+        struct address *a = as_address_resource(r)->address;
+
+        return (r->state == RESOURCE_STOPPED || r->state == RESOURCE_UNKNOWN) && !r->maintenance &&
+               address_is_in_kernel(a) && resource_group_is_idle(r->context, r->group) &&
+               !(strcmp(address_device(a), "lo") == 0 && has_realserver_resource(r));
+}
+
+static void remove_stray_address(struct resource *r)
+{
+        struct address_resource *a = as_address_resource(r);
+        instant now = instant_now();
+
+        a->stray.count = instant_reached(now, a->stray.series_end) ? 1 : a->stray.count + 1;
+        a->stray.series_end = instant_add(now, STRAY_SERIES_GAP);
+        a->stray.error = address_release(a->address);
+        if (a->stray.count == 1 && !a->stray.error)
+                resource_report(
+                        r, RESOURCE_EV_INFO,
+                        "was added to this node by another program, although its group is not running "
+                        "here; haven has removed it");
+}
+
+/* Schedules the removal of a stray address. Problems are collected once a second, which limits the rate of a
+ * fight with a network manager. After each removal, the lease filter blocks the address for longer. */
+static void check_for_stray_address(struct resource *r, const struct problem_sink *to)
+{
+        const struct address_resource *a = as_address_resource(r);
+        bool stray = is_stray(r);
+
+        if (stray)
+                resource_set_timeout(r, span_ms(1));
+        if (stray && a->stray.error)
+                problem_raise(
+                        to, &address_on_standby,
+                        "another program has added the address to this standby node, and haven cannot remove it: %s",
+                        strerror(-a->stray.error));
+        else if (a->stray.count > 1 && instant_before(instant_now(), a->stray.series_end))
+                problem_raise(
+                        to, &address_on_standby,
+                        "another program keeps adding the address to this standby node, and haven keeps removing it");
+}
+
 /* Returns true if the expiry of the start timeout must be ignored, which is the case while the address waits
  * for its network interface to appear. An interface can take minutes to appear, and that is not a failure. A
  * start that waits for a cloud provider has its own time limit. */
 static bool vip_resource_on_timeout(struct resource *r)
 {
+        if (is_stray(r)) {
+                remove_stray_address(r);
+                return true;
+        }
         if (as_address_resource(r)->provider &&
             address_provider_is_starting(as_address_resource(r)->provider))
                 return true;
@@ -378,7 +458,10 @@ static void vip_resource_report_problems(struct resource *r, const struct proble
                 bgp_announcement_report_problems(as_address_resource(r)->bgp, to);
         if (as_address_resource(r)->provider)
                 address_provider_report_problems(as_address_resource(r)->provider, to);
+        check_for_stray_address(r, to);
         address_get_problems(as_address_resource(r)->address, &found);
+        if (found.exposed_copy[0])
+                problem_raise(to, &address_on_standby, "%s", found.exposed_copy);
         /* All nodes see the same conflict, so report it for the whole cluster instead of for this node. */
         cluster.node = "";
         if (found.conflict[0])

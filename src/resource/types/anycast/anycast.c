@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "net/address/netlink/interfaces.h"
 #include "net/address/netlink/netlink.h"
+#include "net/address/remove.h"
 #include "resource/types/address/bgp_announcement.h"
 
 #include <errno.h>
@@ -114,14 +115,15 @@ static int update_address_from_checks(struct resource *r)
 
 static int remove_address_and_routes(struct resource *r)
 {
-        struct netlink n = {0};
-        int error = netlink_open(&n);
+        const struct ip *ip = &r->config.anycast.ip;
+        struct vip_remover removal = {0};
+        int error = netlink_open(&removal.requests);
 
         if (!error)
-                error = netlink_route_flush(&n, &r->config.anycast.ip);
+                error = netlink_route_flush(&removal.requests, ip);
         if (!error)
-                error = remove_address(r, &n);
-        netlink_close(&n);
+                error = vip_remover_remove(&removal, ip, r->config.anycast.prefix, if_nametoindex("lo"));
+        vip_remover_close(&removal);
         if (error)
                 return error;
         as_anycast_resource(r)->advertised = false;

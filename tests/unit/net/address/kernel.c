@@ -453,6 +453,75 @@ static void the_supervisor_removes_without_a_loop(void **state)
         assert_false(here_is("ip addr | grep -q fd09::111"));
 }
 
+static void add_foreign_entries(void)
+{
+        here("ip link add name x0 type veth peer name x1 && sysctl -qw net.ipv4.conf.x0.promote_secondaries=0");
+        here("ip addr add 10.9.0.111/32 dev v0 && ip addr add 10.9.0.111 peer 10.7.0.1 dev v0");
+        here("ip addr add 10.9.0.111/16 dev x0 && ip addr add 10.9.7.7/16 dev x0");
+        here("ip addr add 10.9.0.111/32 dev lo");
+}
+
+static void check_and_remove_unrelated_entries(void)
+{
+        assert_false(here_is("ip -o addr | grep -v \" lo \" | grep -q 10.9.0.111"));
+        assert_true(here_is("ip addr show dev lo | grep -q 10.9.0.111/32"));
+        assert_true(here_is("ip addr show dev x0 | grep -q 10.9.7.7/16"));
+        assert_true(here_is("ip addr show dev v0 | grep -q 10.9.0.1/24"));
+        here("ip link del x0 && ip addr del 10.9.0.111/32 dev lo");
+}
+
+static void release_removes_entries_of_other_programs(void **state)
+{
+        struct lab *lab = *state;
+
+        want(lab, "10.9.0.111/24", "v0");
+        address_acquire(lab->address, false, in_s(60));
+        add_foreign_entries();
+        uv_run(&lab->loop, UV_RUN_NOWAIT);
+        assert_int_equal(address_release(lab->address), 0);
+        assert_false(address_is_in_kernel(lab->address));
+        check_and_remove_unrelated_entries();
+}
+
+static void release_removes_ipv6_entry_with_other_prefix_length(void **state)
+{
+        struct lab *lab = *state;
+
+        here("ip link add name x0 type veth peer name x1 && ip addr add fd09::111/48 dev x0");
+        here("ip addr add fd09::111/128 dev v0 nodad && ip addr add fd09::111/128 dev lo");
+        uv_run(&lab->loop, UV_RUN_NOWAIT);
+        want(lab, "fd09::111/64", "v0");
+        address_acquire(lab->address, false, in_s(60));
+        assert_int_equal(address_release(lab->address), 0);
+        assert_false(here_is("ip -o addr | grep -v \" lo \" | grep -q fd09::111"));
+        assert_true(here_is("ip addr show dev lo | grep -q fd09::111"));
+        here("ip link del x0 && ip addr del fd09::111/128 dev lo");
+}
+
+static void release_keeps_link_local_address_of_other_link(void **state)
+{
+        struct lab *lab = *state;
+
+        here("ip link add name x0 type veth peer name x1 && ip addr add fe80::111/64 dev x0");
+        uv_run(&lab->loop, UV_RUN_NOWAIT);
+        want(lab, "fe80::111/64", "v0");
+        address_acquire(lab->address, false, in_s(60));
+        assert_int_equal(address_release(lab->address), 0);
+        assert_false(here_is("ip addr show dev v0 | grep -q fe80::111/"));
+        assert_true(here_is("ip addr show dev x0 | grep -q fe80::111/"));
+        here("ip link del x0");
+}
+
+static void cleanup_removes_entries_of_other_programs(void **state)
+{
+        struct ip ip;
+
+        assert_int_equal(ip_parse("10.9.0.111", &ip), 0);
+        add_foreign_entries();
+        assert_int_equal(remove_now(&ip, 32, 0), 0);
+        check_and_remove_unrelated_entries();
+}
+
 /* The owner may free the address while it is told of an event. */
 static void on_event_free(void *user, struct address *a, enum address_event event, const char *text)
 {
@@ -536,6 +605,10 @@ int main(void)
                 LAB_TEST(silent_neighbours_are_an_alarm_and_none_is_not),
                 LAB_TEST(releasing_leaves_the_hosts_own_address),
                 LAB_TEST(the_supervisor_removes_without_a_loop),
+                LAB_TEST(release_removes_entries_of_other_programs),
+                LAB_TEST(release_removes_ipv6_entry_with_other_prefix_length),
+                LAB_TEST(release_keeps_link_local_address_of_other_link),
+                LAB_TEST(cleanup_removes_entries_of_other_programs),
                 LAB_TEST(taking_while_being_told_is_no_removal),
                 LAB_TEST(an_address_may_be_freed_by_who_is_told),
         };
