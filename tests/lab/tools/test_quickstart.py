@@ -1,4 +1,4 @@
-"""docs/quickstart.md, typed word by word.
+"""docs/quickstart.md and docs/health-checks.md, typed word by word.
 
 The page shows `service nginx`, because most of its readers have systemd; so the servers here have it too, the real
 one, with Debian's unit of nginx and haven's own unit as `make install` leaves it (lab/server.py). What a lab cannot
@@ -23,6 +23,7 @@ from lab.server import Server, install_haven
 from lab.tools import ROOT, build, run, with_installed_postgresql
 
 PAGE = "docs/quickstart.md"
+CHECKS_PAGE = "docs/health-checks.md"
 NAMES = ["web1", "web2"]
 CONFIG = "/etc/haven/haven.conf"
 ADDRESS = "192.168.0.111"
@@ -216,7 +217,7 @@ def test_two_real_servers_in_ten_minutes(play):
     guard.add(ADDRESS)
     kinds = {"sh": play.sh, "text": play.text, "haven": play.haven, "hand": play.hand}
     try:
-        for step in steps():
+        for step in steps() + steps(CHECKS_PAGE):
             kinds[step.kind](step)
         check_the_end(play)
     except (AssertionError, TimeoutError):
@@ -225,7 +226,7 @@ def test_two_real_servers_in_ten_minutes(play):
     guard.check()
 
 
-@pytest.mark.parametrize("pages", [["README.md"], [PAGE, "docs/load-balancing.md"]])
+@pytest.mark.parametrize("pages", [["README.md"], [PAGE, CHECKS_PAGE, "docs/load-balancing.md"]])
 def test_all_that_it_writes_into_the_file_is_good(tmp_path, pages):
     """Also what is not played, since no namespace has the kernel's part of it."""
     text, path = "", tmp_path / "haven.conf"
