@@ -93,8 +93,8 @@ keeps running.
 The file is parsed as ldirectord parses it, including the quirks that existing files rely on. An empty line ends a section. Within a
 section, *#* starts a comment even inside quotes. *quiescent* defaults to *no*.
 
-_internals/director.md_ lists the differences from ldirectord. If one of these differences affects your file, *haven-ldirectord* prints a
-warning at startup. The main differences are:
+_ldirectord-differences.md_ lists the differences from ldirectord. If one of these differences affects your file, *haven-ldirectord* prints
+a warning at startup. The main differences are:
 
 - Trailing blanks and Windows carriage returns at the end of a line are ignored. A byte-order mark is also ignored.
 - A file that is empty, damaged (contains NUL bytes), not a regular file or larger than 8 MiB is rejected, and the previous table stays in

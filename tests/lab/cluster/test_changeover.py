@@ -1,6 +1,7 @@
 """docs/from-heartbeat.md, from-keepalived.md and from-pacemaker.md, typed word by word: a pair of servers becomes haven's and goes back,
 under a client that asks all the time. In the pages
 
+    ```import   the conversion of the configuration, which the commands of docs/migrating.md follow
     ```sh       web1#, web2# or both# COMMAND: each must end well; both: the standby first
     ```back     the way back
 
@@ -108,6 +109,10 @@ class Page:
                 self.typed.append((now(), "%s# %s" % (host, command)))
                 self.type(host, command)
 
+    def prepare(self):
+        self.play("import")
+        Page(self.c, "migrating.md").play("sh")
+
     def story(self, client, end):
         """Each line, how long it took, and for how long the client had no answer meanwhile."""
         edges = [when for when, _ in self.typed[1:]] + [end]
@@ -156,6 +161,7 @@ def begin(c, files):
 
 
 def changes_over_and_back(c, page, group, client):
+    page.prepare()
     begun = now()
     page.play("sh")
     c.wait_group(group, "web1")
@@ -187,6 +193,7 @@ def test_from_heartbeat_and_back(servers, prober):
     client.wait_answer("web1")
     wait_for(serves, 60, "heartbeat has started nginx")
     page = Page(c, "from-heartbeat.md")
+    page.prepare()
     page.play("sh")
     c.wait_group("nginx", "web1")
     client.wait_answer("web1")
@@ -211,9 +218,7 @@ def test_from_keepalived_and_back(servers, prober):
     for name in WEB:
         c.server[name].sh("systemctl daemon-reload; systemctl enable --now keepalived")
         client.wait_answer("web1")  # before the other one starts: two that begin at once are both master for a moment
-    page = Page(c, "from-keepalived.md")
-    page.play("import")
-    changes_over_and_back(c, page, "VI_1", client)
+    changes_over_and_back(c, Page(c, "from-keepalived.md"), "VI_1", client)
 
 
 @pytest.mark.skipif(not os.environ.get("MOVING") or not shutil.which("pacemakerd"), reason="takes minutes: MOVING=1")
