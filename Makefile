@@ -100,8 +100,12 @@ docs: ## Build the manual as a searchable site in build/site
 	packaging/make-site $(BUILD)/site
 	@echo "Open $(abspath $(BUILD))/site/index.html in a browser."
 
+settings-index: $(BUILD)/build.ninja ## Regenerate docs/settings.md from the source
+	meson configure $(BUILD) -Dtests=true
+	ninja -C $(BUILD) update-settings-index
+
 help: ## List the targets
 	@awk -F ':.* ## ' '/^[a-z-]+:.* ## / {printf "  %-18s %s\n", $$1, $$2}' Makefile
 
 .PHONY: all with-tests deps deps-demo deps-test deps-test-full ldirectord-record nightly rules test test-full test-unit test-lab clang \
-	clang-options fuzz lint demo demo-up demo-down demo-built install uninstall deb docs help
+	clang-options fuzz lint demo demo-up demo-down demo-built install uninstall deb docs settings-index help

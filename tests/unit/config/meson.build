@@ -28,3 +28,8 @@ test('config-words', executable('test-config-words', 'words_test.c', link_with: 
                                          '-DMANUAL_FILESYSTEM="@0@/man/haven-filesystem.5.scd"'.format(meson.project_source_root()),
                                          '-DMANUAL_MIRROR="@0@/man/haven-mirror.5.scd"'.format(meson.project_source_root())],
                                 dependencies: [config, cmocka]))
+
+settings_index = executable('settings-index', 'settings_index.c', link_with: config_files,
+                            c_args: '-DROOT="@0@"'.format(meson.project_source_root()), dependencies: [config, cmocka])
+test('config-settings-index', settings_index)
+run_target('update-settings-index', command: [settings_index, '--write'])
