@@ -267,8 +267,8 @@ directory of havend's control socket, so specify *-s* if havend runs with *--run
 *haven mirror wait* [_PATH_...] [*--timeout* _DURATION_] [*--json*]
 	Waits until all nodes and receivers have on disk everything that was written to the mirror before the call. _PATH_ selects the mirror,
 	but the command always waits for all files of that mirror. The primary first scans the whole directory. The command fails if _DURATION_
-	(default: 5m) expires, if a replica is disconnected for 10 seconds, or if the primary changes. It does not wait for skipped files or for
-	the *on-change* command. The JSON members are *node*, *current* and *text*.
+	(default: 5m) expires, if a replica is disconnected for 10 seconds, if the primary changes, or if the primary skips files at or below
+	_PATH_ (see *LIMITS*). It does not wait for the *on-change* command. The JSON members are *node*, *current* and *text*.
 
 *haven mirror deleted* [_PATH_...] [*--since* _DURATION_] [*--json*]
 	Lists the deleted files that the nodes keep, with the time of the deletion, the size and the node. *--since* selects the files that were
@@ -406,8 +406,10 @@ compares them with these checksums, and repairs the mismatches. After a restart,
 runs the same check immediately, but repairs files only with *--repair*. Files that are being written are skipped.
 
 *haven mirror verify* checks the nodes one after another at full speed, the primary first. The command does not check servers outside the
-cluster (*receivers*); only their own background scrub verifies their files. The exit status is 0 only if every node was verified and no
-difference remains. With *--json*, each object has the members *node* and *type*. An object of type *file* also has *path*, *state*,
+cluster (*receivers*); only their own background scrub verifies their files. The exit status is 0 only if every node was verified, no
+difference remains, and no node skips files at or below _PATH_ (see *LIMITS*).
+
+With *--json*, each object has the members *node* and *type*. An object of type *file* also has *path*, *state*,
 *reason* and *repaired*. An object of type *summary* also has *primary*, *files*, *bytes*, *skipped*, *mismatches*, *repaired*, *compared*
 (false if a replica was not connected), *missing* (files that a replica has not received) and *last_scrub* (seconds since 1970, or 0).
 
@@ -508,6 +510,14 @@ disk image, no replica counts as up to date, and *haven status* shows the name o
 haven does not replicate the data directories of PostgreSQL and MariaDB, or file systems that are mounted inside the mirrored directory. It
 also skips device files, sockets, FIFOs, and the entries _.haven_ and _lost+found_ in the directory. All of these are left unchanged on each
 node.
+
+A skipped mount point, database directory, overlong path or disk image raises the problem *mirror-path-skipped* until the path is excluded.
+Except for an overlong path, it also makes *haven mirror wait* and *haven mirror verify* fail. A single mounted file counts as a mount
+point. While the primary has such a mount point, a switchover is postponed, because its files would be left behind. A failover is
+still possible.
+
+If the primary replicates a path at which a replica has a mount point, a database directory or a special file, the replica is incomplete. It
+cannot take over until that entry is removed or the path is excluded.
 
 A database that haven manages (*haven-databases*(5)) must be outside
 the mirrored directory, because that directory is read-only on the replicas.

@@ -49,8 +49,15 @@ class Site:
     def sh(self, node, script):
         return self.c.machine(node).run("sh", "-ec", "cd %s\n%s" % (WWW, script)).stdout
 
+    def haven_command(self, node, *words):
+        return ["env", "HAVEN_CONFIG=" + self.c.config_path(node), haven_program(), "-s", self.c[node].socket, *words]
+
+    def haven(self, node, *words, check=True):
+        """Runs haven(8) on that node's machine."""
+        return self.c.machine(node).run(*self.haven_command(node, *words), check=check)
+
     def mirror_command(self, node, *words):
-        return ["env", "HAVEN_CONFIG=" + self.c.config_path(node), haven_program(), "-s", self.c[node].socket, "mirror", *words]
+        return self.haven_command(node, "mirror", *words)
 
     def mirror(self, node, *words, check=True):
         """Runs `haven mirror` on that node."""

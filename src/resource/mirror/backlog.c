@@ -204,7 +204,7 @@ bool backlog_for_each(bool (*fn)(void *user, const struct backlog_entry *e), voi
 
 const char *backlog_state_name(enum backlog_state state)
 {
-        static const char *const names[BACKLOG_STATE_COUNT] = {"pending", "failed", "skipped"};
+        static const char *const names[BACKLOG_STATE_COUNT] = {"pending", "failed", "skipped", "skipped"};
 
         return names[state];
 }

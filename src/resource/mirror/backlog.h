@@ -17,6 +17,7 @@ enum backlog_state {
         BACKLOG_PENDING, /* will be replicated without intervention */
         BACKLOG_FAILED,  /* an attempt has failed */
         BACKLOG_SKIPPED, /* deliberately not replicated */
+        BACKLOG_OMITTED, /* skipped although the path holds data, which the other nodes therefore lack */
         BACKLOG_STATE_COUNT
 };
 

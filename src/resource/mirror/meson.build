@@ -24,6 +24,7 @@ if sqlite.found() and zstd.found() and xxhash.found()
     'replica/inline_cache.c', 'replica/local_scan.c', 'replica/prefetch.c', 'replica/replica.c', 'replica/settings.c', 'request/list.c',
     'request/operations.c', 'request/replica_list.c', 'request/request.c', 'request/verify.c', 'request/wait.c', 'scan/append_watch.c',
     'scan/busy_files.c', 'scan/content.c', 'scan/exclude.c', 'scan/file_events.c', 'scan/growing_files.c', 'scan/hard_links.c',
+    'scan/mounts.c',
     'scan/name_history.c', 'scan/new_database.c', 'scan/path_set.c', 'scan/pending.c', 'scan/renames.c', 'scan/scan.c', 'scan/skip.c',
     'snapshot/copy.c', 'snapshot/scan.c', 'snapshot/snapshot.c', 'snapshot/sqlitedb.c', 'trash/arrivals.c', 'trash/deletions.c',
     'trash/mass_deletion.c', 'trash/owners.c', 'trash/read.c', 'trash/requests.c', 'trash/restore.c', 'trash/restore_entry.c',

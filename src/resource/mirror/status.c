@@ -6,9 +6,12 @@
 #include "resource/mirror/fs/attributes.h"
 #include "resource/mirror/net/lag_server.h"
 #include "resource/mirror/problems.h"
+#include "resource/mirror/scan/skip.h"
 
 #include <string.h>
 #include <sys/socket.h>
+
+#define RECEIVER_STALLED_AFTER_MS 30000
 
 /* Reports a damaged manifest. The message replaces `text`, because the damage is the cause of any other
  * error. */
@@ -37,7 +40,7 @@ static void add_replica_status(struct mirror_status *s)
         struct connected_replica r[SERVER_REPLICAS_MAX];
         size_t n = mirror_server_get_replicas(mirror_main.mirror.server, r);
 
-        for (size_t i = 0; i < n && s->replica_count < MIRROR_NODES_MAX; i++) {
+        for (size_t i = 0; i < n && s->replica_count < ARRAY_SIZE(s->replicas); i++) {
                 struct mirror_replica_status *to = &s->replicas[s->replica_count++];
                 text_copy(to->node, sizeof(to->node), r[i].node);
                 to->unfinished = r[i].unfinished;
@@ -45,11 +48,46 @@ static void add_replica_status(struct mirror_status *s)
         }
 }
 
+/* Reports a connected receiver that has old files. A receiver without an error may lag by the setting `loss`,
+ * and may take any time for its first synchronization. */
+static void report_stalled_receiver(void)
+{
+        struct connected_replica r[SERVER_REPLICAS_MAX];
+        size_t n = mirror_main.running_role == MIRROR_GOAL_PRIMARY
+                           ? mirror_server_get_replicas(mirror_main.mirror.server, r)
+                           : 0;
+
+        for (size_t i = 0; i < n; i++) {
+                int64_t lag = age_ms(r[i].caught_up_ms);
+                bool late = lag > RECEIVER_STALLED_AFTER_MS && lag > mirror_main.desired.loss_ms;
+
+                if (!r[i].is_external || (!late && !r[i].error[0]))
+                        continue;
+                mirror_problem_set("mirror-receiver-stalled", "receiver %s has old files: %s", r[i].node,
+                                   r[i].error[0] ? r[i].error
+                                                 : "its replication lag exceeds the setting loss");
+                return;
+        }
+        mirror_problem_clear("mirror-receiver-stalled");
+}
+
+static void report_omitted_paths(void)
+{
+        char text[TREE_ERROR_SIZE];
+
+        if (scan_describe_omissions("", OMISSIONS_ALL, text, sizeof(text)) > 0)
+                mirror_problem_set("mirror-path-skipped", "%s", text);
+        else
+                mirror_problem_clear("mirror-path-skipped");
+}
+
 /* Appends the total number of paths that are not replicated to `notice`, which itself names only one such
  * path. */
 static void append_skipped_count(char *notice, size_t size)
 {
-        size_t count = backlog_count(BACKLOG_SCAN, BACKLOG_SKIPPED), n = strlen(notice);
+        size_t count = backlog_count(BACKLOG_SCAN, BACKLOG_SKIPPED) +
+                       backlog_count(BACKLOG_SCAN, BACKLOG_OMITTED),
+               n = strlen(notice);
 
         if (count > (n > 0))
                 text_format(notice + n, size - n,
@@ -104,6 +142,8 @@ void mirror_send_status(void)
         if (mirror_main.running_role == MIRROR_GOAL_PRIMARY)
                 add_replica_status(&s);
         attributes_update_problem(mirror_main.running_role == MIRROR_GOAL_PRIMARY);
+        report_stalled_receiver();
+        report_omitted_paths();
         mirror_problems_report(&s);
         lag_server_update(&s, is.last_message_ms,
                           mirror_main.desired.owner[0] || mirror_main.mirror.node_count > 0);

@@ -156,9 +156,15 @@ void round_load_queued_changes(struct apply_round *r, enum batch_phase part)
         change_queue_for_each(r->applier->manifest, part, CHANGE_WAITING, add_change_to_round, r);
 }
 
-/* Stores the error message in `c->error_text`. A long path is shortened to its end, so that the reason still
- * fits. */
-static void set_error_text(struct applier *c, const struct queued_change *w, int error)
+/* Keeps the change in the queue for the next batch. */
+static void postpone_change(struct applier *c, const struct queued_change *w)
+{
+        change_queue_set_state(c->manifest, w->dir, w->name, CHANGE_ATTEMPTED);
+        c->unfinished++;
+}
+
+/* Reports why a change has failed. A long path is shortened to its end, so that the reason still fits. */
+static void report_failure(struct applier *c, const struct queued_change *w, const char *reason)
 {
         static const size_t maximum = 300;
         char path[ITEM_PATH_SIZE];
@@ -167,7 +173,9 @@ static void set_error_text(struct applier *c, const struct queued_change *w, int
                 text_copy(path, sizeof(path), w->name);
         size_t n = strlen(path);
         text_format(c->error_text, sizeof(c->error_text), "%s%s: %s", n > maximum ? "..." : "",
-                    n > maximum ? path + n - maximum : path, strerror(-error));
+                    n > maximum ? path + n - maximum : path, reason);
+        backlog_set(BACKLOG_APPLY, w->dir, w->name, BACKLOG_FAILED,
+                    "cannot be updated: %s; haven keeps trying", reason);
 }
 
 void round_record_change_result(struct applier *c, const struct queued_change *w, int error)
@@ -178,8 +186,7 @@ void round_record_change_result(struct applier *c, const struct queued_change *w
                 c->applied++;
                 return;
         }
-        change_queue_set_state(c->manifest, w->dir, w->name, CHANGE_ATTEMPTED);
-        c->unfinished++;
+        postpone_change(c, w);
         if (error == -EPERM)
                 attributes_clear_immutable(c->tree, w->dir, w->name);
         c->disk_full |= error == -ENOSPC || error == -EDQUOT;
@@ -190,9 +197,7 @@ void round_record_change_result(struct applier *c, const struct queued_change *w
                         "changed again on the primary before it was transferred; the new version will be transferred instead");
                 return;
         }
-        backlog_set(BACKLOG_APPLY, w->dir, w->name, BACKLOG_FAILED,
-                    "cannot be updated: %s; haven keeps trying", strerror(-error));
-        set_error_text(c, w, error);
+        report_failure(c, w, strerror(-error));
 }
 
 /* Returns true if `dir` is within something local to this node that is not replicated, such as a mount or a
@@ -308,10 +313,10 @@ static bool is_local_only_entry(struct applier *c, const struct queued_change *w
         if (r->item.type != ITEM_SKIPPED || r->stamp.timeline == 0 || w->item.type == ITEM_SKIPPED)
                 return r->item.type == ITEM_SKIPPED && r->stamp.timeline == 0;
         int fd = tree_open_directory(c->tree, w->dir);
-        bool is = fd >= 0 && fstatat(fd, w->name, &st, AT_SYMLINK_NOFOLLOW) == 0 && !S_ISREG(st.st_mode) &&
-                  !S_ISLNK(st.st_mode) &&
-                  (!S_ISDIR(st.st_mode) || tree_is_mount(c->tree, w->dir, w->name) ||
-                   detect_database_directory(fd, w->name));
+        bool is = fd >= 0 && fstatat(fd, w->name, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
+                  (tree_is_mount(c->tree, w->dir, w->name) ||
+                   (S_ISDIR(st.st_mode) ? detect_database_directory(fd, w->name)
+                                        : !S_ISREG(st.st_mode) && !S_ISLNK(st.st_mode)));
         if (fd >= 0)
                 close(fd);
         if (is)
@@ -319,16 +324,18 @@ static bool is_local_only_entry(struct applier *c, const struct queued_change *w
         return is;
 }
 
-/* Returns true if the entry needs no change to the tree. There are two such cases. The name or one of its
- * ancestors may be local to this node and not replicated. Or the replica may already have the entry as
- * published; the function then records the entry's new version in the manifest. */
-bool round_is_change_already_applied(struct applier *c, const struct queued_change *w)
+/* There are three such cases. The replica may already have the entry as published. The name may be local to
+ * this node: the change then fails, unless the primary skips the name too. Or an ancestor may be local. The
+ * change is then dropped, because the failed change of that ancestor stands for everything below it. When the
+ * ancestor stops being local, the scan finds a local change, and the primary sends all entries again. */
+bool round_settle_without_writing(struct applier *c, const struct queued_change *w)
 {
         char path[ITEM_PATH_SIZE];
         struct manifest_row r;
 
         if (is_in_skipped_directory(c, w->dir)) {
                 c->unchanged++;
+                round_record_change_result(c, w, 0);
                 return true;
         }
         if (!manifest_get(c->manifest, w->dir, w->name, &r))
@@ -345,7 +352,18 @@ bool round_is_change_already_applied(struct applier *c, const struct queued_chan
         if (here && r.item.type == ITEM_DIRECTORY && item_path_join(w->dir, w->name, path))
                 path_set_add_dir(&c->modified_dirs, path);
         manifest_row_destroy(&r);
-        c->unchanged += own || here;
+        if (own && w->item.type != ITEM_SKIPPED) {
+                postpone_change(c, w);
+                report_failure(
+                        c, w,
+                        tree_is_mount(c->tree, w->dir, w->name)
+                                ? "a mount point on this node is in the way; unmount it or exclude the path"
+                                : "a database or special file on this node is in the way; move it or exclude the path");
+                c->obstructed = true;
+        } else if (own || here) {
+                c->unchanged++;
+                round_record_change_result(c, w, 0);
+        }
         return own || here;
 }
 
@@ -358,9 +376,8 @@ static int apply_directories(struct apply_round *r, uint64_t published)
              round_load_queued_changes(r, BATCH_DIRECTORIES))
                 for (size_t i = 0; i < r->count; i++) {
                         const struct queued_change *w = &r->entries[i].change;
-                        round_record_change_result(
-                                c, w,
-                                round_is_change_already_applied(c, w) ? 0 : apply_directory(c, w, published));
+                        if (!round_settle_without_writing(c, w))
+                                round_record_change_result(c, w, apply_directory(c, w, published));
                 }
         return r->error;
 }
@@ -448,6 +465,13 @@ static void compute_batch_position(struct applier *c, uint64_t published, uint64
                 change_queue_for_each(c->manifest, (enum batch_phase)part, CHANGE_ATTEMPTED,
                                       limit_position_by_unapplied_change, &r);
         manifest_content_for_each(c->manifest, CONTENT_VANISHED, limit_position_by_vanished_file, &r);
+        /* A local entry hides files that the position includes, however old they are. The replica is then as
+         * incomplete as during its initial synchronization (mirror rule M17). */
+        if (c->obstructed) {
+                r.position.applied_version = c->bg_sync_position.applied_version = 0;
+                c->local_history = (struct timelines){0};
+                manifest_set_timelines(c->manifest, "mine", &c->local_history);
+        }
         /* The replica now has every file version that the primary has announced, so clear the list of file
          * versions that this node had lost. */
         if (r.position.applied_version == published)
@@ -465,7 +489,7 @@ int apply_queued_changes(struct applier *c, uint64_t published, uint64_t resolve
         int error = r.entries ? 0 : -ENOMEM;
 
         c->applied = c->unfinished = c->superseded = c->unchanged = 0;
-        c->disk_full = false;
+        c->disk_full = c->obstructed = false;
         c->cached_dir[0] = '\0';
         c->cached_dir_skipped = false;
         c->error_text[0] = '\0';

@@ -149,6 +149,7 @@ struct applier {
 
         struct small_files small_files; /* small files of the current batch */
         bool needs_rescan; /* the tree has changes that the manifest failed to record, so a scan is needed */
+        bool obstructed;   /* a mount point, database or special file is in the way of a change */
         bool disk_full;    /* part of the batch failed for lack of space */
         char error_text[TREE_ERROR_SIZE]; /* message for the last failure */
 };

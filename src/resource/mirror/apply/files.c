@@ -124,9 +124,7 @@ static void stage_files(struct apply_round *r)
         for (size_t i = 0; i < r->count && !r->error && !apply_is_stop_requested(c); i++) {
                 struct round_entry *p = &r->entries[i];
                 p->work_number = c->next_work_number++;
-                if (round_is_change_already_applied(c, &p->change))
-                        round_record_change_result(c, &p->change, 0);
-                else if (!find_hard_link_source(r, i))
+                if (!round_settle_without_writing(c, &p->change) && !find_hard_link_source(r, i))
                         stage_entry(r, p);
         }
         receive_all_replies(r);

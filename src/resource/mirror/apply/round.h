@@ -43,8 +43,9 @@ struct apply_round {
 /* Loads the next portion of the queued changes of the phase `part` into `r`. Changes that the current batch
  * has already attempted are skipped. */
 void round_load_queued_changes(struct apply_round *r, enum batch_phase part);
-/* Returns true if the queued change `w` requires no modification of the mirrored directory. */
-bool round_is_change_already_applied(struct applier *c, const struct queued_change *w);
+/* If the queued change `w` must not or need not modify the mirrored directory, records its result and returns
+ * true. */
+bool round_settle_without_writing(struct applier *c, const struct queued_change *w);
 /* Records the result of applying the change `w`. `error` is 0 or a negative errno. A successful change leaves
  * the queue; a failed one stays for the next batch. */
 void round_record_change_result(struct applier *c, const struct queued_change *w, int error);

@@ -28,6 +28,14 @@ static void decode_name(struct reader *r, char *name, size_t size)
         name[n] = '\0';
 }
 
+/* Decodes a last field that earlier releases do not send. */
+static void decode_optional_text(struct reader *r, char text[static PROTO_REASON_SIZE])
+{
+        text[0] = '\0';
+        if (reader_remaining(r))
+                decode_name(r, text, PROTO_REASON_SIZE);
+}
+
 static bool is_valid_path(const char *dir, const char *name)
 {
         return item_path_is_valid(dir, name) && !tree_is_reserved_path(dir, name);
@@ -170,7 +178,7 @@ void proto_send_ready(struct channel *w)
 
 void proto_send_changes_request(struct channel *w, const struct proto_changes_request *a)
 {
-        struct writer *to = channel_begin_message(w, PROTO_GET_CHANGES, 64);
+        struct writer *to = channel_begin_message(w, PROTO_GET_CHANGES, 64 + PROTO_REASON_SIZE);
 
         writer_put_u64(to, a->after_version);
         writer_put_u8(to, a->full_listing);
@@ -178,6 +186,7 @@ void proto_send_changes_request(struct channel *w, const struct proto_changes_re
         writer_put_u64(to, a->unfinished);
         writer_put_u64(to, a->position);
         writer_put_u32(to, a->inline_budget);
+        encode_name(to, a->error);
         channel_end_message(w);
 }
 
@@ -190,6 +199,7 @@ void proto_decode_changes_request(struct reader *r, struct proto_changes_request
         ret->position = reader_get_u64(r);
         /* Release 0.1.0 does not send this field. */
         ret->inline_budget = reader_remaining(r) ? reader_get_u32(r) : 0;
+        decode_optional_text(r, ret->error);
         r->failed |= ret->after_version > INT64_MAX;
 }
 
@@ -231,13 +241,14 @@ void proto_decode_entry(struct reader *r, struct queued_change *ret)
 
 void proto_send_changes_end(struct channel *w, const struct proto_changes_end *t)
 {
-        struct writer *to = channel_begin_message(w, PROTO_CHANGES_END, 64 + PROTO_REASON_SIZE);
+        struct writer *to = channel_begin_message(w, PROTO_CHANGES_END, 64 + 2 * PROTO_REASON_SIZE);
 
         writer_put_u64(to, t->version);
         writer_put_u64(to, t->resolved_version);
         writer_put_u8(to, t->full_listing);
         writer_put_u32(to, t->unpublished_ms);
         encode_name(to, t->unpublished_reason);
+        encode_name(to, t->skipped_mount);
         channel_end_message(w);
 }
 
@@ -252,6 +263,7 @@ void proto_decode_changes_end(struct reader *r, struct proto_changes_end *ret)
                 ret->unpublished_ms = reader_get_u32(r);
                 decode_name(r, ret->unpublished_reason, sizeof(ret->unpublished_reason));
         }
+        decode_optional_text(r, ret->skipped_mount);
         r->failed |= ret->version > INT64_MAX || ret->resolved_version > INT64_MAX;
 }
 

@@ -95,7 +95,8 @@ struct proto_changes_request {
         uint32_t long_poll_ms; /* ms for which the primary may delay its reply to wait for changes */
         uint64_t unfinished;   /* number of entries that the replica has not applied yet */
         uint64_t position;     /* the version in the current timeline up to which the replica has caught up */
-        uint32_t inline_budget; /* maximum total bytes of inline content in the reply */
+        uint32_t inline_budget;        /* maximum total bytes of inline content in the reply */
+        char error[PROTO_REASON_SIZE]; /* why a change could not be applied, or ""; optional */
 };
 struct proto_changes_end {
         /* All changes up to `version` have been sent. For each file that vanished up to the version
@@ -109,6 +110,8 @@ struct proto_changes_end {
         uint32_t unpublished_ms;
         /* why the primary has not announced its oldest change yet; may be "" */
         char unpublished_reason[PROTO_REASON_SIZE];
+        /* describes a mount point whose files the primary does not send (mirror rule M21); may be "" */
+        char skipped_mount[PROTO_REASON_SIZE];
 };
 struct proto_file_request {
         char dir[ITEM_PATH_SIZE], name[ITEM_NAME_SIZE];

@@ -13,6 +13,7 @@
 #include "resource/mirror/scan/exclude.h"
 #include "resource/mirror/scan/pattern.h"
 #include "resource/mirror/scan/renames.h"
+#include "resource/mirror/scan/skip.h"
 
 #include <errno.h>
 #include <pthread.h>
@@ -166,6 +167,7 @@ static void record_replica_progress(struct connection *c, const struct proto_cha
         r->resolved_version = c->resolved_version;
         r->has_final_reply = c->sent_final_reply;
         r->unfinished = a->unfinished;
+        text_copy(r->error, sizeof(r->error), a->error);
         r->last_request_ms = clock_now_ms(CLOCK_BOOTTIME);
         for (int i = 0; i < VERSION_SAMPLES_MAX; i++) {
                 const struct version_sample *then = &c->server->samples[i];
@@ -281,6 +283,8 @@ static int send_changes(struct connection *c, const struct proto_changes_request
         pthread_mutex_unlock(&s->lock);
         if (!open)
                 return -ESHUTDOWN;
+        (void)scan_describe_omissions("", OMISSIONS_MOUNTS, changes_end.skipped_mount,
+                                      sizeof(changes_end.skipped_mount));
         manifest_begin(c->manifest);
         changes_end.version = manifest_get_number(c->manifest, "version");
         /* Send the list of all files if the manifest no longer has all deletions that the replica has missed.

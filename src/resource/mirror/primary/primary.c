@@ -173,6 +173,7 @@ static bool scan_changed_paths_once(struct mirror_primary *l)
         k->changes_since_ms = l->events_read_ms;
         l->events_read_ms = mirror_now_ms();
         read_events(l);
+        (void)inner_mounts_refresh(k, &marks);
         if (!l->skip_deferred)
                 path_set_move(&k->rescan_paths, &marks);
         path_set_move(&m->dirty_paths, &marks);
@@ -530,6 +531,7 @@ void primary_role_end(struct mirror_primary *l)
         path_set_move(&l->scan.rescan_paths, &m->dirty_paths);
         path_set_move(&l->scan.busy_paths, &m->dirty_paths);
         pending_clear(&l->scan.pending);
+        inner_mounts_destroy(&l->scan.mounts);
         growing_files_unwatch_all();
         busy_problem_clear(&l->busy_problem_until_ms);
         m->fully_scanned = l->serving && m->file_events && l->next_full_scan_ms != 0;

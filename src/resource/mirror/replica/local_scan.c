@@ -38,6 +38,8 @@ static void read_events(struct mirror_replica *f)
 
         if (m->file_events)
                 file_events_read(m->file_events, &m->dirty_paths);
+        /* Only the list of all files shows whether the primary replicates a path that is mounted here. */
+        f->needs_full_listing |= inner_mounts_refresh(&f->scan, &m->dirty_paths);
         if (m->dirty_paths.needs_full_scan || f->scan.rescan_paths.needs_full_scan)
                 m->fully_scanned = false;
 }

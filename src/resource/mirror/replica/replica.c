@@ -214,7 +214,9 @@ static void update_lag(struct mirror_replica *f)
         }
         if (reached.covers_until_ms > f->caught_up_ms)
                 f->caught_up_ms = reached.covers_until_ms;
-        if (reached.requested_ms > f->received_ms)
+        /* A switchover would leave the files of the primary's mount behind, so it must wait (mirror rule M21).
+         * A failover need not, because these files are then out of reach anyway. */
+        if (reached.requested_ms > f->received_ms && !f->primary_skips_mount)
                 f->received_ms = reached.requested_ms;
 }
 
@@ -289,6 +291,29 @@ static bool lacks_only_busy_files(const struct mirror_replica *f, const struct p
                reply->unpublished_ms >= UNREADABLE_AFTER_MS;
 }
 
+static void update_lag_after_reply(struct mirror_replica *f, const struct proto_changes_end *reply,
+                                   int64_t now)
+{
+        f->primary_skips_mount = reply->skipped_mount[0] != '\0';
+        /* A disk flush during this batch may have completed the version of an earlier reply. */
+        update_lag(f);
+        /* Changes that the primary has not announced yet count toward the lag, so subtract
+         * their age (mirror rule M20). */
+        f->newest_target = (struct lag_target){.version = reply->version,
+                                               .covers_until_ms = now - reply->unpublished_ms,
+                                               .requested_ms = now};
+        if (f->primary_skips_mount && !reply->unpublished_reason[0])
+                text_format(f->unpublished_reason, sizeof(f->unpublished_reason),
+                            "on the primary, %s; unmount it or exclude the path", reply->skipped_mount);
+        else
+                text_copy(f->unpublished_reason, sizeof(f->unpublished_reason), reply->unpublished_reason);
+        if (f->oldest_target.requested_ms == 0)
+                f->oldest_target = f->newest_target;
+        update_lag(f);
+        if (lacks_only_busy_files(f, reply) && !f->primary_skips_mount)
+                f->received_ms = now;
+}
+
 int replica_pull_changes(struct mirror_replica *f)
 {
         struct version_stamp newest = timelines_newest(&f->applier.local_history);
@@ -299,7 +324,7 @@ int replica_pull_changes(struct mirror_replica *f)
                 .long_poll_ms = unsynced && f->long_poll_ms > UNFLUSHED_LONG_POLL_MS ? UNFLUSHED_LONG_POLL_MS
                                                                                      : f->long_poll_ms,
                 .inline_budget = f->inline_cache ? INLINE_BYTES_MAX : 0,
-                .unfinished = change_queue_count(f->mirror->manifest),
+                .unfinished = change_queue_count(f->mirror->manifest) + f->root_is_new,
                 .position = newest.timeline == f->applier.timeline ? newest.version : 0};
         struct proto_changes_end changes_end = {0};
         int64_t now = mirror_now_ms();
@@ -312,6 +337,7 @@ int replica_pull_changes(struct mirror_replica *f)
         if (prefetch_is_due(&f->prefetch))
                 ask.long_poll_ms = 0;
         f->prefetch.announced = false;
+        text_copy(ask.error, sizeof(ask.error), f->applier.error_text);
         proto_send_changes_request(f->channel, &ask);
         int error = channel_flush(f->channel);
         /* If the reply is late, the primary may have failed. Flush the applied changes to disk now, so that
@@ -353,19 +379,7 @@ int replica_pull_changes(struct mirror_replica *f)
                 history_clear_rebuilt_flag(f->mirror);
         }
         set_root_attributes(f);
-        /* A disk flush during this batch may have completed the version of an earlier reply. */
-        update_lag(f);
-        /* Changes that the primary has not announced yet count toward the lag, so subtract
-         * their age (mirror rule M20). */
-        f->newest_target = (struct lag_target){.version = changes_end.version,
-                                               .covers_until_ms = now - changes_end.unpublished_ms,
-                                               .requested_ms = now};
-        text_copy(f->unpublished_reason, sizeof(f->unpublished_reason), changes_end.unpublished_reason);
-        if (f->oldest_target.requested_ms == 0)
-                f->oldest_target = f->newest_target;
-        update_lag(f);
-        if (lacks_only_busy_files(f, &changes_end))
-                f->received_ms = now;
+        update_lag_after_reply(f, &changes_end, now);
         update_status(f);
         error = prefetch_continue(f);
         /* The disk is full. Shrink the trash, or else pause, so that the same files are not transferred again
@@ -420,6 +434,7 @@ void replica_role_end(struct mirror_replica *f)
         replica_disconnect_primary(f);
         (void)flush_and_report_position(f);
         id_map_end(&f->id_map);
+        inner_mounts_destroy(&f->scan.mounts);
         inline_cache_free(f->inline_cache);
         f->inline_cache = NULL;
         item_destroy(&f->root);
@@ -448,7 +463,7 @@ static int connect_and_replicate(struct mirror_replica *f)
         return error;
 }
 
-static void report_error(const struct mirror_replica *f, int error)
+static void report_error(struct mirror_replica *f, int error)
 {
         struct mirror *m = f->mirror;
 
@@ -468,6 +483,8 @@ static void report_error(const struct mirror_replica *f, int error)
         case -EIO:
         case -ENOMEM:
         case -EROFS:
+                text_format(f->applier.error_text, sizeof(f->applier.error_text),
+                            "cannot write the files or the manifest: %s", strerror(-error));
                 mirror_set_status_text(
                         m,
                         "this replica cannot write the mirrored files or the manifest (file index) %s: %s; check the free space and the state of this server's disks",

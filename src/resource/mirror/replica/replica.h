@@ -47,6 +47,7 @@ struct mirror_replica {
         struct version_stamp durable_position;
         /* why the primary has not announced its latest changes; may be "" */
         char unpublished_reason[PROTO_REASON_SIZE];
+        bool primary_skips_mount; /* the primary has a mount point in the directory that is not excluded */
         /* the oldest and the newest version announced by the primary that the replica has not reached yet;
          * used to measure the lag */
         struct lag_target oldest_target, newest_target;

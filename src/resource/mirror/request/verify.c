@@ -5,6 +5,7 @@
 #include "base/text.h"
 #include "resource/mirror/integrity/repair.h"
 #include "resource/mirror/integrity/scrub.h"
+#include "resource/mirror/scan/skip.h"
 
 #include <string.h>
 #include <unistd.h>
@@ -189,6 +190,9 @@ static void run_verification(struct verification *v)
         report_mismatched_files(v, summary);
         damage_report();
         (void)send_row(v, "summary", summary);
+        char omission[TREE_ERROR_SIZE];
+        if (scan_describe_omissions(r->path, OMISSIONS_FOR_COMMANDS, omission, sizeof(omission)) > 0)
+                request_fail(r, "not all files were verified: %s", omission);
 }
 
 void request_handle_verify(struct mirror_request *r)

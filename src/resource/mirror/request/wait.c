@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "resource/mirror/primary/requests.h"
 #include "resource/mirror/request/replica_list.h"
+#include "resource/mirror/scan/skip.h"
 
 #include <unistd.h>
 
@@ -28,6 +29,7 @@ struct wait_context {
         struct version_stamp target;
         int64_t published_ms;
         char unpublished_reason[TREE_ERROR_SIZE];
+        char omission[TREE_ERROR_SIZE]; /* describes files that the primary does not send, or "" */
         size_t count;
         struct configured_replica replica[MIRROR_REPLICAS_MAX];
         struct wait_progress progress[MIRROR_REPLICAS_MAX];
@@ -86,9 +88,12 @@ static void describe_replica(const struct wait_context *w, size_t i, char *text,
         const struct configured_replica *r = &w->replica[i];
 
         if (w->progress[i].current)
-                text_copy(text, size, "is up to date");
+                text_copy(text, size,
+                          w->omission[0] ? "lacks the files that the primary skips" : "is up to date");
         else if (!r->connected)
                 text_copy(text, size, "is not connected to the primary");
+        else if (w->target.timeline && r->state.error[0])
+                text_format(text, size, "cannot apply all changes: %s", r->state.error);
         else if (w->target.timeline && r->state.unfinished > 0)
                 text_format(text, size, "is missing %llu file%s; see 'haven mirror list'",
                             (unsigned long long)r->state.unfinished, r->state.unfinished > 1 ? "s" : "");
@@ -98,14 +103,15 @@ static void describe_replica(const struct wait_context *w, size_t i, char *text,
 
 static void send_results(const struct wait_context *w, bool timed_out, int64_t timeout_ms)
 {
-        char text[128], lagging[MIRROR_REQUEST_ERROR_SIZE] = "", timeout[DURATION_TEXT_SIZE];
+        char text[320], lagging[MIRROR_REQUEST_ERROR_SIZE] = "", timeout[DURATION_TEXT_SIZE];
         size_t n = 0;
 
         for (size_t i = 0; i < w->count; i++) {
                 describe_replica(w, i, text, sizeof(text));
+                text_sanitize(text);
                 request_send_reply_row(w->request,
                                        json_pack("{s:s, s:b, s:s}", "node", w->replica[i].name, "current",
-                                                 w->progress[i].current, "text", text));
+                                                 w->progress[i].current && !w->omission[0], "text", text));
                 if (!w->progress[i].current)
                         n += text_format(lagging + n, sizeof(lagging) - n, "%s%s %s", n ? "; " : "",
                                          w->replica[i].name, text);
@@ -116,6 +122,10 @@ static void send_results(const struct wait_context *w, bool timed_out, int64_t t
                              w->target.timeline ? lagging : w->unpublished_reason);
         else if (n > 0)
                 request_fail(w->request, "%s", lagging);
+        else if (w->omission[0])
+                request_fail(w->request,
+                             "on the primary, %s; exclude the path if the replicas do not need it",
+                             w->omission);
 }
 
 static void await_replicas(struct wait_context *w, const struct publish_request *publication,
@@ -136,6 +146,8 @@ static void await_replicas(struct wait_context *w, const struct publish_request 
                         return;
                 }
                 if (ended || now - began >= timeout_ms || request_is_cancelled(w->request)) {
+                        (void)scan_describe_omissions(w->request->path, OMISSIONS_FOR_COMMANDS, w->omission,
+                                                      sizeof(w->omission));
                         send_results(w, !ended, timeout_ms);
                         return;
                 }

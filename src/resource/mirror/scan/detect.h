@@ -4,6 +4,8 @@
 
 #include <stdbool.h>
 
+#define MOUNT_POINT_MESSAGE "is a mount point and is not replicated"
+
 /* Returns true if the directory `name` in `fd` is a data directory of PostgreSQL or MariaDB. */
 bool detect_database_directory(int fd, const char *name);
 #define DATABASE_DIRECTORY_MESSAGE "is a database directory and is not replicated; see haven-databases(5)"

@@ -4,6 +4,9 @@
 
 #include <stdbool.h>
 
+/* The name to test for whether all contents of a directory are excluded. Only wildcards match it. */
+#define PATTERN_ANY_NAME "\1\1\1\1"
+
 /* Returns true if the patterns exclude this entry itself. `list` has a newline after each pattern, and `path`
  * is relative to the root of the tree. The last matching pattern decides. */
 bool pattern_excludes_entry(const char *list, const char *path, bool is_directory);

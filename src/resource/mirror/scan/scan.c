@@ -335,13 +335,13 @@ static bool is_new_directory(const struct manifest_row *old, const struct stat *
 /* If a database directory has just been created, tells the replicas to delete the files in it and returns
  * true. Database directories are not replicated, but some files may have been sent before the directory was
  * recognized as one. */
-static bool delete_new_database_on_replicas(struct scan *l, const char *dir, const char *name,
+static bool delete_new_database_on_replicas(struct scan *l, int fd, const char *dir, const char *name,
                                             const struct manifest_row *old)
 {
         char path[ITEM_PATH_SIZE];
 
         if (!l->timeline || !old || old->item.type != ITEM_DIRECTORY || !item_path_join(dir, name, path) ||
-            !scan_has_only_new_files(l, path))
+            !detect_database_directory(fd, name) || !scan_has_only_new_files(l, path))
                 return false;
         delete_rows_below(l, dir, name, true);
         path_set_add_name(&l->rescan_paths, dir, name);
@@ -428,7 +428,8 @@ static bool scan_entry(struct scan *l, int fd, const char *dir, const char *name
         }
         if (old && old->item.type == ITEM_SKIPPED && !l->timeline && old->stamp.timeline)
                 return false; /* The primary does not replicate this path. */
-        if (old && (is_unchanged(old, &st) || old->missing)) {
+        bool covered = !S_ISDIR(st.st_mode) && inner_mounts_contain(l, dir, name, false);
+        if (old && !covered && (is_unchanged(old, &st) || old->missing)) {
                 if (old->missing)
                         manifest_update_inode(l->manifest, dir, name, old->inode, old->ctime);
                 if (is_unchanged(old, &st)) {
@@ -440,7 +441,7 @@ static bool scan_entry(struct scan *l, int fd, const char *dir, const char *name
          * while the inode is the same. Another file that was moved to this name must be read, because its
          * content may exist nowhere else (mirror rule M6). */
         bool runs = old && old->item.type == ITEM_SKIPPED && old->item.size == ITEM_VM_IMAGE_MARKER;
-        if (old && (old->item.type == ITEM_FILE || runs) && old->inode == st.st_ino &&
+        if (old && !covered && (old->item.type == ITEM_FILE || runs) && old->inode == st.st_ino &&
             busy_files_in_cooldown(l->busy_files, dir, name, clock_now_ns(CLOCK_MONOTONIC))) {
                 if (runs)
                         scan_report_skipped(l, dir, name, ACTIVE_VM_IMAGE_MESSAGE);
@@ -472,7 +473,7 @@ static bool scan_entry(struct scan *l, int fd, const char *dir, const char *name
                 scan_report_skipped(l, dir, name, IMAGE_IN_USE_MESSAGE);
         if (old && !l->timeline)
                 keep_primary_attributes(&old->item, &is);
-        if (is.type == ITEM_SKIPPED && delete_new_database_on_replicas(l, dir, name, old))
+        if (is.type == ITEM_SKIPPED && delete_new_database_on_replicas(l, fd, dir, name, old))
                 return false;
         bool goes_on = is.type == ITEM_DIRECTORY && is_new_directory(old, &st);
         if (old && item_equal(&old->item, &is)) {
@@ -656,6 +657,8 @@ bool scan_full_tree(struct scan *l, bool (*between)(void *user), void *user)
                 l->errors++;
                 return false;
         }
+        (void)inner_mounts_refresh(l, &left);
+        path_set_clear(&left);
         l->skipped_text[0] = '\0';
         backlog_pass_begin(BACKLOG_SCAN);
         backlog_pass_begin(BACKLOG_SQLITE_SIDECARS);

@@ -9,6 +9,7 @@
 #include "resource/mirror/manifest/manifest.h"
 #include "resource/mirror/scan/busy_files.h"
 #include "resource/mirror/scan/exclude.h"
+#include "resource/mirror/scan/mounts.h"
 #include "resource/mirror/scan/path_set.h"
 #include "resource/mirror/scan/pending.h"
 
@@ -39,6 +40,7 @@ struct scan {
         struct path_set busy_paths; /* the continuously written files, which are scanned again in a second */
 
         const struct exclude_patterns *exclude; /* may be NULL */
+        struct inner_mounts mounts;
         /* a full scan has checked the extended attributes of unchanged files, so later scans need not */
         bool attributes_reviewed;
         struct busy_files *busy_files;

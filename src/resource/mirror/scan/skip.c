@@ -3,6 +3,7 @@
 
 #include "base/text.h"
 #include "resource/mirror/backlog.h"
+#include "resource/mirror/request/format.h"
 #include "resource/mirror/scan/detect.h"
 
 #include <fcntl.h>
@@ -10,20 +11,22 @@
 #include <unistd.h>
 
 #define PATH_DISPLAY_MAX 200 /* maximum bytes of a path in the status */
+#define PROBLEM_PATH_MAX 100 /* the same in the cause of a problem */
 
+static const char long_path_reason[] = "has a path of more than 4095 bytes and is not replicated";
 static const char special_file_reason[] = "is a socket, FIFO or device and is not replicated";
 
 const char *scan_skip_reason(const struct scan *l, int fd, const char *dir, const char *name,
                              const struct stat *st)
 {
         if (strlen(dir) + strlen(name) + 2 > ITEM_PATH_SIZE)
-                return "has a path of more than 4095 bytes and is not replicated";
+                return long_path_reason;
+        if (inner_mounts_contain(l, dir, name, S_ISDIR(st->st_mode)))
+                return MOUNT_POINT_MESSAGE;
         if (S_ISREG(st->st_mode) || S_ISLNK(st->st_mode))
                 return NULL;
         if (!S_ISDIR(st->st_mode))
                 return special_file_reason;
-        if (tree_is_mount(l->tree, dir, name))
-                return "is a mount point and is not replicated";
         return detect_database_directory(fd, name) ? DATABASE_DIRECTORY_MESSAGE : NULL;
 }
 
@@ -34,7 +37,47 @@ void scan_report_skipped(struct scan *l, const char *dir, const char *name, cons
         if (why != special_file_reason || !l->skipped_text[0])
                 text_format(l->skipped_text, sizeof(l->skipped_text), "%.*s%s%s%s %s", PATH_DISPLAY_MAX, dir,
                             strlen(dir) > PATH_DISPLAY_MAX ? "..." : "", dir[0] ? "/" : "", name, why);
-        backlog_set(BACKLOG_SCAN, dir, name, BACKLOG_SKIPPED, "%s", why);
+        bool omits_data = why != special_file_reason && strcmp(why, IMAGE_IN_USE_MESSAGE) != 0;
+        backlog_set(BACKLOG_SCAN, dir, name, omits_data ? BACKLOG_OMITTED : BACKLOG_SKIPPED, "%s", why);
+}
+
+struct omission_search {
+        const char *top;
+        enum omission_filter filter;
+        char *text;
+        size_t size, count;
+};
+
+static bool count_omission(void *user, const struct backlog_entry *e)
+{
+        struct omission_search *s = user;
+        size_t n = strlen(e->path);
+        char path[TREE_ERROR_SIZE];
+
+        if (e->state != BACKLOG_OMITTED ||
+            (s->filter == OMISSIONS_MOUNTS && strcmp(e->reason, MOUNT_POINT_MESSAGE) != 0) ||
+            (s->filter == OMISSIONS_FOR_COMMANDS && strcmp(e->reason, long_path_reason) == 0) ||
+            !(request_path_is_below(e->path, s->top) || request_path_is_below(s->top, e->path)))
+                return true;
+        /* Keep the first description in alphabetical order, so that the text is stable. */
+        text_format(path, sizeof(path), "%.*s%s %s", PROBLEM_PATH_MAX, e->path,
+                    n > PROBLEM_PATH_MAX ? "..." : "", e->reason);
+        if (s->count++ == 0 || strcmp(path, s->text) < 0)
+                text_copy(s->text, s->size, path);
+        return true;
+}
+
+size_t scan_describe_omissions(const char *top, enum omission_filter filter, char *text, size_t size)
+{
+        struct omission_search s = {.top = top, .filter = filter, .text = text, .size = size};
+
+        text[0] = '\0';
+        if (backlog_count(BACKLOG_SCAN, BACKLOG_OMITTED) > 0)
+                (void)backlog_for_each(count_omission, &s);
+        size_t n = strlen(text);
+        if (s.count > 1)
+                text_format(text + n, size - n, " (1 of %zu paths)", s.count);
+        return s.count;
 }
 
 void scan_mark_directory_dirty(struct scan *l, const char *dir)

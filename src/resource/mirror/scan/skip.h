@@ -10,6 +10,15 @@ const char *scan_skip_reason(const struct scan *l, int fd, const char *dir, cons
 /* Reports that an entry is not replicated, both in the mirror's status and in the backlog (the list of
  * unreplicated paths). */
 void scan_report_skipped(struct scan *l, const char *dir, const char *name, const char *why);
+enum omission_filter {
+        OMISSIONS_ALL,
+        /* all but overlong paths, with which any user could make the operator's commands fail */
+        OMISSIONS_FOR_COMMANDS,
+        OMISSIONS_MOUNTS
+};
+/* Counts the skipped paths that hold data and are at, above or below `top`. Describes one of them in `text`,
+ * which is "" if there is none. Any thread may call this function. */
+size_t scan_describe_omissions(const char *top, enum omission_filter filter, char *text, size_t size);
 /* Returns true if the manifest records the directory as not replicated (ITEM_SKIPPED). */
 bool scan_is_skipped(const struct scan *l, const char *dir);
 /* Returns true if the directory or one of its ancestors is skipped or excluded. `verified` is a cache that

@@ -82,6 +82,16 @@ static const struct problem_type helper_problem_types[] = {
          .delay_s = 15,
          .remedy =
                  "exclude the file from the mirror, make it smaller, or increase the setting 'loss' (the allowed replication lag). Alternatively, move the directory to XFS or btrfs, where haven can take a snapshot of a file that keeps changing"},
+        {.code = "mirror-path-skipped",
+         .severity = SEVERITY_REDUNDANCY_LOST,
+         .delay_s = 5,
+         .remedy =
+                 "the other nodes lack these files; move them out of the mirrored directory, or add the path to the mirror's 'exclude' setting and run 'haven reload'; 'haven mirror list' shows all skipped paths"},
+        {.code = "mirror-receiver-stalled",
+         .severity = SEVERITY_WARNING,
+         .delay_s = 20,
+         .remedy =
+                 "check the receiver's disk and its connection; 'systemctl status haven-mirror' on the receiver shows its state"},
         {.code = "mirror-mass-deletion",
          .severity = SEVERITY_WARNING,
          .remedy =

@@ -2,6 +2,7 @@
  * like ordinary files, such as databases and disk images that are in use. */
 #include "tools/cli/offline.h"
 
+#include "base/system/mount_table.h"
 #include "base/text.h"
 #include "resource/mirror/options.h"
 #include "resource/mirror/scan/detect.h"
@@ -11,6 +12,7 @@
 #include <fts.h>
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -58,6 +60,28 @@ static void print_file_warning(const char *tree, const char *path, const char *w
         fprintf(stderr, "on this machine: mirror %s: %s %s\n", tree, text, what);
 }
 
+/* The mount table is used, because the walk of a large tree ends before it has seen every entry. */
+static void check_mount_points(const char *tree, const char *exclude)
+{
+        char root[PATH_MAX], inside[2 * PATH_MAX];
+        struct mount_table t;
+
+        if (!realpath(tree, root) || mount_table_read("/proc/self/mountinfo", &t) < 0)
+                return;
+        size_t n = strlen(root);
+        for (const struct mount_entry *e = t.entry; e < t.entry + t.count; e++) {
+                if (!mount_path_is_within(e->point, root) || !e->point[n] ||
+                    e != mount_find_by_path(&t, e->point))
+                        continue;
+                text_format(inside, sizeof(inside), "%s/" PATTERN_ANY_NAME, e->point + n + 1);
+                if (!pattern_excludes(exclude, inside, false))
+                        print_file_warning(tree, e->point,
+                                           MOUNT_POINT_MESSAGE
+                                           "; unmount it, or add it to the setting exclude");
+        }
+        mount_table_free(&t);
+}
+
 void cli_check_mirror_contents(const struct config_resource *mirror)
 {
         const char *path = mirror->name;
@@ -67,6 +91,7 @@ void cli_check_mirror_contents(const struct config_resource *mirror)
         FTSENT *e;
 
         mirror_options_from_config(&mirror->mirror.options, &options);
+        check_mount_points(path, options.exclude);
         for (int i = 0; tree && i < SCAN_ENTRIES_MAX && (e = fts_read(tree)) != NULL; i++) {
                 bool directory = e->fts_info == FTS_D;
                 if ((directory && strcmp(e->fts_name, ".haven") == 0) || /* skip haven's own working files */

@@ -7,6 +7,22 @@
 #include <string.h>
 #include <unistd.h>
 
+/* The replica `node` cannot store a change and reports no position. Node 2 receives everything. */
+static void check_obstructed(int node)
+{
+        const struct applier *c = &p.node[node].follow.applier;
+
+        play_look(&p);
+        for (int i = 0; i < 5; i++) {
+                (void)play_follow(&p, node);
+                (void)play_follow(&p, 2);
+        }
+        assert_false(play_follow(&p, node));
+        assert_true(play_follow(&p, 2));
+        assert_non_null(strstr(c->error_text, "is in the way"));
+        assert_int_equal(p.node[node].m.status.position.timeline, 0);
+}
+
 static void own_things_stay_where_they_are(void **state)
 {
         sh(1, "mkdir a/run; mkfifo a/run/fifo");
@@ -80,7 +96,7 @@ static void a_copy_s_own_database_stays_where_the_owner_has_files(void **state)
            "mkdir -m 700 pg db; mkdir -p pg/base pg/global; echo 15 >pg/PG_VERSION; echo row >pg/table; mkdir -p db/mysql; echo row >db/ibdata1");
         play_level(&p);
         sh(0, "rm -r pg db; mkdir pg; echo new >pg/table; echo new >db"); /* as while a backup is restored */
-        play_level(&p);
+        check_obstructed(1);
         sh(1, "grep -q row pg/table; grep -q row db/ibdata1; test $(stat -c %a pg) = 700");
         sh(2, "grep -q new pg/table; grep -q new db");
 }
@@ -116,7 +132,7 @@ static void a_former_owner_s_database_stays_where_the_next_one_has_files(void **
         play_level(&p);
         play_lead(&p, 1);
         sh(1, "mkdir -m 755 disk; echo new >disk/file");
-        play_level(&p);
+        check_obstructed(0);
         sh(0, "test ! -e disk/file; test $(stat -c %a disk) = 700");
         sh(2, "test -e disk/file");
 }

@@ -190,7 +190,7 @@ REMOVALS = [
      "        if (goal == MIRROR_GOAL_PRIMARY && !m->status.position.timeline && !mirror_main.desired.begin) {\n", "        if (false) {\n",
      "program nobody_leads_without_a_whole_copy"),
     ("M20", "a replica ignores the age of unpublished changes", "replica/replica.c",
-     "now - changes_end.unpublished_ms", "now", "lag a_busy_file_is_unpublished_until_it_is_read"),
+     "now - reply->unpublished_ms", "now", "lag a_busy_file_is_unpublished_until_it_is_read"),
     ("M20", "a scan with read errors counts as complete", "primary/primary.c",
      "!scanned || l->scan.errors > 0", "!scanned", "lag a_read_error_counts_as_lag"),
     ("M21", "the primary stops without a full scan", "primary/shutdown.c",
