@@ -12,6 +12,7 @@
  *   stopped       The server shut down cleanly, and its files were synced.
  *   crashed       The server crashed while the data contained non-transactional tables.
  *   restored      `haven database adopt` has chosen this data; its promotion also records a new ID.
+ *   outside       A server outside haven has used the data (outside_run.c). This is handled like a crash.
  *
  * The recovery ID is a random string, stored as the comment of the empty table mysql.haven_recovery. Only a
  * full copy transfers it. */
@@ -34,6 +35,7 @@
 #define STOPPED_MARKER         "stopped"
 #define CRASHED_MARKER         "crashed"
 #define RESTORED_MARKER        "restored"
+#define OUTSIDE_MARKER         "outside"
 #define TABLE_SCAN_INTERVAL_MS 2000
 
 static int create_marker_file(const struct data_settings *s, const char *name)
@@ -156,6 +158,8 @@ int maria_record_server_start(struct data_context *d)
                 m->recent_clones = 0;
         }
         unlink(maria_private_path(&d->settings, STOPPED_MARKER, path));
+        if (unlink(maria_private_path(&d->settings, MARIA_LAST_RUN_FILE, path)) == 0)
+                (void)maria_dir_sync(maria_private_path(&d->settings, "", path));
         if (r == 0)
                 r = create_marker_file(&d->settings, format_running_marker(name));
         if (r == 0)
@@ -170,14 +174,36 @@ bool maria_has_crashed_tables(const struct data_settings *s)
         return access(maria_private_path(s, CRASHED_MARKER, path), F_OK) == 0 || errno != ENOENT;
 }
 
-void maria_clear_crash_markers(const struct data_settings *s)
+static void remove_recovery_markers(const struct data_settings *s)
 {
         char path[MARIA_PATH_SIZE];
 
         find_previous_boot_markers(s, true);
         unlink(maria_private_path(s, CRASHED_MARKER, path));
         unlink(maria_private_path(s, RESTORED_MARKER, path));
+        unlink(maria_private_path(s, OUTSIDE_MARKER, path));
         (void)maria_dir_sync(maria_private_path(s, "", path));
+}
+
+void maria_clear_crash_markers(const struct data_settings *s)
+{
+        char path[MARIA_PATH_SIZE];
+
+        unlink(maria_private_path(s, MARIA_LAST_RUN_FILE, path));
+        unlink(maria_private_path(s, MARIA_HISTORY_FILE, path));
+        remove_recovery_markers(s);
+}
+
+int maria_mark_outside_run(const struct data_settings *s)
+{
+        return create_marker_file(s, OUTSIDE_MARKER);
+}
+
+bool maria_has_run_outside(const struct data_settings *s)
+{
+        char path[MARIA_PATH_SIZE];
+
+        return access(maria_private_path(s, OUTSIDE_MARKER, path), F_OK) == 0;
 }
 
 int maria_mark_restored(const struct data_settings *s)
@@ -191,18 +217,22 @@ bool maria_update_recovery_id(struct data_context *d)
         char id[MARIA_RECOVERY_ID_SIZE], path[MARIA_PATH_SIZE];
         bool crashed = maria_has_crashed_tables(&d->settings);
         bool restored = access(maria_private_path(&d->settings, RESTORED_MARKER, path), F_OK) == 0;
+        bool outside = maria_has_run_outside(&d->settings);
 
-        if (!crashed && !restored)
+        if (!crashed && !restored && !outside)
                 return true;
-        text_format(id, sizeof(id), "%s%08x%08x", restored ? MARIA_RESTORED_ID_PREFIX : "", maria_random_id(),
-                    maria_random_id());
+        text_format(id, sizeof(id), "%s%08x%08x",
+                    restored  ? MARIA_RESTORED_ID_PREFIX
+                    : outside ? MARIA_OUTSIDE_ID_PREFIX
+                              : "",
+                    maria_random_id(), maria_random_id());
         if (!maria_execute(
                     m,
                     "create or replace table mysql.haven_recovery (unused int primary key) engine = innodb comment = '%s'",
                     id) ||
             !maria_accounts_create(d))
                 return false;
-        maria_clear_crash_markers(&d->settings);
+        remove_recovery_markers(&d->settings);
         if (!crashed)
                 return true;
         data_log_event(

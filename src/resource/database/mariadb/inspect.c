@@ -3,6 +3,7 @@
 #include "resource/database/mariadb/mariadb.h"
 
 #include "base/text.h"
+#include "resource/database/mariadb/outside_run.h"
 #include "resource/database/mariadb/replication/strict_mode.h"
 #include "resource/database/mariadb/saved_state.h"
 #include "resource/database/mariadb/sessions.h"
@@ -81,6 +82,7 @@ static bool query_server_variables(struct maria_engine *m)
                 m,
                 "select @@global.read_only as read_only, @@global.server_id as number,"
                 " @@global.gtid_binlog_pos as written, @@global.gtid_slave_pos as applied,"
+                " @@global.gtid_binlog_state as history,"
                 " @@global.rpl_semi_sync_master_enabled as enabled,"
                 " @@global.rpl_semi_sync_master_wait_no_slave = 1 and"
                 " @@global.rpl_semi_sync_master_wait_point = 'AFTER_SYNC' and"
@@ -103,6 +105,8 @@ static bool query_server_variables(struct maria_engine *m)
                 now->semisync_enforced = atoi(maria_column_value(result, row, "endless")) != 0;
                 gtid_set_parse(maria_column_value(result, row, "written"), &now->binlog_pos);
                 gtid_set_parse(maria_column_value(result, row, "applied"), &now->slave_pos);
+                free(m->history.local);
+                m->history.local = strdup(maria_column_value(result, row, "history"));
                 now->current_pos = now->binlog_pos;
                 gtid_set_merge(&now->current_pos, &now->slave_pos);
         }
@@ -384,35 +388,6 @@ static enum data_role infer_role_of_unresponsive_server(struct data_context *d)
         return DATA_ROLE_PRIMARY;
 }
 
-/* Detects a direct write to a replica. A transaction with the replica's own server_id can come only from a
- * client that is privileged to bypass read_only. */
-static void report_write_on_replica(struct data_context *d)
-{
-        struct maria_engine *m = maria_get_engine(d);
-        char text[64];
-
-        for (uint8_t i = 0; i < m->state.binlog_pos.count; i++) {
-                const struct gtid *g = &m->state.binlog_pos.entry[i];
-
-                if (g->server != m->state.server_id ||
-                    (g->server != m->replica_server_id && !m->state.slave.configured) ||
-                    (g->server == m->last_direct_write.server &&
-                     g->sequence == m->last_direct_write.sequence))
-                        continue;
-                m->last_direct_write = *g;
-                gtid_set_format(&(struct gtid_set){.count = 1, .entry = {*g}}, text, sizeof(text));
-                data_log_event(
-                        d,
-                        "a client wrote directly to this replica (transaction %s), and the primary does not have that "
-                        "change; send writes to the group's virtual IP",
-                        text);
-                text_format(
-                        m->clone_reason, sizeof(m->clone_reason),
-                        "transaction %s was written directly to this replica (clients must write only to the primary)",
-                        text);
-        }
-}
-
 static bool query_server_state(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
@@ -433,9 +408,7 @@ static bool query_server_state(struct data_context *d)
         maria_count_disk_full_threads(d);
         if (m->state.is_primary ? !query_replicas(d, &confirm_threads) : !query_slave_status(m))
                 return false;
-        if (!m->state.is_primary)
-                report_write_on_replica(d);
-        else
+        if (m->state.is_primary)
                 report_primary_state(d, confirm_threads);
         return true;
 }
@@ -541,6 +514,7 @@ void maria_inspect(struct data_context *d)
         maria_report_inspection(d);
         maria_maintain_spare_connection(d);
         inspect_data_directory(d);
+        maria_detect_outside_run(d);
         maria_strict_unlock_writes_if_done(d);
         maria_update_saved_state(d);
         if (d->observed.role == DATA_ROLE_PRIMARY)

@@ -28,6 +28,8 @@
 #define MARIA_ASYNC_USER_PREFIX         "haven:follow:"
 #define MARIA_CLONE_REQUEST_LOCK_PREFIX "haven:clone:"
 #define MARIA_RELAY_LOG_NAME            "haven-relay" /* Base name of the relay log. */
+#define MARIA_HISTORY_FILE              "history"     /* In MARIA_PRIVATE_DIR; see replication/history.c. */
+#define MARIA_LAST_RUN_FILE             "last-run"    /* In MARIA_PRIVATE_DIR; see outside_run.c. */
 #define MARIA_PATH_SIZE                 (DATA_PATH_SIZE + 300)
 
 /* Buffer size for a recovery ID. A server gets a new recovery ID when it is promoted with crashed or restored
@@ -35,6 +37,7 @@
  * has none. */
 #define MARIA_RECOVERY_ID_SIZE   32
 #define MARIA_RESTORED_ID_PREFIX "restored-" /* Prefix of the recovery ID of restored data. */
+#define MARIA_OUTSIDE_ID_PREFIX  "outside-"  /* Likewise for data that a server outside haven has used. */
 #define MARIA_RECOVERY_ID_SQL                                                                                \
         "ifnull((select table_comment from information_schema.tables"                                        \
         " where table_schema = 'mysql' and table_name = 'haven_recovery'), '')"
@@ -206,14 +209,19 @@ struct maria_engine {
         bool use_semisync;
         /* The primary had been promoted before the last attempt to replicate from it. */
         bool primary_was_promoted;
-        uint64_t change_master_at;  /* Time of the last CHANGE MASTER. */
-        uint32_t replica_server_id; /* server_id since replication was started; 0 if unknown. */
-        /* The last transaction that a client wrote directly to this replica. */
-        struct gtid last_direct_write;
+        uint64_t change_master_at; /* Time of the last CHANGE MASTER. */
+        struct {
+                char *local;    /* gtid_binlog_state at the last maria_inspect(). */
+                char *compared; /* `local` when the primary was last asked for its history, or NULL. */
+                /* Transactions at the end of the binary log that were also found in the relay log. */
+                struct gtid_set relayed;
+        } history;
         /* The primary's response to the last status query; valid while its entry in `peer` has `is_primary`
          * set. */
         struct {
                 char *history; /* The primary's gtid_binlog_state. */
+                struct gtid_set slave_pos;
+                uint32_t server_id;
                 char recovery_id[MARIA_RECOVERY_ID_SIZE];
         } primary;
         char recovery_id[MARIA_RECOVERY_ID_SIZE]; /* Recovery ID of the local data. */
@@ -261,6 +269,11 @@ struct maria_engine {
 
         struct gtid_set on_disk_position; /* End position of the binary log while the server is stopped. */
         bool on_disk_read, on_disk_known, unclean_shutdown;
+        struct {
+                pid_t pid;    /* The server that haven started, until its exit has been recorded; or 0. */
+                bool saved;   /* The fingerprint of that server has been saved. */
+                bool outside; /* A run outside haven was detected, and is not recorded on disk yet. */
+        } last_run;
         /* The GTID position that saved_state.c writes to the state file at its next update. */
         struct gtid_set next_recorded_position;
         uint64_t recorded_at;
@@ -406,11 +419,15 @@ int maria_record_server_start(struct data_context *d);
 void maria_record_clean_stop(struct data_context *d);
 /* Returns true if a crash may have damaged non-transactional tables. */
 bool maria_has_crashed_tables(const struct data_settings *s);
+/* Removes everything that haven has recorded about data that has just been replaced. */
 void maria_clear_crash_markers(const struct data_settings *s);
 /* Records that the data was restored from a backup. Returns 0 or a negative errno. */
 int maria_mark_restored(const struct data_settings *s);
-/* Gives the data a new recovery ID if a crash may have damaged tables or the data was restored from a backup.
- * Each replica then sees that its own ID differs, and takes a full copy. Called before a promotion. Returns
+/* Records that a server outside haven has used the data (outside_run.h). Returns 0 or a negative errno. */
+int maria_mark_outside_run(const struct data_settings *s);
+bool maria_has_run_outside(const struct data_settings *s);
+/* Gives the data a new recovery ID after a crash that may have damaged tables, a restore or a run outside
+ * haven. Each replica then sees that its own ID differs, and takes a full copy. Called before a promotion. Returns
  * false and sets `sql_error` on failure. */
 bool maria_update_recovery_id(struct data_context *d);
 

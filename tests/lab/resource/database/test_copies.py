@@ -464,5 +464,6 @@ def test_administrators_write_while_a_mariadb_moves(copies):
             writer.wait_commit()
             d.wait_current()
     for name in d.names:
-        for reason in ("conflicts with the data on this replica", "replication cannot continue from GTID", "is not a copy of this group"):
+        for reason in ("conflicts with the data on this replica", "replication cannot continue from GTID", "is not a copy of this group",
+                       "is not in the history of the primary"):
             assert reason not in d.c[name].log(), "nobody has more than the owner"

@@ -200,12 +200,55 @@ static void test_tables(void **state)
                          -ENOENT);
 }
 
+static void test_history_containment(void **state)
+{
+        static const struct {
+                const char *replica, *replica_applied, *primary, *primary_applied, *forgotten;
+                bool same_primary;
+                const char *result; /* The missing transaction after "!", or else the forgotten ones. */
+        } cases[] = {
+                {"", "", "0-1-5", "", "", true, ""},
+                {"0-1-5,0-2-7", "0-2-7", "0-1-5,0-2-9,1-2-1", "", "", true, ""},
+                /* Ahead of the primary, or a local write in any domain. */
+                {"0-1-6", "0-1-5", "0-1-5", "", "", true, "!0-1-6"},
+                {"0-1-5,0-2-6", "0-1-5", "0-1-9", "", "", false, "!0-2-6"},
+                {"0-1-5,1-2-1", "0-1-5", "0-1-9", "1-7-50", "", true, "!1-2-1"},
+                {"0-2-6,0-1-9", "0-1-9", "0-1-9", "", "", true, "!0-2-6"},
+                {"0-1-5,0-2-6,0-3-9", "0-3-9", "0-1-5,0-3-9", "", "", false, "!0-2-6"},
+                /* The primary began as a full copy. */
+                {"0-1-3,0-2-5,0-3-7", "0-3-7", "0-3-9", "", "", false, "0-1-3,0-2-5"},
+                {"0-1-3,0-3-7", "0-3-7", "0-3-9", "", " 0-1-3", true, "0-1-3"},
+                /* The primary has deleted domain 1, or never had it. */
+                {"0-1-5,1-1-2,1-2-3", "0-1-5,1-2-3", "0-1-5", "", "", true, "1-1-2,1-2-3"},
+                {"0-1-5,1-1-2", "0-1-5,1-1-2", "0-1-5", "1-1-2", "", false, "1-1-2"},
+                {"0-1-5,1-1-2", "0-1-5,1-1-2", "0-1-5", "", "1-1-2", false, "1-1-2"},
+                {"0-1-5,1-1-2", "0-1-5,1-1-2", "0-1-5", "", "", false, "!1-1-2"},
+                {"0-1-5,1-1-3", "0-1-5,1-1-2", "0-1-5", "1-1-2", "1-1-2", true, "!1-1-3"},
+        };
+
+        for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+                struct gtid_set replica, primary, missing = {.count = 1};
+                const struct gtid_comparison c = {cases[i].replica,   cases[i].primary,
+                                                  &replica,           &primary,
+                                                  cases[i].forgotten, cases[i].same_primary};
+                char text[64];
+
+                assert_true(gtid_set_parse(cases[i].replica_applied, &replica) &&
+                            gtid_set_parse(cases[i].primary_applied, &primary));
+                if (gtid_history_find_missing(&c, &missing.entry[0], text, sizeof(text))) {
+                        text[0] = '!';
+                        gtid_set_format(&missing, text + 1, sizeof(text) - 1);
+                }
+                assert_string_equal(text, cases[i].result);
+        }
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(test_end_of_log), cmocka_unit_test(test_index),
                 cmocka_unit_test(test_surplus),    cmocka_unit_test(test_incomplete_last_event),
-                cmocka_unit_test(test_tables),
+                cmocka_unit_test(test_tables),     cmocka_unit_test(test_history_containment),
         };
 
         return cmocka_run_group_tests(tests, enter_place, remove_place);

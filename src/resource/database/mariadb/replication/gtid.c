@@ -129,12 +129,16 @@ uint64_t gtid_set_sequence_sum(const struct gtid_set *s)
         return sum;
 }
 
+/* Reads the next entry of a history. Returns false at its end. */
+static bool next_history_entry(const char **at, struct gtid *ret)
+{
+        *at = skip_whitespace(*at + (**at == ','));
+        return parse_gtid(at, ret);
+}
+
 bool gtid_history_contains(const char *history, struct gtid g)
 {
-        struct gtid last;
-
-        for (const char *at = skip_whitespace(history); parse_gtid(&at, &last);
-             at = skip_whitespace(at + (*at == ',')))
+        for (struct gtid last; next_history_entry(&history, &last);)
                 if (last.domain == g.domain && last.server == g.server)
                         return last.sequence >= g.sequence;
         return false;
@@ -145,4 +149,76 @@ bool gtid_set_ends_with(const struct gtid_set *s, struct gtid g)
         const struct gtid *last = find_domain(s, g.domain);
 
         return last != NULL && last->server == g.server && last->sequence == g.sequence;
+}
+
+bool gtid_set_covers(const struct gtid_set *s, struct gtid g)
+{
+        const struct gtid *last = find_domain(s, g.domain);
+
+        return gtid_set_ends_with(s, g) || (last != NULL && last->sequence > g.sequence);
+}
+
+/* What a history records about one domain. */
+struct domain_summary {
+        bool exists, has_server;
+        uint64_t lowest_sequence;
+        struct gtid last;
+};
+
+static struct domain_summary summarize_domain(const char *history, struct gtid of)
+{
+        struct domain_summary s = {.lowest_sequence = UINT64_MAX};
+
+        for (struct gtid g; next_history_entry(&history, &g);) {
+                if (g.domain != of.domain)
+                        continue;
+                if (!s.exists || g.sequence > s.last.sequence)
+                        s.last = g;
+                if (g.sequence < s.lowest_sequence)
+                        s.lowest_sequence = g.sequence;
+                s.exists = true;
+                s.has_server |= g.server == of.server;
+        }
+        return s;
+}
+
+/* Returns true if the primary has the data of `g`, a transaction that its history does not list. */
+static bool is_forgotten(const struct gtid_comparison *c, struct gtid g)
+{
+        if (gtid_history_contains(c->forgotten, g))
+                return true;
+        const struct domain_summary primary = summarize_domain(c->primary, g);
+        const struct gtid last = summarize_domain(c->replica, g).last;
+
+        /* The domain was deleted, if the primary once applied its last transaction or sent it to the
+         * replica. A transaction that came from an earlier primary may never have reached this one. */
+        if (!primary.exists)
+                return gtid_set_ends_with(c->primary_applied, last) ||
+                       (c->same_primary && gtid_set_covers(c->replica_applied, last));
+        /* The history of a full copy begins with the last transaction of each domain. The first comparison
+         * with a primary finds everything that is older. */
+        return !c->same_primary && !primary.has_server && g.sequence < primary.lowest_sequence &&
+               g.sequence < last.sequence;
+}
+
+bool gtid_history_find_missing(const struct gtid_comparison *c, struct gtid *ret_missing, char *ret_forgotten,
+                               size_t size)
+{
+        const char *at = c->replica;
+        size_t n = 0;
+
+        ret_forgotten[0] = '\0';
+        for (struct gtid g; next_history_entry(&at, &g);) {
+                if (gtid_history_contains(c->primary, g))
+                        continue;
+                if (!is_forgotten(c, g)) {
+                        *ret_missing = g;
+                        return true;
+                }
+                if (n > 0 && n + 1 < size)
+                        ret_forgotten[n++] = ',';
+                n += strlen(gtid_set_format(&(struct gtid_set){.count = 1, .entry = {g}}, ret_forgotten + n,
+                                            size - n));
+        }
+        return false;
 }

@@ -39,3 +39,19 @@ uint64_t gtid_set_sequence_sum(const struct gtid_set *s);
 bool gtid_history_contains(const char *history, struct gtid g);
 /* Returns true if `g` is exactly the last transaction of its domain in the set. */
 bool gtid_set_ends_with(const struct gtid_set *s, struct gtid g);
+/* Returns true if the set ends with `g`, or with a later transaction of its domain. */
+bool gtid_set_covers(const struct gtid_set *s, struct gtid g);
+
+struct gtid_comparison {
+        const char *replica, *primary;                            /* gtid_binlog_state of each server. */
+        const struct gtid_set *replica_applied, *primary_applied; /* gtid_slave_pos of each server. */
+        const char *forgotten; /* The GTIDs that the last successful comparison returned as forgotten. */
+        bool same_primary;     /* That comparison was with the same primary. */
+};
+
+/* Looks for a transaction that the replica has and the primary lacks, in every domain and for every server
+ * ID. Returns true and sets `ret_missing` if there is one. Otherwise lists in `ret_forgotten` the GTIDs that
+ * are absent from the primary's history although the primary has their data. That is the case if their domain
+ * was deleted there, or if they precede the full copy from which the primary was created. */
+bool gtid_history_find_missing(const struct gtid_comparison *c, struct gtid *ret_missing, char *ret_forgotten,
+                               size_t size);

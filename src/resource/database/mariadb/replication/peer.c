@@ -3,6 +3,7 @@
  * The primary asks its replicas how much they have received. A replica asks the primary whether it may
  * acknowledge commits, and holds a user lock on the primary for as long as it requests a copy of the data. */
 #include "resource/database/mariadb/mariadb.h"
+#include "resource/database/mariadb/replication/history.h"
 
 #include "base/text.h"
 
@@ -159,7 +160,8 @@ static void send_peer_query(struct data_context *d, struct maria_peer *p, bool o
                 /* User locks are recursive, so a lock that this session holds must not be taken again. */
                 text_format(
                         question, sizeof(question),
-                        "select not @@global.read_only as leads, @@global.gtid_binlog_state as history, " MARIA_RECOVERY_ID_SQL
+                        "select not @@global.read_only as leads, @@global.gtid_binlog_state as history,"
+                        " @@global.gtid_slave_pos as applied, @@global.server_id as number, " MARIA_RECOVERY_ID_SQL
                         " as recovery,"
                         " is_used_lock('" MARIA_SYNC_USER_PREFIX "%s') is not null as lets_confirm,"
                         " is_used_lock('" MARIA_RESTRICT_HOSTS_LOCK "') is not null as narrow,"
@@ -171,6 +173,8 @@ static void send_peer_query(struct data_context *d, struct maria_peer *p, bool o
                         listens ? ", 0" : "");
         else
                 text_copy(question, sizeof(question), "show slave status");
+        if (owner)
+                maria_history_begin_comparison(d);
         p->started_at = data_now_ms();
         p->local_position = gtid_set_sequence_sum(&m->state.binlog_pos);
         p->state = PEER_QUERYING;
@@ -192,6 +196,8 @@ static bool store_primary_status(struct data_context *d, const struct maria_peer
                 return false;
         free(m->primary.history);
         m->primary.history = history;
+        m->primary.server_id = (uint32_t)strtoul(maria_column_value(result, row, "number"), NULL, 10);
+        gtid_set_parse(maria_column_value(result, row, "applied"), &m->primary.slave_pos);
         text_copy(m->primary.recovery_id, sizeof(m->primary.recovery_id),
                   maria_column_value(result, row, "recovery"));
         return true;
@@ -229,6 +235,9 @@ static void handle_query_result(struct data_context *d, struct maria_peer *p, MY
                                 store_primary_status(d, p, result, row);
                 p->accepts_acks = row != NULL && atoi(maria_column_value(result, row, "lets_confirm")) != 0;
                 p->hosts_restricted = p->is_primary && atoi(maria_column_value(result, row, "narrow")) != 0;
+                /* A different recovery ID causes a full copy in any case, and explains the difference. */
+                if (p->is_primary && strcmp(m->primary.recovery_id, m->recovery_id) == 0)
+                        maria_history_compare(d);
         } else if (row != NULL) {
                 bool known = gtid_set_parse(maria_column_value(result, row, "Gtid_IO_Pos"), &p->received);
                 p->behind_seconds = (uint32_t)atoi(maria_column_value(result, row, "Seconds_Behind_Master"));

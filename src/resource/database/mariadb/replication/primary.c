@@ -1,6 +1,7 @@
 /* The primary role of the MariaDB engine: promotes a replica, and controls which replica must acknowledge
  * commits. */
 #include "resource/database/mariadb/mariadb.h"
+#include "resource/database/mariadb/replication/history.h"
 #include "resource/database/mariadb/replication/strict_mode.h"
 #include "resource/database/mariadb/saved_state.h"
 
@@ -264,9 +265,15 @@ static enum data_step_result end_replication_for_promotion(struct data_context *
         }
         if (m->relay_lost && !maria_preserve_relay_log(d))
                 return DATA_STEP_FAILED;
-        if (maria_execute(m, "stop slave") && maria_execute(m, "reset slave all")) {
-                m->relay_lost = m->relay_pending = false;
-                return DATA_STEP_DONE;
+        if (maria_execute(m, "stop slave")) {
+                enum data_step_result step = maria_history_verify_for_promotion(d);
+
+                if (step != DATA_STEP_DONE)
+                        return step;
+                if (maria_execute(m, "reset slave all")) {
+                        m->relay_lost = m->relay_pending = false;
+                        return DATA_STEP_DONE;
+                }
         }
         data_set_status(d, "cannot stop replication: %s", m->sql_error);
         return DATA_STEP_FAILED;
@@ -303,7 +310,7 @@ static enum data_step_result promote_server(struct data_context *d)
         }
         maria_events_enable(d);
         m->clone_reason[0] = '\0';
-        m->recovery_id_differs = m->divergence_saved = false;
+        m->recovery_id_differs = m->divergence_saved = m->tables_differ = false;
         set_primary_status(d);
         return DATA_STEP_PENDING;
 }

@@ -60,7 +60,7 @@ bool maria_relay_is_applied(const struct maria_engine *m)
 
 /* Examines a GTID event, and records its position in `s` if the transaction that it begins is not applied
  * yet. The event's text is "BEGIN GTID 0-7-12", or lacks BEGIN for a standalone statement. */
-static void examine_gtid_event(const struct maria_engine *m, const char *file, MYSQL_ROW row,
+static void examine_gtid_event(struct maria_engine *m, const char *file, MYSQL_ROW row,
                                struct relay_search *s)
 {
         const char *at = strstr(row[5], "GTID ");
@@ -69,8 +69,11 @@ static void examine_gtid_event(const struct maria_engine *m, const char *file, M
 
         text_copy(text, sizeof(text), at == NULL ? "" : at + strlen("GTID "));
         text[strspn(text, "0123456789-")] = '\0';
-        if (gtid_set_parse(text, &one) && one.count == 1 && is_gtid_applied(m, one.entry[0]))
+        if (gtid_set_parse(text, &one) && one.count == 1 && is_gtid_applied(m, one.entry[0])) {
+                if (gtid_set_ends_with(&m->state.binlog_pos, one.entry[0]))
+                        gtid_set_add(&m->history.relayed, one.entry[0]);
                 return;
+        }
         text_copy(s->file, sizeof(s->file), file);
         s->offset = strtoull(row[1], NULL, 10);
         s->single_statement = strncmp(row[5], "BEGIN", 5) != 0;

@@ -1,6 +1,7 @@
 /* The replica role of the MariaDB engine: replicates from the primary, or stays read-only while there is
  * none. */
 #include "resource/database/mariadb/mariadb.h"
+#include "resource/database/mariadb/replication/history.h"
 #include "resource/database/mariadb/saved_state.h"
 
 #include "base/text.h"
@@ -36,27 +37,6 @@ static void choose_replication_account(struct data_context *d, char user[static 
                     d->settings.node[d->settings.self].name);
 }
 
-/* Advances gtid_slave_pos to include the transactions that this server wrote as the primary, which appear
- * only in its binary log. The positions are read again, because the SQL thread may have advanced them since
- * maria_inspect(). */
-static bool advance_slave_position(struct maria_engine *m)
-{
-        MYSQL_RES *result = maria_query(m, "select @@global.gtid_binlog_pos, @@global.gtid_slave_pos");
-        MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
-        struct gtid_set written, all;
-        char text[GTID_TEXT_SIZE];
-        bool good = row != NULL && row[0] != NULL && row[1] != NULL && gtid_set_parse(row[0], &written) &&
-                    gtid_set_parse(row[1], &all);
-
-        if (good && !gtid_set_includes(&all, &written)) {
-                gtid_set_merge(&all, &written);
-                good = maria_execute(m, "set global gtid_slave_pos = '%s'",
-                                     gtid_set_format(&all, text, sizeof(text)));
-        }
-        mysql_free_result(result);
-        return good;
-}
-
 enum data_step_result maria_wait_for_promotion(struct data_context *d)
 {
         const char *refusal = maria_get_engine(d)->refusal[d->desired.owner].text;
@@ -82,7 +62,6 @@ static enum data_step_result start_replication(struct data_context *d, const cha
 {
         struct maria_engine *m = maria_get_engine(d);
         const struct data_node *owner = &d->settings.node[d->desired.owner];
-        uint32_t number = maria_random_id();
         char ca[2 * DATA_PATH_SIZE + 4];
 
         maria_quote(trusted_ca(d), '\'', ca, sizeof(ca));
@@ -100,10 +79,15 @@ static enum data_step_result start_replication(struct data_context *d, const cha
                                 data_error_text(-r));
                 return DATA_STEP_FAILED;
         }
-        if ((!m->state.slave.io_running || maria_stop_io_thread(m)) && maria_execute(m, "stop slave") &&
-            (!m->relay_lost || maria_execute(m, "reset slave all")) && maria_clear_replication_filters(m) &&
+        bool stopped =
+                (!m->state.slave.io_running || maria_stop_io_thread(m)) && maria_execute(m, "stop slave");
+        enum data_step_result step = stopped ? maria_history_advance_slave_position(d) : DATA_STEP_FAILED;
+        if (step == DATA_STEP_PENDING)
+                return maria_wait_for_promotion(d);
+        if (step == DATA_STEP_DONE && (!m->relay_lost || maria_execute(m, "reset slave all")) &&
+            maria_clear_replication_filters(m) &&
             maria_execute(m, "set global rpl_semi_sync_slave_enabled = %d", m->use_semisync) &&
-            advance_slave_position(m) && maria_execute(m, "set global server_id = %u", number) &&
+            maria_execute(m, "set global server_id = %u", maria_random_id()) &&
             maria_execute(m, "set global slave_parallel_threads = %u", m->config.parallel_threads) &&
             maria_execute(m,
                           "change master to master_host = '%s', master_port = %u, master_user = '%s',"
@@ -117,7 +101,6 @@ static enum data_step_result start_replication(struct data_context *d, const cha
                 m->relay_lost = m->relay_pending = m->divergence_saved = false;
                 m->change_master_at = data_now_ms();
                 m->primary_was_promoted = false;
-                m->replica_server_id = number;
                 data_set_status(d, "starting replication from %s", owner->name);
                 return DATA_STEP_PENDING;
         }
@@ -287,6 +270,11 @@ static void detect_table_differences(struct data_context *d)
                 text_format(m->clone_reason, sizeof(m->clone_reason),
                             "the data on %s was restored from a backup",
                             d->settings.node[d->desired.owner].name);
+        else if (m->recovery_id_differs && strncmp(m->primary.recovery_id, MARIA_OUTSIDE_ID_PREFIX,
+                                                   strlen(MARIA_OUTSIDE_ID_PREFIX)) == 0)
+                text_format(m->clone_reason, sizeof(m->clone_reason),
+                            "the server on %s has run outside haven",
+                            d->settings.node[d->desired.owner].name);
         else if (m->recovery_id_differs)
                 text_format(
                         m->clone_reason, sizeof(m->clone_reason),
@@ -408,7 +396,7 @@ static enum data_step_result start_as_replica(struct data_context *d, bool has_p
 }
 
 /* Takes a full copy if the data directory is empty or does not belong to this group. Such data has an
- * unrelated history, even if its GTIDs seem to match. */
+ * unrelated history, even if its GTIDs seem to match. The same holds after a run outside haven. */
 static enum data_step_result clone_if_needed(struct data_context *d, bool has_primary)
 {
         char why[DATA_TEXT_SIZE];
@@ -426,8 +414,13 @@ static enum data_step_result clone_if_needed(struct data_context *d, bool has_pr
                 data_set_status(d, "%s", why);
                 return DATA_STEP_FAILED;
         }
-        if (maria_data_belongs_to_group(&d->settings) && is != MARIA_DATADIR_EMPTY)
-                return DATA_STEP_DONE;
+        if (maria_data_belongs_to_group(&d->settings) && is != MARIA_DATADIR_EMPTY) {
+                if (!has_primary || !maria_has_run_outside(&d->settings))
+                        return DATA_STEP_DONE;
+                return maria_get_engine(d)->peer[d->desired.owner].is_primary
+                               ? maria_clone_from_primary(d, "the server on this node has run outside haven")
+                               : maria_wait_for_promotion(d);
+        }
         if (has_primary)
                 return maria_clone_from_primary(
                         d, is == MARIA_DATADIR_HAS_DATA
