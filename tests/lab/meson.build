@@ -51,6 +51,7 @@ lab_files = [
   'net/ready_addresses', 'resource/ready_programs', 'monitor/check_users', 'resource/vanished', 'tools/journal', 'monitor/problems',
   'cluster/containers', 'cluster/crashes', 'tools/jobs', 'tools/secrets', 'cluster/waiting', 'tools/apply_outcomes', 'tools/web_access',
   'tools/web_operations', 'net/ready_links', 'cluster/ready_verified', 'resource/database/data_copy', 'resource/database/postgresql_layout',
+  'resource/database/postgresql_slots',
   'cluster/slow_disks', 'net/cloud_clients', 'net/cloud_guides', 'net/cloud_storm']
 lab_first = 100
 foreach file : lab_files
@@ -65,7 +66,8 @@ newer_env = lab_env # a copy
 newer_env.set('HAVEN_SERVERS', meson.project_build_root() / 'newer/bin')
 newer = []
 foreach which : ['resource/database/test_data_postgresql.py', 'resource/database/test_copies.py::test_a_power_cut_loses_no_acknowledged_row',
+                 'resource/database/test_postgresql_slots.py',
                  'monitor/test_kinds.py::test_a_real_server[postgresql]', 'monitor/test_kinds.py::test_a_real_server[redis]']
   newer += meson.current_source_dir() + '/' + which
 endforeach
-test('lab-newer', find_program('run'), args: newer, suite: 'lab', env: newer_env, timeout: 1200, depends: lab_tools, priority: 95)
+test('lab-newer', find_program('run'), args: newer, suite: 'lab', env: newer_env, timeout: 2400, depends: lab_tools, priority: 95)

@@ -72,6 +72,9 @@ void data_catch_up_check_replica(struct data_context *d)
                 return;
         if (!d->inspection.unresponsive)
                 measure_apply_lag(d, now);
+        /* A backlog can build up while a switchover waits for the slots, so only a later measurement counts. */
+        if (d->observed.awaits_slots)
+                catch_up.caught_up = false;
         d->observed.behind = catch_up.behind;
         d->observed.caught_up = catch_up.caught_up ? catch_up.switchover : (struct epoch){0};
         if (!epoch_is_none(catch_up.switchover) && catch_up.goal != 0 &&

@@ -25,6 +25,7 @@ if pq.found()
                      'postgresql/replication/apply_delay.c', 'postgresql/replication/divergence.c',
                      'postgresql/replication/history_check.c', 'postgresql/replication/primary.c', 'postgresql/replication/rebuild.c',
                      'postgresql/replication/replica.c', 'postgresql/replication/resync.c', 'postgresql/replication/slots.c',
+                     'postgresql/replication/failover_slots.c', 'postgresql/replication/lost_slots.c',
                      'postgresql/replication/synchronous.c',
                      'postgresql/replication/user_slots.c', 'postgresql/storage/clone_destination.c', 'postgresql/storage/files.c',
                      'postgresql/storage/layout.c', 'postgresql/storage/preserve_data.c', 'postgresql/storage/unlogged_stash.c',

@@ -194,6 +194,7 @@ static const char *const warning_keys[DATA_WARNING_COUNT] = {
         [DATA_WARN_SLOTS_STALE] = "stale_slots",
         [DATA_WARN_SLOTS_MISSING] = "missing_slots",
         [DATA_WARN_REPLICATION_REFUSED] = "refused",
+        [DATA_WARN_SLOTS_LOST] = "lost_slots",
 };
 
 static json_t *warnings_to_json(const struct data_observed_state *is)
@@ -221,6 +222,7 @@ size_t data_observed_state_encode(const struct data_settings *s, const struct da
         json_object_set_new(json, "answers_unknown", json_boolean(is->answers_unknown));
         json_object_set_new(json, "stalled", json_boolean(is->stalled));
         json_object_set_new(json, "behind", json_boolean(is->behind));
+        json_object_set_new(json, "awaits_slots", json_boolean(is->awaits_slots));
         json_object_set_new(json, "caught_up", epoch_to_json(is->caught_up));
         return json_encode_and_release(json, text, size);
 }
@@ -527,6 +529,7 @@ static void read_observed_state(struct decoder *r, struct data_observed_state *i
         is->answers_unknown = json_is_true(get_field(r, "answers_unknown"));
         is->stalled = json_is_true(get_field(r, "stalled"));
         is->behind = json_is_true(get_field(r, "behind"));
+        is->awaits_slots = json_is_true(get_field(r, "awaits_slots"));
         is->caught_up = read_epoch(r, "caught_up");
         read_replica_progress(r, is);
         read_warnings(r, is);

@@ -26,6 +26,7 @@
  *                "lag": 15, "position": 50331976, "text": "...", "order": 31, "waits": ["beta"],
  *                "complete": ["beta"], "answers": ["beta"], "warnings": {"archive": "..."},
  *                "answers_unknown": false, "stalled": false, "behind": false, "caught_up": "7.130"|null,
+ *                "awaits_slots": false,
  *                "copies": [{"name": "beta", "state": "streaming", "behind_bytes": 0,
  *                            "behind_seconds": 0}]}
  *   haven-data  {"event": "..."}
@@ -224,6 +225,7 @@ enum data_warning {
         DATA_WARN_SLOTS_STALE,
         DATA_WARN_SLOTS_MISSING,       /* This replica lacks a replication slot of the primary. */
         DATA_WARN_REPLICATION_REFUSED, /* The replication connection is refused for a permanent reason. */
+        DATA_WARN_SLOTS_LOST,          /* The primary lacks a logical slot that a former primary had. */
         DATA_WARNING_COUNT
 };
 
@@ -259,6 +261,8 @@ struct data_observed_state {
          * hung (hang_detection.h). */
         bool stalled;
         bool behind; /* The replica needs a significant time to apply what it has received (catch_up.h). */
+        /* The replica's copies of the primary's failover slots are not ready for a switchover. */
+        bool awaits_slots;
         /* The epoch of the announced switchover (desired.switchover), once this replica has caught up and is
          * ready for it. */
         struct epoch caught_up;

@@ -7,6 +7,7 @@
 #include "resource/database/error_text.h"
 #include "resource/database/postgresql/operations.h"
 #include "resource/database/postgresql/replication/apply_delay.h"
+#include "resource/database/postgresql/replication/failover_slots.h"
 #include "resource/database/postgresql/sessions.h"
 
 #include <errno.h>
@@ -434,6 +435,7 @@ static void inspect_server(struct data_context *d)
                 save_wal_position(d);
         if (pg->state.managed && data_now_ms() >= pg->housekeeping_not_before)
                 run_housekeeping(d);
+        pg_failover_slots_inspect(d);
 }
 
 /* Creates the flag file PG_MARKER_UNREPLICATED_DATA for data that did not come from haven's replication, such

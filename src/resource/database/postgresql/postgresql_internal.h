@@ -13,8 +13,9 @@
 
 #include <libpq-fe.h>
 
-#define PG_VERSION_MIN      13
-#define PG_REPLICATION_USER "haven_replica"
+#define PG_VERSION_MIN            13
+#define PG_VERSION_FAILOVER_SLOTS 17 /* The first version that synchronizes logical slots. */
+#define PG_REPLICATION_USER       "haven_replica"
 /* Followed by the node name, this is a replica's application_name. */
 #define PG_STANDBY_PREFIX        "haven-"
 #define PG_SLOT_PREFIX           "haven_"
@@ -99,6 +100,7 @@ enum pg_warning {
         PG_WARN_OVERRIDDEN,
         PG_WARN_SLOTS_STALE,
         PG_WARN_SLOTS_MISSING,
+        PG_WARN_SLOTS_LOST,
         PG_WARNING_COUNT
 };
 
@@ -204,6 +206,7 @@ struct pg_engine {
         uint64_t requested_sync_nodes; /* The nodes of the last pg_set_sync_replicas(). */
         bool sync_requested;           /* `requested_sync_nodes` is valid. */
         uint64_t sync_nodes;           /* The nodes that commits are known to wait for. */
+        uint64_t sync_slots_due; /* When synchronized_standby_slots is next checked for outside changes. */
         /* Replicas that were allowed to become synchronous (d->desired.may_join) in the previous loop
          * iteration. */
         uint64_t joining;
@@ -395,7 +398,7 @@ void pg_disconnect_slow_replicas(struct data_context *d);
  * The completion of the checkpoint then proves that commits honor the setting (see
  * replication/synchronous.c), and sets pg->sync_enforced. */
 void pg_start_checkpoint(struct data_context *d, bool proves);
-/* Takes one step toward making commits wait for `nodes`. Returns true once that is in effect. */
+/* Takes one step toward making commits and the consumers of failover slots wait for `nodes`. Returns true once that is in effect. */
 bool pg_set_sync_replicas(struct data_context *d, uint64_t nodes);
 
 /* Connect to the server of another node as the replication role (replication/divergence.c). Return NULL with

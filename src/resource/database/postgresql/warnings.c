@@ -39,6 +39,7 @@ void pg_warnings_report(struct data_context *d)
         data_set_warning(d, DATA_WARN_LOG_NOT_ARCHIVED, pg->warning[PG_WARN_ARCHIVE]);
         data_set_warning(d, DATA_WARN_SLOTS_STALE, pg->warning[PG_WARN_SLOTS_STALE]);
         data_set_warning(d, DATA_WARN_SLOTS_MISSING, pg->warning[PG_WARN_SLOTS_MISSING]);
+        data_set_warning(d, DATA_WARN_SLOTS_LOST, pg->warning[PG_WARN_SLOTS_LOST]);
         data_set_warning(d, DATA_WARN_UNSAFE_TABLES, pg->warning[PG_WARN_UNLOGGED]);
         data_set_warning(
                 d, DATA_WARN_INDEXES,

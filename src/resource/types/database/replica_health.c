@@ -128,7 +128,14 @@ static const struct problem_type slot_missing = {
         .severity = SEVERITY_WARNING,
         .delay_s = 30,
         .remedy =
-                "for a physical slot, raise max_replication_slots. For a logical slot, enable the slot's failover option and sync_replication_slots (PostgreSQL 17 or later), or create the slot again after each failover",
+                "for a physical slot, raise max_replication_slots. For a logical slot, use PostgreSQL 17 or later, enable the slot's failover option, sync_replication_slots and hot_standby_feedback, and start the consumer",
+};
+
+static const struct problem_type slot_lost = {
+        .code = "data-slot-lost",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .remedy =
+                "create the slot again, and reload its consumer from a full copy; if the slot is no longer needed, delete its name from haven.expected-slots in the primary's data directory",
 };
 
 static const struct problem_type connection_refused = {
@@ -154,6 +161,7 @@ static const struct problem_type *const warning_types[DATA_WARNING_COUNT] = {
         [DATA_WARN_SLOTS_STALE] = &slot_stale,
         [DATA_WARN_SLOTS_MISSING] = &slot_missing,
         [DATA_WARN_REPLICATION_REFUSED] = &connection_refused,
+        [DATA_WARN_SLOTS_LOST] = &slot_lost,
 };
 
 static bool is_serving(const struct data_observed_state *is)

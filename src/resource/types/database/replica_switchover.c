@@ -31,14 +31,19 @@ bool replica_switchover_must_wait(struct replica_switchover *s)
 
 static void handle_catch_up_timeout(struct replica_switchover *s, struct resource *r, bool alternative)
 {
-        static const char declined[] =
-                "did not catch up with the primary in time, so the switchover is canceled";
+        const struct data_observed_state *is = &resource_get_replica_view(r)->status;
+        bool lacks_slots = is->awaits_slots && !is->behind;
+        const char *declined =
+                lacks_slots
+                        ? "has no synchronized copy of a failover slot, so the switchover is canceled; see 'haven health'"
+                        : "did not catch up with the primary in time, so the switchover is canceled";
 
         if (!alternative) {
                 s->caught_up = true;
                 resource_report(
-                        r, RESOURCE_EV_INFO, "%s",
-                        "the switchover continues although the replica has not caught up, because no other node can run the group");
+                        r, RESOURCE_EV_INFO,
+                        "the switchover continues although the replica %s, because no other node can run the group",
+                        lacks_slots ? "lacks a failover slot" : "has not caught up");
                 return;
         }
         resource_report(r, RESOURCE_EV_INELIGIBLE, "%s", declined);
@@ -52,9 +57,9 @@ void replica_switchover_check_catch_up(struct replica_switchover *s, struct reso
         bool lags = is->behind && !resource_should_be_primary(r);
 
         if (epoch_is_none(s->epoch)) {
-                if (!lags)
+                if (!lags && !is->awaits_slots)
                         resource_report(r, RESOURCE_EV_PREFERENCE_RESTORED, "%s",
-                                        "is no longer a lagging replica");
+                                        "is ready for a switchover again");
                 resource_report(r, RESOURCE_EV_ELIGIBLE, "%s",
                                 lags ? "is a lagging replica" : "is a replica");
                 return;
@@ -69,7 +74,8 @@ void replica_switchover_check_catch_up(struct replica_switchover *s, struct reso
 
 void replica_switchover_report_lag(const struct resource *r, const struct problem_sink *to)
 {
-        if (r->less_preferred)
+        /* A missing slot has its own problem, data-slot-missing. */
+        if (r->less_preferred && resource_get_replica_view(r)->status.behind)
                 problem_raise(
                         to, &replica_lagging,
                         "the replica is still behind in applying the changes that it has received; this lag caused an earlier switchover to be canceled");

@@ -1,7 +1,7 @@
 /* Lets the target replica of a switchover catch up while the primary is still serving.
  *
  * The target node reports that it is ready to take over only when haven-data has seen the replica apply
- * changes without much lag. If the replica does not catch up in time, the target node declines the group
+ * changes without much lag, and the replica has a copy of each failover slot. If the replica does not catch up in time, the target node declines the group
  * (rule 16), which cancels the switchover. Until the replica has caught up, a failover then chooses this node
  * only if no better node is available. The exception is a group that no other node can run: its switchover
  * continues although the replica is lagging. */

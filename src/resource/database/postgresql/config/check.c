@@ -43,8 +43,12 @@ static void print_overridden_settings(const struct data_context *d)
         for (const struct pg_conf_entry *e = conf->entry; e < conf->entry + conf->count; e++)
                 if (pg_conf_is_role_parameter(e->name) && e->value[0] != '\0' &&
                     !(e->in_auto_conf && conf->legacy))
-                        print_override(e->name, strcmp(e->name, "primary_conninfo") == 0 ? "..." : e->value,
-                                       e, NULL, "haven chooses the primary and the synchronous replicas");
+                        print_override(
+                                e->name, strcmp(e->name, "primary_conninfo") == 0 ? "..." : e->value, e, NULL,
+                                strcmp(e->name, PG_SYNC_SLOTS_PARAMETER) == 0 && !e->in_auto_conf
+                                        ? "haven lists the slots of the synchronous replicas; names that do not begin with " PG_SLOT_PREFIX
+                                          " are kept"
+                                        : "haven chooses the primary and the synchronous replicas");
 }
 
 static void check_hba_rules(const struct data_context *d)

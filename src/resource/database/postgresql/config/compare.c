@@ -19,7 +19,7 @@ static const char settings_sql[] =
         "where source in ('default', 'configuration file') and context <> 'internal' and name !~ "
         "'^(listen_addresses|port|cluster_name|.*_file|data_directory|unix_socket_directories|log_directory|log_filename|"
         "syslog_ident|primary_.*|synchronous_standby_names|recovery_.*|restore_command|wal_keep_size|max_slot_wal_keep_size|"
-        "wal_init_zero|wal_sender_timeout)$'";
+        "wal_init_zero|wal_sender_timeout|" PG_SYNC_SLOTS_PARAMETER ")$'";
 static const char extensions_sql[] = "select name, default_version from pg_available_extensions order by 1";
 static const char hba_rules_sql[] = "select encode(pg_read_binary_file('" PG_HBA_FILE "'), 'escape')";
 

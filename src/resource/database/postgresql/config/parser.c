@@ -216,7 +216,7 @@ static void read_file(struct pg_conf *conf, const char *path, bool optional, int
 bool pg_conf_is_role_parameter(const char *name)
 {
         return strcmp(name, "synchronous_standby_names") == 0 || strcmp(name, "primary_conninfo") == 0 ||
-               strcmp(name, "primary_slot_name") == 0;
+               strcmp(name, "primary_slot_name") == 0 || strcmp(name, PG_SYNC_SLOTS_PARAMETER) == 0;
 }
 
 static bool is_legacy_haven_parameter(const char *name)

@@ -9,7 +9,8 @@
 #include <stdint.h>
 #include <stdio.h>
 
-#define PG_AUTO_CONF_FILE "postgresql.auto.conf"
+#define PG_AUTO_CONF_FILE       "postgresql.auto.conf"
+#define PG_SYNC_SLOTS_PARAMETER "synchronized_standby_slots"
 
 struct pg_conf_entry {
         char *name; /* In lower case. */

@@ -310,6 +310,20 @@ static bool is_set_in_auto_conf(const struct pg_conf *conf, const char *name)
         return false;
 }
 
+/* Logs an event if a value of synchronized_standby_slots has been removed from postgresql.auto.conf. The
+ * value may have named the slots of standbys outside the cluster. */
+static void report_removed_sync_slots(struct data_context *d)
+{
+        const struct pg_conf *conf = &pg_get_engine(d)->files.conf;
+
+        for (const struct pg_conf_entry *e = conf->entry; e < conf->entry + conf->count; e++)
+                if (e->in_auto_conf && e->value[0] != '\0' && strcmp(e->name, PG_SYNC_SLOTS_PARAMETER) == 0)
+                        data_log_event(
+                                d,
+                                "haven has removed %s = '%s' from %s, because haven maintains the parameter; to add your own slots, list them in postgresql.conf",
+                                e->name, e->value, PG_AUTO_CONF_FILE);
+}
+
 /* Sets a parameter in haven_replication.conf, the generated file for settings that depend on the server's
  * role. PostgreSQL rejects a whole reload if any file has a syntax error or an unknown parameter, so such an
  * error in the user's files would block the change. In that case, haven_postgresql.conf is made to include
@@ -336,13 +350,16 @@ bool pg_set_parameter(struct data_context *d, const char *name, const char *valu
         char why[DATA_TEXT_SIZE];
         bool done;
 
-        if (!pg_uses_generated_config(d) || (!by_role && !temporary && alter_allowed))
+        if (!pg_uses_generated_config(d) || (!by_role && !temporary && alter_allowed)) {
                 done = alter_system(d, name, value);
-        else if (set_in_replication_conf(d, name, value))
+        } else if (set_in_replication_conf(d, name, value)) {
                 done = temporary || !is_set_in_auto_conf(&pg->files.conf, name) ||
                        alter_system(d, name, NULL);
-        else
+                if (done && strcmp(name, PG_SYNC_SLOTS_PARAMETER) == 0)
+                        report_removed_sync_slots(d);
+        } else {
                 return false;
+        }
         if (!done || !reload_server_config(d))
                 pg_copy_error_message(pg->conn, why, sizeof(why));
         else if (pg_is_reload_blocked(d))
@@ -497,6 +514,7 @@ bool pg_settings_write(struct data_context *d)
             !pg_passfile_write(d))
                 return false;
         report_overrides(d);
+        report_removed_sync_slots(d);
         int r = pg_hba_write(d);
         if (r < 0)
                 data_set_status(d, "cannot generate %s/" PG_HBA_FILE " from %s: %s", d->settings.data,

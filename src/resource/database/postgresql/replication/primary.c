@@ -224,6 +224,11 @@ static bool create_replication_role(struct data_context *d)
                  * it to run pg_rewind. */
                 (void)pg_execute(pg->conn, DATA_TIMEOUT_MS,
                                  "grant connect on database postgres to " PG_REPLICATION_USER);
+                if (pg->install.version >= PG_VERSION_FAILOVER_SLOTS) /* See failover_slots.c. */
+                        done = done &&
+                               pg_execute(
+                                       pg->conn, DATA_TIMEOUT_MS,
+                                       "grant execute on function pg_log_standby_snapshot() to " PG_REPLICATION_USER);
         }
         PQclear(r);
         PQfreemem(literal);

@@ -58,35 +58,6 @@ static uint8_t find_node_for_slot(const struct data_context *d, const char *slot
         return DATA_NO_NODE;
 }
 
-/* Drops the failover slots that remain from this server's time as the primary. From version 17 on, a standby
- * can synchronize the slots of logical subscribers, but not while a local slot has the same name. A slot is
- * dropped only if the primary has it and sync_replication_slots is on; otherwise the old slot is better than
- * none. */
-static void drop_leftover_failover_slots(struct data_context *d)
-{
-        static const char sql[] =
-                "select slot_name from pg_replication_slots where failover and not synced and "
-                "not temporary and not active and current_setting('sync_replication_slots')::bool";
-        struct pg_engine *pg = pg_get_engine(d);
-        PGresult *here = pg_query(pg->conn, DATA_TIMEOUT_MS, sql, 0, NULL, NULL);
-        int n = here == NULL ? 0 : PQntuples(here);
-        char why[DATA_TEXT_SIZE];
-        PGconn *owner = n == 0 ? NULL : pg_connect_to_primary(d, false, why, sizeof(why));
-
-        for (int i = 0; i < n && owner != NULL; i++) {
-                const char *name = pg_get_string(here, i, 0);
-                PGresult *there = pg_query(
-                        owner, DATA_TIMEOUT_MS,
-                        "select from pg_replication_slots where slot_name = $1 and failover", 1, &name, NULL);
-
-                if (there != NULL && PQntuples(there) == 1)
-                        pg_slot_drop(pg->conn, name);
-                PQclear(there);
-        }
-        PQfinish(owner);
-        PQclear(here);
-}
-
 void pg_slots_maintain(struct data_context *d)
 {
         struct pg_engine *pg = pg_get_engine(d);
@@ -103,8 +74,6 @@ void pg_slots_maintain(struct data_context *d)
 
         if (rows == NULL)
                 return;
-        if (pg->install.version >= 17 && pg->state.streaming && pg_has_primary(d))
-                drop_leftover_failover_slots(d);
         for (int i = 0; i < PQntuples(rows); i++) {
                 const char *slot = pg_get_string(rows, i, 0);
                 uint8_t node = find_node_for_slot(d, slot);

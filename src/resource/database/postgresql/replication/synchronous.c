@@ -10,18 +10,25 @@
  * Second, commits must check the list at all. They do so only if the checkpointer has set a shared flag,
  * which it does after it has read a nonempty list. The checkpointer reads its configuration before it begins
  * a requested checkpoint. When the list was empty before, haven therefore requests a checkpoint from a new
- * session. Its completion proves that the flag is set. */
+ * session. Its completion proves that the flag is set.
+ *
+ * From version 17 on, synchronized_standby_slots makes the consumers of failover slots wait for the same
+ * replicas. That parameter is always written before the list, so a process that has read the new list has
+ * read the new slots too. */
 #include "resource/database/postgresql/postgresql_internal.h"
 
 #include "base/log.h"
 #include "base/text.h"
 
+#include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
 
 /* A replica counts as unresponsive after this time without a reply. Replicas normally reply every second. */
 #define REPLY_TIMEOUT_MS          2500
 #define SHUTDOWN_REPLY_TIMEOUT_MS 1600
+#define SYNC_SLOTS_CHECK_MS       500
+#define SLOT_NAME_SIZE            64
 #define DUMMY_STANDBY_NAME        "\"-\","
 
 static void format_standby_name(const struct data_context *d, uint8_t node,
@@ -314,6 +321,62 @@ void pg_disconnect_slow_replicas(struct data_context *d)
         }
 }
 
+/* Appends the slots that the user's files list, such as those of standbys outside the cluster. PostgreSQL
+ * would reject the whole value because of one invalid name. */
+static void append_user_sync_slots(const struct data_context *d, char *to, size_t size)
+{
+        const char *list = pg_conf_value(&pg_get_engine(d)->files.conf, PG_SYNC_SLOTS_PARAMETER, "");
+        char slot[SLOT_NAME_SIZE];
+
+        while (pg_conf_next_item(&list, slot, sizeof(slot))) {
+                size_t n = strlen(to);
+
+                for (char *c = slot; *c != '\0'; c++)
+                        *c = (char)tolower((unsigned char)*c);
+                if (slot[0] != '\0' && slot[strspn(slot, "abcdefghijklmnopqrstuvwxyz0123456789_")] == '\0' &&
+                    strncmp(slot, PG_SLOT_PREFIX, strlen(PG_SLOT_PREFIX)) != 0 && n + strlen(slot) + 1 < size)
+                        text_format(to + n, size - n, "%s%s", n == 0 ? "" : ",", slot);
+        }
+}
+
+/* Builds the value of synchronized_standby_slots for the synchronous replicas `nodes`. In strict mode without
+ * such a replica, consumers must wait as commits do, so all other nodes are listed. */
+static void format_sync_slots(const struct data_context *d, uint64_t nodes, char *to, size_t size)
+{
+        uint64_t listed = nodes == 0 && d->desired.strict ? ~(UINT64_C(1) << d->settings.self) : nodes;
+        char slot[SLOT_NAME_SIZE];
+        size_t n = 0;
+
+        to[0] = '\0';
+        for (uint8_t i = 0; i < DATA_NODES_MAX; i++)
+                if (listed >> i & 1 && d->settings.node[i].name[0] != '\0') {
+                        pg_slot_name(d, i, slot, sizeof(slot));
+                        n += text_format(to + n, size - n, "%s%s", n == 0 ? "" : ",", slot);
+                }
+        append_user_sync_slots(d, to, size);
+}
+
+/* Sets synchronized_standby_slots if the list is about to change (`changing`), or if the parameter has
+ * another value for any other reason. Returns false if that fails. */
+static bool set_sync_slots(struct data_context *d, uint64_t nodes, bool changing)
+{
+        struct pg_engine *pg = pg_get_engine(d);
+        char slots[4096];
+
+        if (pg->install.version < PG_VERSION_FAILOVER_SLOTS ||
+            (!changing && data_now_ms() < pg->sync_slots_due))
+                return true;
+        format_sync_slots(d, nodes, slots, sizeof(slots));
+        PGresult *shown = changing ? NULL
+                                   : pg_query(pg->conn, DATA_TIMEOUT_MS, "show " PG_SYNC_SLOTS_PARAMETER, 0,
+                                              NULL, NULL);
+        bool differs = changing || (shown != NULL && strcmp(pg_get_string(shown, 0, 0), slots) != 0);
+
+        PQclear(shown);
+        pg->sync_slots_due = data_now_ms() + SYNC_SLOTS_CHECK_MS;
+        return !differs || pg_set_parameter(d, PG_SYNC_SLOTS_PARAMETER, slots);
+}
+
 bool pg_set_sync_replicas(struct data_context *d, uint64_t nodes)
 {
         struct pg_engine *pg = pg_get_engine(d);
@@ -324,6 +387,9 @@ bool pg_set_sync_replicas(struct data_context *d, uint64_t nodes)
 
         pg->requested_sync_nodes = nodes;
         pg->sync_requested = true;
+        /* A failure must keep a replica from being added, but not a failed one from being removed. */
+        if (!set_sync_slots(d, nodes, !there) && (nodes & ~pg_sync_names_parse(d, names)) != 0)
+                return false;
         if (!there) {
                 pg_sync_names_build(d, nodes, list, sizeof(list));
                 pg_set_parameter(d, "synchronous_standby_names", list);

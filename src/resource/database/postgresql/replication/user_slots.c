@@ -1,12 +1,13 @@
 /* Handles the PostgreSQL replication slots that haven did not create for its own nodes.
  *
  * A replica keeps a copy of each physical slot of the primary and advances it, so that the consumer can
- * continue after a failover. Logical slots cannot be copied with SQL, so they are only reported. haven drops
+ * continue after a failover. For logical slots, see failover_slots.c. Of the physical slots, haven drops
  * only its own copies. It recognizes them by a file in the slot's directory, which disappears with the
  * slot. */
 #include "resource/database/postgresql/postgresql_internal.h"
 
 #include "base/text.h"
+#include "resource/database/postgresql/replication/lost_slots.h"
 
 #include <string.h>
 #include <unistd.h>
@@ -24,7 +25,8 @@ enum {
         COLUMN_RESTART_LSN,
         COLUMN_WAL_STATUS,
         COLUMN_HAS_XMIN,
-        COLUMN_SYNCED
+        COLUMN_SYNCED,
+        COLUMN_FAILOVER
 };
 
 /* Lists the user's slots. Temporary slots, and those for the initial copy of a subscription's table, are
@@ -33,7 +35,8 @@ static PGresult *list_slots(PGconn *conn)
 {
         static const char sql[] =
                 "select slot_name, slot_type = 'physical', active, restart_lsn, wal_status, "
-                "xmin is not null or catalog_xmin is not null, to_jsonb(s) ->> 'synced' from pg_replication_slots s "
+                "xmin is not null or catalog_xmin is not null, to_jsonb(s) ->> 'synced', "
+                "to_jsonb(s) ->> 'failover' from pg_replication_slots s "
                 "where not temporary and not (slot_type = 'physical' and slot_name like 'haven\\_%') "
                 "and slot_name !~ '^pg_[0-9]+_sync_' order by 1";
 
@@ -44,9 +47,12 @@ static PGresult *list_primary_slots(struct data_context *d)
 {
         char why[DATA_TEXT_SIZE];
 
-        pg_set_interrupt_fd(d->ipc_fd);
+        /* The last comparison before a switchover must be completed, although haven-core is busy then. */
+        pg_set_interrupt_fd(epoch_is_none(d->desired.switchover) ? d->ipc_fd : -1);
         PGconn *conn = pg_connect_to_primary(d, false, why, sizeof(why));
         PGresult *slots = list_slots(conn);
+        if (slots != NULL)
+                pg_lost_slots_record_expected(d, conn);
         pg_set_interrupt_fd(-1);
         PQfinish(conn);
         return slots;
@@ -205,6 +211,15 @@ static void report_stale_slots(struct data_context *d, const PGresult *here, boo
                 pg_clear_warning(d, PG_WARN_SLOTS_STALE);
 }
 
+static const char *describe_slot_type(const PGresult *slots, int row)
+{
+        if (is_column_true(slots, row, COLUMN_PHYSICAL))
+                return "physical";
+        if (is_column_true(slots, row, COLUMN_FAILOVER))
+                return "logical, not synchronized yet";
+        return "logical";
+}
+
 static void report_missing_slots(struct data_context *d, const PGresult *here, const PGresult *there)
 {
         struct pg_name_list names = {0};
@@ -216,9 +231,10 @@ static void report_missing_slots(struct data_context *d, const PGresult *here, c
                 int i = find_slot_row(here, name);
 
                 if (has_wal_status(there, k, "lost") ||
-                    (i != -1 && is_column_true(here, i, is_physical ? COLUMN_PHYSICAL : COLUMN_SYNCED)))
+                    (i != -1 && is_column_true(here, i, is_physical ? COLUMN_PHYSICAL : COLUMN_SYNCED) &&
+                     (is_physical || !has_wal_status(here, i, "lost"))))
                         continue;
-                text_format(text, sizeof(text), "%s (%s)", name, is_physical ? "physical" : "logical");
+                text_format(text, sizeof(text), "%s (%s)", name, describe_slot_type(there, k));
                 pg_name_list_add(&names, text);
         }
         if (names.text[0] != '\0')
@@ -260,6 +276,7 @@ void pg_user_slots_maintain(struct data_context *d)
                  * copy. */
                 else if (is_column_true(here, i, COLUMN_ACTIVE))
                         set_slot_marker(d, pg_get_string(here, i, COLUMN_NAME), NULL);
+        pg_lost_slots_report(d);
         if (!pg->state.streaming || !pg_has_primary(d)) {
                 report_stale_slots(d, here, false);
                 pg_clear_warning(d, PG_WARN_SLOTS_MISSING);
