@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 #include "resource/database/mariadb/outside_run.h"
+#include "resource/database/mariadb/replication/history.h"
 #include "resource/database/mariadb/replication/strict_mode.h"
 #include "resource/database/mariadb/saved_state.h"
 #include "resource/database/mariadb/sessions.h"
@@ -75,8 +76,9 @@ static uint8_t node_of_account(const struct data_settings *s, const char *user, 
         return strncmp(user, kind, n) == 0 ? data_node_find(s, user + n) : DATA_NO_NODE;
 }
 
-static bool query_server_variables(struct maria_engine *m)
+static bool query_server_variables(struct data_context *d)
 {
+        struct maria_engine *m = maria_get_engine(d);
         struct maria_server_state *now = &m->state;
         MYSQL_RES *result = maria_query(
                 m,
@@ -105,8 +107,7 @@ static bool query_server_variables(struct maria_engine *m)
                 now->semisync_enforced = atoi(maria_column_value(result, row, "endless")) != 0;
                 gtid_set_parse(maria_column_value(result, row, "written"), &now->binlog_pos);
                 gtid_set_parse(maria_column_value(result, row, "applied"), &now->slave_pos);
-                free(m->history.local);
-                m->history.local = strdup(maria_column_value(result, row, "history"));
+                maria_history_observe(d, maria_column_value(result, row, "history"));
                 now->current_pos = now->binlog_pos;
                 gtid_set_merge(&now->current_pos, &now->slave_pos);
         }
@@ -393,7 +394,7 @@ static bool query_server_state(struct data_context *d)
         struct maria_engine *m = maria_get_engine(d);
         uint32_t confirm_threads = 0;
 
-        if (!maria_connect(d) || !query_server_variables(m) || !query_semisync_status(m))
+        if (!maria_connect(d) || !query_server_variables(d) || !query_semisync_status(m))
                 return false;
         if (!m->state.managed)
                 return true;

@@ -215,6 +215,9 @@ struct maria_engine {
                 char *compared; /* `local` when the primary was last asked for its history, or NULL. */
                 /* Transactions at the end of the binary log that were also found in the relay log. */
                 struct gtid_set relayed;
+                /* gtid_binlog_pos before this node was chosen as the primary, and the server that had it. */
+                struct gtid_set as_replica;
+                pid_t as_replica_pid;
         } history;
         /* The primary's response to the last status query; valid while its entry in `peer` has `is_primary`
          * set. */

@@ -141,7 +141,9 @@ def test_restarting_replication_does_not_hide_a_local_write(group):
 def test_a_write_just_before_the_failover_prevents_the_promotion(group):
     g, alpha, beta = start(group)
     alpha.kill()
+    position = sum(int(gtid.split("-")[2]) for gtid in beta.ask("select @@gtid_binlog_pos")[0][0].split(","))
     run(beta.connect("root", ""), "set server_id = 77", DELETE)
+    wait_for(lambda: beta.seen["position"] > position, WAIT, beta.story)
     g.give(beta)
     beta.until("refuses", left=g.epoch, data="stale")
     assert beta.ask("select @@read_only") == ((1,),)

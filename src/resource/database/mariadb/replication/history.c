@@ -15,6 +15,18 @@
 
 #define RECORD_SIZE (256 * 1024)
 
+void maria_history_observe(struct data_context *d, const char *history)
+{
+        struct maria_engine *m = maria_get_engine(d);
+
+        free(m->history.local);
+        m->history.local = strdup(history);
+        if (d->desired.goal == DATA_GOAL_PRIMARY && m->history.as_replica_pid == m->state.pid)
+                return;
+        m->history.as_replica = m->state.binlog_pos;
+        m->history.as_replica_pid = m->state.pid;
+}
+
 void maria_history_begin_comparison(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
@@ -139,10 +151,10 @@ enum data_step_result maria_history_verify_for_promotion(struct data_context *d)
                 data_set_status(d, "cannot verify the GTID history before the promotion: %s", m->sql_error);
                 return DATA_STEP_FAILED;
         }
-        for (uint8_t i = 0; i < written.count; i++) {
-                if (was_replicated(m, &applied, written.entry[i]))
+        for (uint8_t i = 0; i < m->history.as_replica.count; i++) {
+                if (was_replicated(m, &applied, m->history.as_replica.entry[i]))
                         continue;
-                reject_transaction(d, written.entry[i], true);
+                reject_transaction(d, m->history.as_replica.entry[i], true);
                 data_set_status(d, "cannot become the primary: %s", m->clone_reason);
                 return DATA_STEP_PENDING;
         }

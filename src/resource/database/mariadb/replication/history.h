@@ -4,6 +4,8 @@
 
 #include "resource/database/mariadb/mariadb.h"
 
+/* Stores the local server's gtid_binlog_state. Called in each inspection, after `binlog_pos` is set. */
+void maria_history_observe(struct data_context *d, const char *history);
 /* Remembers the local history for maria_history_compare(). Call this before the primary is asked for its
  * history. The primary's history is then the later one, so a replica never appears to be ahead. */
 void maria_history_begin_comparison(struct data_context *d);
@@ -16,6 +18,6 @@ void maria_history_compare(struct data_context *d);
  * set. */
 enum data_step_result maria_history_advance_slave_position(struct data_context *d);
 /* The comparison before a promotion, when the former primary can no longer be asked: each GTID domain must
- * end with a transaction that was replicated. The relay log must be applied, and replication stopped. Returns
+ * have ended with a replicated transaction when this node was chosen. Later writes are the primary's. The relay log must be applied, and replication stopped. Returns
  * DATA_STEP_DONE if the promotion may proceed. Otherwise sets the status text. */
 enum data_step_result maria_history_verify_for_promotion(struct data_context *d);
