@@ -11,18 +11,14 @@ This page describes how a failure becomes a notification, and then lists the set
 
 # SERVICE STATES
 
-A watched service has a separate state on each host. The service is *down* when any of its health checks is down, and *up* when all of its
-checks are up. While one of the checks has no result and none of the others is down, the service keeps its previous state. A service that
-has not been checked is *unknown*.
+A watched service has a separate state on each host. It is *down* when any of its checks is down, *up* when all are up, and *unknown* before
+it has been checked. While a check has no result and none is down, the service keeps its state.
 
-One node runs the checks of a *watch* section. When another node takes over these checks, each watched service is shown as unknown until its
-checks succeed on the new node. However, a service that the previous node had found to be down is still shown as down, with its original
-failure time. It stays down until its checks succeed on the new node.
+When another node takes over the checks of a *watch*, a service that was down stays down, with its original failure time. The other services
+are unknown until their checks succeed.
 
-A service also changes from *up* to *unknown* if haven is repeatedly unable to run one of its checks. The check's *fall* setting specifies
-how many attempts in a row must give no result before the service becomes unknown. A check cannot be performed, for example, when a plugin
-returns UNKNOWN or has been uninstalled, or when a certificate file is unreadable. haven sends a notification when a service becomes
-unknown, because a failure of the service would now go unnoticed.
+A service also changes from *up* to *unknown* if a check cannot be run *fall* times in a row, for example because its plugin returns UNKNOWN
+or is missing. haven sends a notification, because a failure would now go unnoticed.
 
 # WHEN NOTIFICATIONS ARE SENT
 
@@ -34,12 +30,9 @@ An alert sends one *down* notification for the failure of a watched service, as 
 - Alerts for the service are not suppressed by *haven silence* or *haven disable*, and nobody has acknowledged the failure.
 - The service is not flapping, that is, changing state repeatedly (see the *flapping* setting).
 
-When a dependency such as a router fails, the check of a service behind the router might fail before the check of the router does. To avoid
-a false alert, haven delays the notification for a service that has dependencies. This delay is long enough for the slowest health check of
-any dependency to detect a failure. When a failed router or other dependency recovers, the services behind it stay marked as down until
-their own checks succeed again. After the dependency recovers, haven therefore gives those checks time to succeed before it sends a *down*
-notification for any of these services. If another node takes over the monitoring while a notification is being delayed, the delay starts
-again from the beginning.
+A service can fail before the check of its dependency does, and recovers later than the dependency. haven therefore delays the notification
+until the slowest check of any dependency could have failed. After a dependency has recovered, haven gives the service's checks time to
+succeed. If another node takes over the monitoring, the delay starts again.
 
 After a *down* notification, the alert can send these follow-up notifications:
 
@@ -49,46 +42,26 @@ After a *down* notification, the alert can send these follow-up notifications:
   notification is sent even outside the reporting hours, and even while a dependency is failing. Silencing, disabling or acknowledging the
   service does not suppress it either.
 
-If haven can no longer check a service, the alert sends an *unknown* notification. Any condition that would hold back a *down* notification,
-such as being outside the reporting hours, also holds back an *unknown* notification. An *up* or *down* notification follows when the
-service can be checked again.
+An *unknown* notification is subject to the same conditions as *down*. *up* or *down* follows when the service can be checked again.
 
-The conditions that delay or suppress a notification apply only to services that a *watch* section monitors. Events that concern the
-cluster's own nodes and groups are reported as soon as they occur. These events are reported with the notification types *down*, *up*,
-*moved*, *split*, *blocked*, *fenced* and *quorum*. An alert that has the *unacknowledged* setting is called an escalation alert. An
-escalation alert does not report events that concern the cluster's own nodes and groups, such as a failover.
+These conditions apply only to watched services. Events of the cluster's own nodes and groups (*down*, *up*, *moved*, *split*, *blocked*,
+*fenced* and *quorum*) are reported at once. An escalation alert, that is, one with *unacknowledged*, reports neither those events nor
+problems.
 
 # PROBLEMS
 
-haven keeps a list of the cluster's current problems, which *haven health* prints (see *haven*(8)). An alert with *on = {problem, resolved}*
-sends a notification when a problem appears in this list and when the problem disappears. haven regularly tests whether everything that a
-failover needs would work. These tests are called readiness checks. The list of problems includes the faults that they find, such as a wrong
-password for a fence device. No notification type other than *problem* reports such faults. Most failures that cause another type of
-notification, such as *down*, also appear in the list of problems. An alert whose *on* setting lists both *problem* and *down* can therefore
-send two notifications for one failure.
+An alert with *on = {problem, resolved}* reports when a problem appears in *haven health* and when it disappears. No other notification type
+reports the faults that readiness checks find, such as a wrong password for a fence device. The other types are independent of the list of
+problems: they also report completed actions and short outages, and an alert with both *problem* and *down* can report one failure twice.
+*period*, *after* and *every* do not apply to problems.
 
-Notification types other than *problem* and *resolved* are sent independently of the list of problems, for three reasons. First, *moved* and
-*fenced* report completed actions, which are not problems: a cluster can be healthy again immediately after a failover. Second, the failure
-of a node or group is reported as *down* at once, whereas a problem is reported only after it has lasted for some time. A short outage
-therefore causes a *down* notification but possibly no *problem* notification. Third, each alert applies its own *after*, *period* and
-*every* settings to a watched service, whereas the list of problems is the same for all alerts.
+The cluster sends one *problem* notification when the problem is confirmed, and another if it becomes more severe. A restart of havend or a
+change of leader does not repeat it. The text begins with the code and the severity, and ends with the remedy if it fits in 255 bytes. The
+subject is the affected watched service (_WATCH_:_SERVICE_) or group, or else the node. A problem of the whole cluster has no subject, so an
+alert with *for* does not report it.
 
-Many faults are normal for a short time, for example during a switchover. haven sends a *problem* notification as soon as a fault has lasted
-too long to be such a transient condition. The cluster sends one notification, not one per node. Another notification is sent if the problem
-becomes more severe. The notification is not repeated when havend restarts or another node becomes the cluster leader. The text of the
-notification begins with the problem's code, such as *alert-not-ready*, and its severity. The suggested remedy is appended unless that would
-make the text longer than 255 bytes. If the problem affects a watched service (_WATCH_:_SERVICE_) or a group, the notification names that
-service or group as its subject. Otherwise the subject is the affected node. For a problem of the whole cluster, the notification names no
-subject. The *for* setting selects notifications by their subject, so an alert with that setting does not report cluster-wide problems.
-
-A *resolved* notification is sent 5 seconds after a problem has disappeared from the list. If the problem had the severity "warning", the
-*resolved* notification is sent after 40 seconds instead. haven postpones the *resolved* notification while it cannot tell whether the
-problem still exists. This is the case while the affected node is offline, or while that node's readiness checks have no result yet. If an
-operator acknowledges or silences the failure of a watched service, that failure is removed from the list of problems even though the
-service is still down.
-
-The alert settings *period*, *after* and *every* have no effect on notifications about problems, nodes and groups. Escalation alerts (alerts
-with the *unacknowledged* setting) do not report problems.
+*resolved* is sent 5 seconds after the problem has disappeared, or 40 seconds for a warning. It is postponed while the affected node is
+offline or its readiness checks have no result. Acknowledging or silencing a watched service also removes its failure from the list.
 
 # BATCHING AND RATE LIMITS
 
@@ -104,51 +77,31 @@ failure.
 
 # DELIVERY, RETRIES AND FAILOVER
 
-Until a notification is delivered, it is stored on disk. It is also copied to the other nodes, as part of the heartbeat messages that the
-nodes exchange over the network. Heartbeats that travel over a serial cable or through a shared disk do not carry notifications. The cluster
-leader delivers the notification and then tells the other nodes that it was delivered.
+A notification is stored on disk until the leader has delivered it, and is copied to the other nodes in network heartbeats. Serial and disk
+links do not carry notifications. After a failed delivery, the leader retries after one second, and doubles the delay up to 15 minutes.
+*haven status* shows the undelivered notifications with the reason.
 
-If delivery fails, for example because the mail server is down or the program fails, the current leader retries. The delay between attempts
-starts at one second and doubles after each attempt, up to 15 minutes. *haven status* shows the undelivered notifications and the reason for
-the delay.
+A new leader waits at least one second, so that the previous leader can report what it has delivered. A node that has had no leader for ten
+seconds delivers those notifications itself of which no other node has a copy.
 
-A newly elected leader waits at least one second before it delivers notifications. During this pause, the previous leader can report which
-notifications it has already delivered, so that the new leader does not send them again. If a node has had no contact with a leader for ten
-seconds, for example because it is cut off from the network, the node delivers notifications itself. To avoid duplicates, the isolated node
-skips any notification of which another node already has a copy.
+A permanently rejected message is not sent again. For mail, that is a 5xx reply after the body; for a webhook, a 4xx status that refers to
+the content, such as 400 or 413. haven splits a rejected batch to find the offending notification, and sends a reference to *haven events*
+in its place. If a mail server temporarily rejects one recipient, the others still receive the mail, and haven retries that recipient for
+five days. Rejections appear in the log and as events.
 
-If the receiving server permanently rejects a message, haven does not send the same message again. For mail, a permanent rejection is a 5xx
-reply after the message body was sent. For a webhook, a permanent rejection is a 4xx status which means that the content of the message is
-unacceptable, such as 400 or 413. If the rejected message contained several notifications, haven resends them in smaller batches to find the
-one that causes the rejection. In place of the rejected notification, haven then sends a separate message that refers the reader to *haven
-events* for the original text.
+If the leader fails within about one heartbeat interval after a delivery, the next leader delivers the notification again. The duplicate has
+the same Message-ID or *HAVEN_ID*.
 
-If a mail server temporarily rejects one recipient, for example because the mailbox is full, the other recipients still receive the mail.
-haven retries that recipient separately for five days. Permanent and temporary rejections both appear in the log and as events.
+A node that takes over the monitoring continues the counts and times for *after*, *every*, *most* and *flapping*. The times are wall-clock
+times, so a reminder comes early or late if the clocks differ.
 
-A mail can be delivered twice if the leader fails after the mail server has accepted the mail, but before the leader has informed the other
-nodes. Informing the other nodes takes roughly one heartbeat interval. If the leader fails within that time, the next leader does not know
-of the delivery, and sends the mail again with the same Message-ID. An alert program can likewise be called twice for one notification. The
-program can recognize the duplicate by the variable *HAVEN_ID*, which has the same value in both calls.
-
-When another node takes over monitoring, that node continues where the previous node stopped. The new node knows how many times in a row
-each service has failed (for the *after* setting) and when the last reminder was sent (for *every*). Messages that were sent before the
-change still count toward the rate limit (*most*). For flap detection (*flapping*), the new node knows how often each service has changed
-state. The nodes exchange timestamps, such as the time of the last reminder, in wall-clock time. If the clock of the new monitoring node
-differs from that of the previous one, the next reminder or other timed action therefore comes early or late.
-
-At most 512 notifications can be pending. When the queue is full, each new notification causes a queued notification to be dropped. The
-first to be dropped are mails that remain queued only because the mail server temporarily rejected one of their recipients. If there are no
-such mails, haven drops the oldest informational notification, such as *up*. Only as a last resort does haven drop the oldest notification
-about a failure. Each dropped notification is logged, and alert programs receive the number of dropped notifications in the variable
-*HAVEN_DROPPED*.
+At most 512 notifications can be pending. When the queue is full, haven drops first a mail that waits only for one recipient, then the
+oldest informational notification, and last the oldest failure. Each drop is logged, and counted in *HAVEN_DROPPED*.
 
 # READINESS CHECKS
 
-A readiness check tests whether a node would be able to deliver the notifications of an alert. Only the cluster leader normally delivers
-notifications, but every node runs these checks, because any node can become the leader. The readiness checks run when havend starts, after
-a reload, and then every 35 s. A readiness check does not send a notification. If a readiness check fails, *haven health* lists the problem
-*alert-not-ready*. Depending on the alert type, the readiness check verifies the following:
+Any node can become the leader, so every node tests each alert at startup, after a reload, and every 35 s. The test sends no notification.
+If it fails, *haven health* lists the problem *alert-not-ready*. The test verifies the following:
 
 - *exec* and *mon*: the program and its interpreter are executable. The program is not run.
 - *mail*: the server accepts the connection, TLS, the login, the sender and each recipient. The check ends the SMTP session before the DATA
@@ -184,13 +137,11 @@ The *watch* and *alert* sections belong in the configuration file; see *haven.co
 
 ## watch
 
-Defines hosts to monitor. The hosts do not have to be cluster nodes. One cluster node runs the checks. When another node takes over the
-checks, it keeps the monitoring state: which services have failed and since when, who acknowledged the failures, and which notifications
-were sent. *haven checks* lists all watched services. See also *WHEN NOTIFICATIONS ARE SENT*.
+Defines hosts to monitor, which need not be cluster nodes. One node runs the checks. *haven checks* lists all watched services.
 
 *hosts* = _LIST_
-	Hosts to monitor. Each service is checked on each host. Write each host as an IP address or a host name. You can use host names only if all
-	checks in this *watch* section support host names. An HTTP check, for example, accepts a host name in its *url* setting. Required.
+	Hosts to monitor. Each service is checked on each host. Write each host as an IP address or a host name. You can use host names only if
+	all checks in this *watch* section support host names. An HTTP check, for example, accepts a host name in its *url* setting. Required.
 
 *on* = _PLACE_
 	Node that runs the checks: *leader* for the cluster leader, or *"group NAME"* for the node that runs that group. Default: leader.
@@ -228,9 +179,8 @@ address, haven adds the required brackets.
 
 ## alert
 
-Defines a destination for notifications. There can be several alerts, of the types *exec*, *mail*, *webhook*, *mon* and *journal*. The
-leader delivers the notifications, so that each notification is sent only once and not by every node. Every node keeps undelivered
-notifications, and delivery is retried until it succeeds; see *DELIVERY, RETRIES AND FAILOVER*. The following settings apply to all types.
+Defines a destination for notifications, of the type *exec*, *mail*, *webhook*, *mon* or *journal*. The following settings apply to all
+types.
 
 *name* = _NAME_
 	Name of the alert in status output and in the log. Default: the alert type, with a number if there are several of that type.
@@ -265,14 +215,10 @@ notifications, and delivery is retried until it succeeds; see *DELIVERY, RETRIES
 *after* = _NUMBER_, _TIME_ or *"*_NUMBER_ *in* _TIME_*"*
 	Specifies how often or for how long a watched service must fail before this alert reports it. The value has one of three forms:
 
-	- _NUMBER_ (1 to 1000): the alert is sent when one of the service's health checks has failed this many times in a row. If the check's
-	  *fall* setting is larger than _NUMBER_, the alert waits for *fall* failures instead, because the check does not count as down until
-	  then.
-	- _TIME_: the alert is sent when the failure has lasted this long.
-	- "_NUMBER_ in _TIME_" (1 to 16 failures): the alert is sent when this many failures, not necessarily consecutive, have occurred within
-	  _TIME_. With *"3 in 30m"*, a failing service is reported once it has failed three times within half an hour. The monitoring daemon mon
-	  has the same feature as *alertafter 3 30m*. If another node takes over the monitoring, this count of recent failures starts again from
-	  zero.
+	- _NUMBER_ (1 to 1000): a check has failed this many times in a row, and at least *fall* times.
+	- _TIME_: the failure has lasted this long.
+	- "_NUMBER_ in _TIME_" (1 to 16 failures): this many failures, not necessarily consecutive, have occurred within _TIME_, as with
+	  *alertafter* in mon. If another node takes over the monitoring, this count starts again.
 
 	Default: 1.
 
@@ -351,9 +297,8 @@ Sends notifications as JSON in an HTTP POST request; see *JSON*.
 	The http or https URL to post to. Required.
 
 *style* = *haven*|*slack*|*mattermost*|*teams*|*discord*|*google-chat*
-	Payload format. The value *haven* selects haven's own format, which the section *JSON* describes. The other values are names of chat
-	services. With one of these values, haven sends a text message in the format that the chat service expects. With *teams*, haven sends a
-	card to a Microsoft Teams Workflows webhook. Default: haven.
+	Payload format: haven's own (see *JSON*), or a text message for the named chat service. *teams* sends a card to a Microsoft Teams
+	Workflows webhook. Default: haven.
 
 *header* = _LIST_
 	Additional request headers, such as "X-Team: ops". Default: none.

@@ -101,8 +101,8 @@ command reports that and succeeds.
 # ROTATING THE KEY
 
 *haven rotate-key* takes all nodes through three steps: accepting a new cluster key, sending with the new key, and deleting the old key (see
-*Key rotation* in *haven*(8)). All nodes must be online, and none may have configuration changes that are not in effect. If the command is
-interrupted, the cluster keeps working; run the command again.
+*keygen --rotate* in *haven*(8)). All nodes must be online, and none may have configuration changes that are not in effect. If the command
+is interrupted, the cluster keeps working; run the command again.
 
 With *arbiter witness*, each call of *haven rotate-key* performs only one of the three steps. Copy the key file to the witness and restart
 the witness after each call. After the rotation, each server outside the cluster that receives mirrored files needs a new _mirror.conf_ from

@@ -13,7 +13,7 @@ inside other sections of *haven.conf*(5):
 check KIND { setting = value }
 ```
 
-The checks of a node run in one unprivileged process, _haven-checker_ (the _checker_). Each director (load balancer) has its own additional
+The checks of a node run in one unprivileged process, _haven-checker_ (the _checker_). Each director has its own additional
 checker process. *command* checks that have a *user* setting also run in a separate checker process. Checks run concurrently, so a slow
 check does not delay the others. Only the checker parses the responses of the checked services. A response is limited to 64 KiB of headers
 and 1 MiB of body, and must arrive within the check's *timeout*.
@@ -86,26 +86,21 @@ These settings apply to all check types.
 	Name that distinguishes the check from others in the same section. Default: the check type.
 
 *penalty* = _NUMBER_
-	While this check is down, haven prefers to run groups on other nodes. The setting is allowed only for checks in a *node* section. A
-	group's *preference* setting gives each node a score, and the group runs on the node with the highest score. While the check is down,
-	haven subtracts the penalty from this node's score in every group, but the node can still run groups. With *penalty = 0*, a check that
-	is down overrides the scores: the node then runs a group only if no healthy node can run that group. Range: 0 to 1000. Default: 0.
+	For a check in a *node* section: while the check is down, the penalty is subtracted from the node's *preference* score in every group.
+	With 0, a check that is down overrides the scores, and the node runs a group only if no healthy node can. Range: 0 to 1000. Default: 0.
 
 *interval* = _TIME_
 	Time between probes. haven might start a probe slightly late, so that it can start the probes of many checks together. This delay is at
 	most 5% of the interval, and at most 100ms. Range: 50ms to 24h. Default: 1s.
 
 *quick* = _TIME_
-	A shorter time between probes, which lets haven confirm a change of state sooner. haven uses *quick* instead of *interval* while the state
-	of the check is still unknown. haven also uses *quick* after a probe has failed while the check is up, or has succeeded while the check
-	is down. The value must not exceed *interval*. For checks of a load balancer's real servers (in a *pool* section), haven accepts a
-	longer value but ignores it. Range: 50ms to 24h. Default: the value of *interval*.
+	A shorter time between probes, which applies while the state is unknown or the last probe contradicts it. The value must not exceed
+	*interval*; in a *pool*, a longer value is ignored. Range: 50ms to 24h. Default: the value of *interval*.
 
 *timeout* = _TIME_
-	A probe fails if it has not finished within this time. The timeout must not exceed the *interval* setting. This limit does not apply to
-	checks of a load balancer's real servers (in a *pool* section), or to checks in a *node* section. If a probe of a *pool* or *node* check
-	is still running when the next probe is due, haven skips the next probe. Range: 10ms to 1h. Default: 1s. If *interval* is shorter than
-	1s, the default is *interval*.
+	A probe fails if it has not finished within this time. The timeout must not exceed *interval*, except in a *pool* or *node* section,
+	where a probe is skipped while the previous one is still running. Range: 10ms to 1h. Default: 1s. If *interval* is shorter than 1s, the
+	default is *interval*.
 
 *fall* = _NUMBER_
 	Number of consecutive failures after which the check is down. Range: 1 to 64. Default: 3.
@@ -169,8 +164,8 @@ Fetches a URL, using a new connection for each probe. The check does not decompr
 
 *digest* = _HEX_
 	Digest that the whole body must have: 64 hexadecimal digits for SHA-256, or 32 for MD5. To compute the value, run *curl -s* _URL_ *|
-	sha256sum*. The check reads the body to its end, regardless of its size. If the digest differs, the check fails and reports the digest of
-	the body that it received. Default: none.
+	sha256sum*. The check reads the body to its end, regardless of its size. If the digest differs, the check fails and reports the digest
+	of the body that it received. Default: none.
 
 *redirect* = *stay*|*follow*
 	With *stay*, the check does not follow a redirect, and evaluates the redirect response. With *follow*, the check follows up to 5
@@ -302,11 +297,8 @@ finishes within the default *timeout* of one second, so set a longer timeout.
 	Default: exit.
 
 *hosts* = _LIST_
-	Hosts to append to the arguments of the command. A *watch* section, or the *pool* section of a load balancer, runs the check separately
-	for each of its hosts. By default, haven then appends the host that is being checked to the command's arguments. If the command contains
-	the placeholder *%h*, haven substitutes the host there and does not append it. For a monitor program of *mon*(8) (*style = mon*), haven
-	appends the host even if the command contains *%h*. To keep haven from appending any host to the arguments, write *hosts = {}*. At most
-	64 hosts. Default: none.
+	Hosts to append to the arguments, at most 64. In a *watch* or *pool*, haven appends the host that is being checked, unless the command
+	contains *%h*. With *style = mon*, the host is appended even then. *hosts = {}* appends nothing. Default: none.
 
 *warning* = *works*|*fails*
 	How the WARNING status of a Nagios plugin is treated. With *works*, the probe succeeds, and haven shows the warning message. With
@@ -317,25 +309,20 @@ finishes within the default *timeout* of one second, so set a longer timeout.
 	of them. At most 32. Default: none.
 
 *weight* = *yes*|*no*
-	Whether the output of the command sets the load-balancing weight of the checked real server. The setting has an effect only for checks
-	of a load balancer (a *director* section). With *yes*, the first line of output must begin with a percentage. For example, _75%_ gives
-	the server three quarters of its configured weight. Any text after the percentage does not affect the weight. At 0%, the server receives
-	no new connections, but the check does not fail. If several checks report a weight for one server, the lowest weight applies. If the
-	output does not begin with a number, or if this setting is *no*, the server has its full configured weight. Default: no.
+	For a check in a *pool*: whether a percentage at the start of the output scales the weight of the real server. _75%_ gives three
+	quarters of the configured weight. At 0%, the server receives no new connections, but the check does not fail. Without a number, the
+	server has its full weight. If several checks report a weight, the lowest applies. Default: no.
 
 *user* = _USER_[:_GROUP_]
 	Runs the command as this user, such as *root* or *mysql*, with the user's supplementary groups. _GROUP_ replaces the user's primary
 	group. Both are names, not numbers. The command also receives HOME, USER and LOGNAME, unless *environment* sets them. The command can
-	use *sudo*(8) and setuid programs. haven does not test who can modify the program, so make sure that no less privileged user can write to
-	the program or its directories.
+	use *sudo*(8) and setuid programs. haven does not test who can modify the program, so make sure that no less privileged user can write
+	to the program or its directories.
 
-	Checks with a *user* setting run in a separate unprivileged checker process, which probes no network service. A helper process keeps
-	root privileges, so that it can start each command as the configured user. The helper runs only while the node has checks with a *user*
-	setting. havend must run as root to switch to another user.
-
-	haven looks the user up for each probe. If the user or group does not exist, or the lookup does not finish within the *timeout*, haven
-	counts the probe as an error on the checking node, not as a failure of the service (see *States*). Every node that might run the check
-	also looks the user up every 20 s, and *haven health* reports a failed lookup as the problem *user-missing*. Default: the checker user.
+	Such checks run in a separate checker process, which probes no network service, with a helper that keeps root privileges in order to
+	switch the user. havend must run as root. If the user or group cannot be looked up within *timeout*, the probe is a local error (see
+	*States*). Every node that might run the check also looks the user up every 20 s, and reports the problem *user-missing*.
+	Default: the checker user.
 
 ## check file
 

@@ -17,9 +17,9 @@ group files {
 
 # DESCRIPTION
 
-A *filesystem* section manages a file system on shared storage, such as a disk array that is attached to two servers. The node that runs
-the group (the active node) mounts the file system. Another node mounts it only after the active node has unmounted it or is confirmed to
-be powered off. The file system is never mounted on two nodes at once.
+A *filesystem* section manages a file system on shared storage, such as a disk array that is attached to two servers. The active node mounts
+the file system. Another node mounts it only after the active node has unmounted it or is confirmed to be powered off. The file system is
+never mounted on two nodes at once.
 
 # SECTIONS
 
@@ -41,10 +41,9 @@ another.
 	Options for *mount*(8), such as "noatime,discard". Default: none.
 
 *guard* = _WORD_
-	Selects how haven prevents writes from a node that is presumed to have failed. With *cluster*, another node mounts the file system only
-	after the failed node is confirmed to be powered off. With *reservation*, the disk itself rejects the failed node's writes. The value
-	*lease* adds a second protection to *cluster*: the node that has the file system mounted writes heartbeats to the disk. No other node
-	mounts the file system while these heartbeats continue. See *FENCING AND SPLIT BRAIN PROTECTION*. Default: cluster.
+	How haven prevents writes from a node that is presumed to have failed. With *cluster*, another node mounts the file system only when the
+	failed node is confirmed to be off. With *reservation*, the disk rejects the failed node's writes. *lease* adds a disk heartbeat to
+	*cluster*. See *FENCING AND SPLIT BRAIN PROTECTION*. Default: cluster.
 
 *lease* = _PATH_
 	The partition to which the active node writes its disk heartbeat when *guard = lease* is set. The partition must be empty, at least one
@@ -130,11 +129,9 @@ Install the packages _nfs-ganesha_ and _nfs-ganesha-vfs_ on every node, and disa
 	Default: .nfs-NAME on the group's first file system.
 
 *lease* = _TIME_
-	The NFS lease time: how long a disconnected client keeps its locks. If a client stays disconnected for longer, programs on that client
-	that held locks get errors. After a failover, the NFS server grants no new locks until all clients have reclaimed the locks that they held
-	before. If a client does not reconnect, the server grants new locks only after the grace period, which is the lease time plus 30 seconds. A
-	value below 10s is treated as 10s, because clients do not renew their leases often enough for a shorter lease time. A value above 2m is
-	treated as 2m. Range: 5s to 1h. Default: 30s.
+	The NFS lease time: how long a disconnected client keeps its locks. After a failover, the server grants no new locks until all clients
+	have reclaimed theirs, or until the grace period of *lease* plus 30 seconds has passed. A value below 10s is treated as 10s, because
+	clients renew their leases no more often, and a value above 2m as 2m. Range: 5s to 1h. Default: 30s.
 
 *monitor-interval* = _TIME_
 	The interval between health checks. A check looks up each export as a client does, and verifies that there is free space for the client
@@ -153,14 +150,9 @@ Install the packages _nfs-ganesha_ and _nfs-ganesha-vfs_ on every node, and disa
 
 # FENCING AND SPLIT BRAIN PROTECTION
 
-A group with a file system on a shared disk automatically gets the setting *exclusive = data*, so it never runs on two nodes at once. To run
-such a group, a cluster with an even number of nodes requires either fence devices or a quorum tiebreaker that prevents split brain. Such a
-tiebreaker, for example a witness on a third machine, is called a "strong arbiter". A group with a shared disk cannot use the setting
-*accept-split*, which would accept the risk of split brain.
-
-When the active node stops responding, another node mounts the disk only after the unresponsive node is confirmed to be powered off. haven
-gets this confirmation from a watchdog or a fence device (see the *watchdog* and *fence* sections in *haven.conf*(5)). If neither is
-configured, an operator must verify that the node is off, and then run *haven confirm-off*.
+A group with a file system on a shared disk always has *exclusive = data*, and cannot use *accept-split*. With an even number of nodes, it
+requires fence devices or a strong arbiter. A watchdog or a fence device confirms that an unresponsive node is off (see *haven-fencing*(5)).
+Without either, an operator must verify that, and run *haven confirm-off*.
 
 ## SCSI reservations
 
@@ -169,38 +161,30 @@ therefore does not have to wait for confirmation that the unresponsive node is p
 write to the disk. Fibre Channel, SAS and iSCSI arrays can provide these reservations. *haven status* shows this mode as "protected by a
 SCSI reservation".
 
-- To fail over without first powering off the unresponsive node, a two-node cluster needs a quorum tiebreaker that prevents split brain
-  (*arbiter* witness, disk, etcd or fence). With *arbiter ping* or *arbiter none*, two nodes that have lost contact would keep taking the
-  SCSI reservation from each other. In a two-node cluster with *arbiter ping* or *arbiter none*, haven therefore powers off an unresponsive
-  node before the failover, as with *guard = cluster*.
-- The group needs a disk of its own, because a reservation covers the whole disk and not a partition. Several file systems of one group
-  can be on logical volumes of that disk. The disk then stays reserved until the last of them is unmounted.
+- A two-node cluster needs a strong arbiter. With *arbiter ping* or *arbiter none*, the nodes would keep taking the reservation from each
+  other, so haven behaves as with *guard = cluster*.
+- A reservation covers a whole disk, so the group needs a disk of its own. Several file systems of the group can be on its logical volumes;
+  the disk stays reserved until the last is unmounted.
 - A multipath device is reserved over all its paths, including paths that appear later.
-- Failover can rely on reservations only if all of the group's data is on file systems with *guard = reservation*. Otherwise, failover still
-  waits for confirmation that the unresponsive node is off. For example, failover waits if the group also contains a file system with a
-  different *guard* setting, or a volume that a resource agent activates.
+- All of the group's data must be on file systems with *guard = reservation*. With any other file system, or a volume that an agent
+  activates, a failover still waits for confirmation that the node is off.
 - A node that loses its reservation stops the group immediately.
-- The reservation also blocks writes from any other machine on which someone has mounted the disk manually.
-- If the group stops while an unresponsive node might still have the disk mounted, the disk stays reserved, and no other machine can write
-  to it. The node that next starts the group takes over the reservation. Stopping the group releases the reservation only after the
-  unresponsive node has rejoined the cluster or you have declared it powered off with *haven confirm-off*.
-- Before you add *guard = reservation* to the configuration, make sure that every node runs a haven release that supports it. Change the
-  *guard* setting only while the group is stopped.
+- The reservation also blocks writes from a machine on which someone has mounted the disk manually.
+- If the group stops while an unresponsive node might have the disk mounted, the disk stays reserved until that node has rejoined or you
+  have run *haven confirm-off*. The node that next starts the group takes over the reservation.
+- Change *guard* only while the group is stopped, and all nodes run a release that supports the new value.
 
 haven never preempts the reservation of a machine outside the cluster. If such a machine has reserved the disk, the file system fails to
 start, and the error shows that machine's reservation key.
 
 ## Disk heartbeat
 
-With *guard = lease*, the node that has the file system mounted writes a heartbeat to a small, separate partition four times per second.
-Before a node mounts the file system, it watches the heartbeat partition for 1.5 seconds. If another machine writes a heartbeat during these
-1.5 seconds, the node does not mount the file system. The protection also works between two haven clusters that use the same disk and the
-same heartbeat partition.
+With *guard = lease*, the active node writes a heartbeat to a separate partition four times per second. A node mounts the file system only
+if no other machine has written there for 1.5 seconds. This also works between two haven clusters that share the disk.
 
-Use the disk heartbeat for disks that do not support SCSI reservations, and for file systems that have no multiple mount protection, such as
-xfs. Unlike a SCSI reservation, the disk heartbeat does not stop a failed node from writing to the disk. A failover therefore still waits
-for confirmation that the unresponsive node is off, as with *guard = cluster*. If a node cannot write its heartbeat to the partition, the
-file system stays mounted, and haven logs an event that reports the file system as degraded.
+Use the disk heartbeat for disks without SCSI reservations, and for file systems without multiple mount protection, such as xfs. It does not
+stop a failed node from writing, so a failover still waits as with *guard = cluster*. If the heartbeat cannot be written, the file system
+stays mounted, and an event reports it as degraded.
 
 ## Multiple mount protection in ext4
 
@@ -209,35 +193,26 @@ protection (MMP), run this command while the file system is unmounted:
 
 	tune2fs -O mmp -E mmp_update_interval=1 _DEVICE_
 
-With MMP enabled, the machine that has the file system mounted keeps updating one disk block, the MMP block. Before mounting, haven watches
-this block for two seconds, and refuses to mount a disk that another machine has mounted. If the node that last wrote the MMP block is
-confirmed to be powered off, haven resets the block to speed up the failover. Resetting the block lets the kernel skip its own check for
-other mounts, which takes ten times as long as haven's check. *haven status* shows whether a file system is protected by MMP, by a SCSI
-reservation or by a disk heartbeat.
+Before mounting, haven watches the MMP block for two seconds, and refuses a disk that another machine has mounted. If the last writer is
+confirmed to be off, haven resets the block, so that the kernel skips its own check, which takes ten times as long. *haven status* shows
+whether a file system is protected by MMP, a reservation or a disk heartbeat.
 
 # NESTED MOUNT POINTS
 
 A mount hides everything below its mount point, including other mounts. Within a group, list _/srv/data_ before _/srv/data/db_.
 
-If two groups have a node in common, *haven check* reports an error when a mount point of one group is below a mount point of the other
-group. This rule applies to the mount points of *filesystem* and *gluster* resources and of the OCF agent heartbeat:Filesystem. Nested mount
-points in two groups are allowed in these two cases:
+If two groups have a node in common, a mount point of one must not be below a mount point of the other. This applies to *filesystem*,
+*gluster* and the OCF agent heartbeat:Filesystem, with two exceptions:
 
-- The group with the inner mount point runs on the same node as the other group, and starts after it. To arrange this, name the other group
-  in the inner group's *with* and *after* settings. You can omit *with* if the group that has the outer mount point runs on all of its nodes
-  at once (*everywhere = yes*).
-- The *apart* setting keeps the two groups on different nodes.
+- The inner group names the outer group in *after*, and also in *with* unless the outer group has *everywhere = yes*.
+- *apart* keeps the two groups on different nodes.
 
-In addition, mounting a file system must not hide a directory in which another group keeps data on the nodes' local disks. Such directories
-are mirrored directories, the data directories of databases, and GlusterFS bricks.
+A file system must not hide another group's mirrored directory, database directory or GlusterFS brick either.
 
-*haven check* cannot detect that one mount point is below another if a symbolic link on a node causes the nesting. Each node therefore
-checks for nested mount points again before mounting, and does not mount a file system that would hide an existing mount. If a node has
-something mounted below the mount point of the file system, the node cannot run the group until you remove that mount. As an exception,
-haven does mount over kernel pseudo file systems that store no data, such as rpc_pipefs, nfsd and proc.
-
-If another mount hides the file system of a *filesystem* resource, haven treats the resource as failed. A hidden file system cannot be
-unmounted, so the group is blocked until you remove the mount that hides it.
+*haven check* cannot see nesting through a symbolic link, so each node checks again before mounting. A node that has something mounted below
+the mount point cannot run the group until you remove that mount. Pseudo file systems such as rpc_pipefs, nfsd and proc do not count. If
+another mount hides a *filesystem* resource, the resource has failed and cannot be unmounted, so the group is blocked until you remove that
+mount.
 
 # LVM AND ENCRYPTION
 
@@ -262,9 +237,8 @@ file on every node with *lvmdevices --adddev* _DISK_.
 haven keeps an encrypted device unlocked, as /dev/mapper/haven-..., for as long as its file system is mounted. Every node needs the package
 _cryptsetup-bin_.
 
-The device needs no entry in _/etc/crypttab_. A crypttab entry might already have unlocked the device at boot. If the unlocked device is not
-in use, haven locks it and then unlocks it again, under a name that begins with /dev/mapper/haven-. haven logs an event that names the
-crypttab entry.
+The device needs no entry in _/etc/crypttab_. If such an entry has unlocked the device and it is not in use, haven locks it, unlocks it
+under its own name, and logs an event.
 
 A standby node tests its key file without unlocking the device, once after each boot and after each change of the file or the LUKS header.
 If the key is wrong, *haven health* lists the problem *filesystem-key-unusable*. A standby node does not test the key if the device is a
@@ -298,21 +272,17 @@ Before haven unmounts a file system, it removes whatever keeps the file system b
   unmounts the device and terminates the processes that use it.
 - The file system is also unmounted in containers and services that have their own mount namespace.
 
-Outside the mount point, the only other file systems that haven unmounts are those on loop devices whose backing file is on the file system
-being stopped. haven does not remove the following, although they can keep the file system busy: swap files, exports of the kernel's NFS
-server, sockets that systemd holds, loop devices whose file is on another file system, or mapped devices on top of a loop device. If another
-group manages a mount below the mount point, haven waits ten seconds for that group to unmount it. If that mount is still present
-afterwards, the outer file system fails to stop.
+haven does not remove swap files, exports of the kernel's NFS server, sockets that systemd holds, loop devices whose file is on another file
+system, or mapped devices on top of a loop device. If another group manages a mount below the mount point, haven waits ten seconds for that
+group to unmount it, and the stop then fails.
 
 If the file system remains busy, the group cannot move (its state is *blocked*), and *haven status* shows what is using the file system.
 
 ## Manual mounts
 
-If the disk is mounted manually on a node that does not run the group, *haven events* and *haven status* report the manual mount, but haven
-leaves the mount in place. A file system is destroyed if two machines write to it. As long as the manual mount is writable, haven therefore
-does not mount the file system on any other node. A writable manual mount also keeps haven from starting the resources that follow the file
-system in the group's configuration. As an exception, a node that is already running those resources can still restart them. If you have
-mounted the disk manually on a standby node, haven unmounts it in only two situations: when havend starts, and when maintenance mode ends.
+*haven events* and *haven status* report a manual mount on a node that does not run the group. haven removes it only when havend starts or
+maintenance ends. While the mount is writable, no other node mounts the file system or starts the resources after it, because two writers
+would destroy the file system. A node that is already running those resources can still restart them.
 
 # EXAMPLES
 

@@ -10,7 +10,7 @@ haven-ldirectord - standalone load balancer that reads ldirectord.cf files
 
 # DESCRIPTION
 
-*haven-ldirectord* is a replacement for *ldirectord*(8) with the same command line. It uses the same load balancer (director) code as
+*haven-ldirectord* is a replacement for *ldirectord*(8) with the same command line. It uses the same director code as
 *havend*(8), but does not need a cluster. It sets up the kernel's table of virtual services (IPVS), runs health checks on the real servers,
 and takes failed servers out of service.
 
@@ -24,7 +24,7 @@ file can be changed without affecting the others.
 
 # INTERACTION WITH HAVEND
 
-The cluster daemon *havend*(8) can also run a load balancer (a director) from an ldirectord file; see the *ldirectord* setting in
+The cluster daemon *havend*(8) can also run a director from an ldirectord file; see the *ldirectord* setting in
 *haven-director*(5). If you call *haven-ldirectord* for a file that havend already uses, the commands behave as follows:
 
 - *status* reports the name of the director and whether it is active on this node.

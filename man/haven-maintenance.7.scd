@@ -21,44 +21,33 @@ Afterwards, the cluster cannot be downgraded to a release without this feature.
 
 The cluster does not start, stop or move anything on any node, even after a failure.
 
-In maintenance mode, a node refuses a reload that changes the resources of one of its groups. If the automatic rollback of
-*haven reload --confirm* would change a group's resources, haven postpones the rollback until maintenance ends.
+A node refuses a reload that changes the resources of one of its groups. A rollback of *haven reload --confirm* that would do so is
+postponed until maintenance ends.
 
-Even in maintenance mode, haven stops resources in the following three cases, because it could not otherwise prevent split brain:
+To prevent split brain, haven still stops resources in three cases:
 
-- You stop havend on a node. havend then stops that node's groups, because the other nodes will assume that these groups no longer run.
-  The groups start again when maintenance ends. To restart or upgrade havend while the resources keep running, use *haven restart*.
-  To stop havend and leave them running, use *haven detach*.
-- A node cannot renew its time-limited permission to run groups (its lease), for example because it has no quorum. The node then stops
-  every group that must not run on two nodes at once.
-- havend starts, or a reload adds a group. If havend was not managing the group before, it stops any of the group's resources that it finds
-  running, such as a service that was started manually or at boot. The exception is a group with *initial-state = maintenance* (see
-  *haven-groups*(5)).
+- You stop havend on a node. Its groups start again when maintenance ends. *haven restart* and *haven detach* leave them running.
+- A node's lease expires. The node stops every group that must not run twice.
+- havend starts, or a reload adds a group. havend stops the running resources of a group that it was not managing before, unless the group
+  has *initial-state = maintenance* (see *haven-groups*(5)).
 
-When maintenance ends, every node checks which resources are actually running locally, for all groups that the node is allowed to run.
-If someone has manually started a resource on a node that is not supposed to run its group, haven stops the resource there, or unmounts it
-if it is a file system. haven makes an exception for systemd units, and for resources that may briefly run on two nodes (*warm = yes*).
-haven leaves these running, unless the group has *exclusive = data* (its data must never be used on two nodes at once). The group's active
-node first waits for the other online nodes to confirm that they are not running the group. It then restarts any stopped resources.
+When maintenance ends, every online node stops or unmounts the resources that were started there although their group belongs elsewhere.
+systemd units and resources with *warm = yes* are left running, unless the group has *exclusive = data*. The active node waits until the
+other online nodes confirm that they are not running the group, and then restarts any stopped resources.
 
-haven might fail to stop a resource that was started manually on the wrong node. The group's active node then reports the problem and waits
-for the resource to stop. Until the resource has stopped on the wrong node, haven behaves as follows, even if you turn maintenance mode
-on again:
+If a resource on the wrong node cannot be stopped, the active node reports the problem. Until the resource has stopped, the following
+applies even if you turn maintenance on again:
 
-- The active node starts neither that resource nor the resources that are listed after it in the group.
-- A switchover to a third node (neither the active node nor the node with the manually started resource) does not begin.
-- The active node refuses a reload that changes the resources of the group.
-- A resource that has been running on the active node since maintenance ended is still restarted there if it fails.
-
-When maintenance ends, haven looks for manually started resources only on the nodes that are online.
+- The active node starts neither that resource nor the resources after it, and refuses a reload that changes the group's resources.
+- A switchover to a third node does not begin.
+- A resource that has been running on the active node since maintenance ended is still restarted if it fails.
 
 # ONE GROUP
 
 *haven maintenance group* _GROUP_ *on* [_DURATION_] [_TEXT_] | *off*
 
 haven does not start, stop, move or recover the group, even if its node fails. All other groups are managed as usual. The rules in *THE
-WHOLE CLUSTER* apply to the group in maintenance. In particular, haven can still stop its resources when havend stops or starts, when a
-reload adds the group, or when the node loses its permission to run groups. While the group is assigned to a node, the maintenance includes
+WHOLE CLUSTER* apply to the group in maintenance. While the group is assigned to a node, the maintenance includes
 the groups that must run with it (setting *with*). *haven move* is refused. *haven stop*, *haven start* and *haven standby* are recorded,
 and affect the group when the maintenance ends. Turning the group's maintenance off also ends the maintenance of any single resource in the
 group.
@@ -97,37 +86,28 @@ available.
 
 While a node is detached:
 
-- Its groups are not monitored and do not fail over, even if the node fails. As with a node in maintenance, *haven move*, *haven stop* and
-  *haven standby* do not move or stop these groups.
+- Its groups are not monitored and do not fail over. *haven move*, *haven stop* and *haven standby* do not affect them.
 - The other nodes show the groups in the state *unknown*, and list the problem *node-detached*.
 - The node does not vote, and its watchdog is disarmed. *haven active* reports no active group there, and the node serves no dashboard.
-- The node's virtual IPs do not expire. Nothing restores an address that is removed, for example by a restart of the network.
-- Do not change the resources of the node's groups in the configuration, and do not rename or remove those groups or the node. The other
-  nodes refuse such a reload, and *haven apply* refuses such a change. The cluster leader (the node that decides where groups run) might
-  still load a configuration that lacks one of the detached node's groups, for example at a restart. The leader then starts no new or
-  stopped group, and *haven status* shows these groups as *blocked*. The reason is that any of them might be the missing group under a new
-  name, whose resources are still running on the detached node. Add the missing group to the configuration again and reload. Until then, the
-  node stays detached even if you start havend there.
-- Groups on other nodes can depend on the detached node's groups (settings *after* and *restart-with*). For these dependencies, the detached
-  node's groups count as started, even if that node has since failed. The exception is a group with the setting *instances*: its instance on
-  the detached node does not count as started.
-- The *restart-with* setting has no effect on the detached node's groups. If a group that the setting names restarts or moves, the dependent
-  group is not restarted, not even after havend has started again.
-- If a group runs on a fixed number of nodes (setting *instances*), haven might start an instance on another node to replace the one on the
-  detached node.
+- Its virtual IPs do not expire. Nothing restores an address that is removed, for example by a restart of the network.
+- *haven apply* and *haven reload* refuse to change the resources of its groups, or to rename or remove those groups or the node. If the
+  leader nevertheless loads a file that lacks such a group, for example at a restart, all new and stopped groups are *blocked*, because one
+  might be the missing group under a new name. Add the group again and reload; until then, the node stays detached even if you start havend
+  there.
+- For *after* and *restart-with* in other groups, its groups count as started, even if the node has since failed. Its own groups are not
+  restarted by *restart-with*, not even later.
+- Its instance of a group with *instances* does not count as started, and haven might start a replacement on another node.
 
 *haven detach* is refused, and names the cause, unless all of the following are true:
 
 - All nodes are online, can save their state, and run a release that supports the command. Only one node can be detached at a time.
 - The other nodes have a quorum without this node.
-- The cluster does not use *arbiter fence*. With that arbiter, if haven-core restarted on the other node, that node would power the detached
-  node off to regain its quorum.
+- The cluster does not use *arbiter fence*, with which the other node might power the detached node off to regain its quorum.
 - Every group that is assigned to this node is in the state *started*, and no group is moving to or from this node.
 - No group that lists this node has a resource that depends on havend: *postgresql*, *mariadb*, *drbd*, *mirror*, *gluster*, *director*,
   *realserver*, or a promotable OCF agent.
-- No program on this node holds a haven cluster lock or runs under *haven run*, and no reload or *haven apply* is waiting for confirmation.
-- Fencing of this node, if configured, cuts its power. A fence device that only revokes access to storage or disables a switch port would
-  leave the groups running. Such a device must be combined with a power fence device at the same *level*.
+- No program on this node holds a lock or runs under *haven run*, and no reload or *haven apply* is waiting for confirmation.
+- Fencing of this node, if configured, cuts its power. A storage or fabric device must be combined with a power device at the same *level*.
 - The watchdog, if there is one, can be disarmed. havend has a writable cgroup, and is not process 1 of a container.
 
 After the first use of *haven detach*, the cluster cannot be downgraded to a release without this feature.

@@ -37,11 +37,9 @@ With *--json*, they print the outcome as a JSON object; see *haven-scripts*(7).
 	_COMMAND_ runs in a cgroup that havend controls. The resource limits of the calling systemd unit, such as *MemoryMax=*, therefore do not
 	apply to _COMMAND_. Limits that processes inherit, such as *LimitAS=* and *Nice=*, do apply.
 
-	_COMMAND_ receives the environment variables *HAVEN_GROUP* (the group name) and *HAVEN_EPOCH* (an identifier that changes whenever a node
-	takes over the group). The processes that haven starts for the group also receive *HAVEN_GROUP* and, unless they have
-	*resumable = yes*, *HAVEN_EPOCH*. _COMMAND_ also
-	receives *HAVEN_TOKEN*, an integer that increases each time a node takes over the group. *HAVEN_TOKEN* is the value of *HAVEN_EPOCH*
-	converted to a single number.
+	_COMMAND_ receives the environment variables *HAVEN_GROUP* (the group name), *HAVEN_EPOCH* (the epoch) and *HAVEN_TOKEN* (the epoch as
+	one increasing integer). The processes that haven starts for the group also receive *HAVEN_GROUP* and, unless they have *resumable =
+	yes*, *HAVEN_EPOCH*.
 
 	The exit status is normally that of _COMMAND_. If a signal terminated _COMMAND_, the status is 128 plus the signal number. These
 	statuses have a special meaning:
@@ -70,11 +68,8 @@ With *--json*, they print the outcome as a JSON object; see *haven-scripts*(7).
 	after the *--grace* time. If this node hangs or loses contact with the cluster, _COMMAND_ is killed before the lock is granted to
 	another program.
 
-	_COMMAND_ runs in a cgroup that havend controls, regardless of which user starts it. The cgroup allows havend to kill _COMMAND_ even if
-	the *haven lock* process that started it is killed or suspended. Because _COMMAND_ leaves the cgroup from which you started it, the
-	resource limits of that cgroup do not apply to it. In some containers, havend cannot use cgroups and therefore cannot kill _COMMAND_. Only
-	the *haven lock* or *haven run* process that started _COMMAND_ can then kill it. *haven lock* and *haven run* print a warning if havend
-	cannot use cgroups.
+	_COMMAND_ runs in a cgroup that havend controls, as with *haven run*, so havend can kill it even if the *haven lock* process is killed
+	or suspended. In a container without cgroups, only the *haven lock* or *haven run* process can kill _COMMAND_, and it prints a warning.
 
 	_COMMAND_ receives the environment variables *HAVEN_LOCK* (the lock name) and *HAVEN_TOKEN*. *HAVEN_TOKEN* is a fencing token: a number
 	that increases each time the lock is granted. If _COMMAND_ passes the token to the systems that it writes to, those systems should

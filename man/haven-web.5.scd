@@ -15,12 +15,8 @@ web {
 
 # DESCRIPTION
 
-If *haven.conf*(5) contains a *web* section, every node answers HTTP requests from browsers, load balancers and monitoring systems. The
-server is *haven-web*, a separate unprivileged process. haven-web is started only if the configuration has a *web* section.
-
-The dashboard at _http://NODE:6942/_ shows whether the cluster is healthy, where each group runs and since when, the events of all nodes,
-and where groups would move if a node failed. The page updates automatically when the cluster changes. It loads no scripts or other content
-from external sites.
+If *haven.conf*(5) contains a *web* section, the unprivileged process *haven-web* answers HTTP requests on every node. The dashboard is at
+_http://NODE:6942/_, and loads nothing from other sites. _dashboard.md_ is the guide.
 
 The dashboard is read-only unless the *users* setting names a file of user accounts. A user who has logged in over TLS can give the
 commands *move*, *stop*, *start*, *clear*, *standby*, *online*, *maintenance*, *ack*, *enable*, *drain* and *undrain* of *haven*(8). The
@@ -34,10 +30,8 @@ name.
 The *web* { } section has no name and may appear once. Changes to this section take effect when you run *haven reload*.
 
 *address* = _LIST_
-	Addresses to listen on. Because all nodes use the same configuration file, the list must contain an address of each node. Each node
-	listens on the addresses in the list that are assigned to that node, and ignores the other addresses. If a node acquires a listed
-	address later, such as a virtual IP, the node starts to listen on that address too. The default allows only local connections. At most 8
-	addresses. Default: 127.0.0.1.
+	Addresses to listen on, at most 8. List an address of each node. A node ignores the addresses that it does not have, and starts to
+	listen when it acquires one, such as a virtual IP. Default: 127.0.0.1.
 
 *port* = _NUMBER_
 	TCP port for HTTP. Range: 1 to 65535. Default: 6942.
@@ -90,30 +84,19 @@ These paths are available to all clients. Each path tests one condition and retu
 is true, *503* if the condition is false, or *404* if the group does not exist.
 
 */group/*_NAME_*/active*
-	Returns 200 if the group is running on this node. The result is the same as that of *haven active* (see *haven*(8)). haven-web answers
-	this request without asking havend. It checks in shared memory whether the node's time-limited permission to run the group (its lease)
-	is still valid. The answer therefore remains correct while havend restarts or hangs.
+	Returns 200 if the group is running on this node, as *haven active* reports it. haven-web reads the lease from shared memory, so the
+	answer remains correct while havend restarts or hangs.
 
 */group/*_NAME_*/replica*[*?lag=*_LIMIT_]
-	Returns 200 if this node has quorum and an up-to-date replica of the group's database. The replica must be synchronous, which means that
-	it has all acknowledged writes. In addition, its replication lag must be known, and must not exceed _LIMIT_. Use this path to route read
-	queries.
+	Returns 200 if this node has a quorum and a synchronous replica of the group's database, whose lag is known and does not exceed _LIMIT_.
+	An *asynchronous* replica qualifies only if the URL has the parameter *lag*, and a replica with a *delay* only if *lag* is a longer
+	duration. An invalid limit returns *400*. Default: 30s.
 
-	A replica that is configured as *asynchronous* (see *haven-databases*(5)) returns 200 only if the URL includes the *lag* parameter. A
-	replica that deliberately applies transactions late (the *delay* setting) returns 200 only if the *lag* parameter is a duration longer
-	than that delay.
+	A duration, such as *5s*, limits the age of the data that a query sees. Time in which the replica has received or reported nothing
+	counts as lag. Even an idle replica can therefore show 3 s, so do not use a limit below *5s*.
 
-	_LIMIT_ is the maximum replication lag, given either as a duration or as an amount of data. An invalid limit returns status *400*.
-	Default: 30s.
-
-	If _LIMIT_ is a duration, such as *5s* or *2m*, it is the maximum age of the data that a query on the replica sees. haven also counts as
-	lag any time in which the replica receives nothing from the primary. The time since the replica last reported its state to haven counts
-	as lag too. Even a healthy replica of an idle database can therefore show a lag of about 3 s, so do not use a limit below *5s*.
-
-	If _LIMIT_ is an amount of data, it specifies how much of the primary's transaction log the replica is allowed to be missing. For
-	PostgreSQL, give the limit in bytes, optionally with the unit *kB*, *MB*, *GB* or *TB* (powers of 1024). For MariaDB, give the limit as
-	a number of transactions. If you give the limit in bytes or transactions, the default time limit still applies too: the replica must not
-	be more than 30 seconds behind.
+	An amount limits the missing transaction log: bytes for PostgreSQL, optionally with *kB*, *MB*, *GB* or *TB* (powers of 1024), and
+	transactions for MariaDB. The limit of 30 seconds then applies as well.
 
 */group/*_NAME_*/read-only*[*?lag=*_LIMIT_]
 	Returns 200 if the group's */active* path or its */replica* path would return 200 on this node. Use this path to spread read queries
@@ -122,9 +105,8 @@ is true, *503* if the condition is false, or *404* if the group does not exist.
 */node*
 	Returns 200 if this node is online, is not in standby, and has quorum.
 
-For some URL paths, haven-web must query havend, and returns 503 if havend does not respond within one second. The paths that depend on
-havend are */node*, */metrics*, */status* and a group's */replica* path. On a node with a database replica, the group's */read-only* path
-also depends on havend.
+The paths */node*, */metrics*, */status* and */replica* return 503 if havend does not respond within one second. So does */read-only* on a
+replica.
 
 ## Dashboard, metrics and status
 
@@ -208,11 +190,9 @@ web: failed login from 10.0.0.51: unknown API token
 
 # RESTARTS AND FAILURES
 
-When havend restarts or a reload changes the *web* section, a new haven-web process is started. The old haven-web process keeps answering
-requests until the new one listens, but for at most 10 s. The ports therefore stay open. However, a connection that arrives just as the new
-process takes over can be reset. After a restart of havend, the paths that need information from havend also return 503 until havend
-responds again, usually within a second. Configure load balancers to take a node out of service only after two consecutive failed health
-checks, so that they ignore these brief errors.
+When havend restarts or a reload changes the *web* section, the old haven-web keeps answering until the new one listens, for at most 10 s. A
+connection at that moment can be reset, and the paths that need havend return 503 for about a second. Configure load balancers to take a
+node out of service only after two consecutive failures.
 
 havend restarts haven-web if it exits or does not respond for 20 s. The first restart follows after 50 ms, and the delay doubles up to 20 s
 if haven-web keeps failing. After such a failure, *haven health* lists the problem *web-server-failed* until haven-web has been running with

@@ -13,8 +13,7 @@ haven - monitor and administer a haven high-availability cluster
 *haven* queries the state of the cluster from the local *havend*(8) and sends commands to it. You can run queries and commands on any node
 of the cluster. Some commands prepare a node or its configuration and do not need the daemon.
 
-A _group_ is a set of resources, such as virtual IPs and services, that run together. The node that runs a group is its _owner_. The
-_leader_ is the node that makes decisions for the cluster; the leader is not necessarily the node that runs a database's primary server.
+_concepts.md_ explains the terms, and _operations.md_ has the procedures.
 
 # OPTIONS
 
@@ -51,17 +50,15 @@ _leader_ is the node that makes decisions for the cluster; the leader is not nec
 	- *3* (UNKNOWN): the only problems are new ones that might be transient (see below). The status is also 3 if the command failed, if
 	  havend is not running, or if the havend release is too old to list problems.
 
-	A new problem might disappear by itself, so haven lists it as _unconfirmed_ until it has lasted for some time. Such short-lived problems
-	are normal for a few seconds after havend starts or a group moves. If a problem is still unconfirmed, *haven health* waits up to
-	_DURATION_ to see whether the problem lasts. Default: 8s. With *0*, the command does not wait.
+	A new problem is _unconfirmed_ until it has lasted for some time, as is normal for a few seconds after havend starts or a group moves.
+	The command waits up to _DURATION_ (default: 8s) to see whether such a problem lasts.
 
-	*--json* prints an object with the members *health*, *problems*, *unconfirmed* and *problems_omitted*, which *haven-socket*(7)
-	describes. If the command cannot obtain the list of problems, the object also has the member *error*. Nagios treats a vertical bar (|)
-	as the start of performance data. When its text output does not go to a terminal, *haven health* therefore prints a similar character
-	(the broken bar) in place of each |.
+	*--json* prints the members *health*, *problems*, *unconfirmed* and *problems_omitted* (see *haven-socket*(7)), and *error* if the list
+	cannot be obtained. Nagios treats a vertical bar as the start of performance data, so text that does not go to a terminal has a broken
+	bar in its place.
 
 *watch* [*--json*]
-	Displays a continuously updated view of the cluster status and of the load balancers (directors) on this node; see *status* and *lvs*.
+	Displays a continuously updated view of the cluster status and of the directors on this node; see *status* and *lvs*.
 	Press *q* to quit. If the output is not a terminal, the command prints one line for each change instead. With *--json*, it prints the
 	object of *haven status --json* on one line after each change and every second.
 
@@ -81,21 +78,11 @@ _leader_ is the node that makes decisions for the cluster; the leader is not nec
 *events* [_GROUP_|_NODE_] [*-f*|*--follow*] [*--json*] [*-n*|*--count* _NUMBER_]
 	Prints the last 20 events of this node, or the last _NUMBER_ (at most 1000), each with its time and cause. If you give a _GROUP_ or
 	_NODE_, the command prints only the events about that group or node. *-f* continues to print new events, even across restarts of havend.
-	*--json* prints one object per line. The document _events-and-metrics.md_ lists all event kinds. The following kinds are not
-	self-explanatory:
-
-	- *timing*: the cluster has automatically adjusted the heartbeat interval (the *heartbeat* setting) and the failure timeout (the *dead*
-	  setting).
-	- *held*: haven was busy or blocked, and sent its heartbeats late. A node may run groups only while it holds a lease, a time-limited
-	  permission that heartbeats renew. haven records this event if the delay exceeds a quarter of the lease's duration.
-	- *disk-down*: a node cannot write to its state directory because the disk is full, read-only or broken. The node cannot vote in leader
-	  elections or be the leader until a *disk-up* event reports that the disk works again.
+	*--json* prints one object per line. The document _events-and-metrics.md_ lists all event kinds.
 
 *events* *-a*|*--all* [_GROUP_|_NODE_] [*--json*] [*-n*|*--count* _NUMBER_]
-	Merges the events of all reachable nodes into one list of at most 200 events. The events are sorted by their timestamps, each of which
-	comes from the clock of the node that recorded the event. Each event names the node that recorded it. Nodes that do not respond are
-	listed on standard error. A node that does not respond is either down or runs an old release of haven that cannot send its events to
-	other nodes.
+	Merges at most 200 events of all reachable nodes, sorted by the clock of the node that recorded each. Nodes that do not respond, because
+	they are down or their release is too old, are listed on standard error.
 
 *explain* _GROUP_
 	Explains why the group runs on its current node, or why it is not running. The output shows whether each of the group's nodes could run
@@ -103,16 +90,13 @@ _leader_ is the node that makes decisions for the cluster; the leader is not nec
 	run on the same node, the groups that must run on a different node, and the groups that must start first.
 
 *checks* [*--json*]
-	Lists the health checks of every group, with the state of each check and how long it has been in that state. Next, it lists the checks
-	in this node's own *node* section. The command then lists the services that *watch* sections monitor on each host. For each service, it
-	shows any *ack*, *silence* or *disable* command that suppresses its alerts, with the operator's comment. The state *unknown* means that
-	the check has no result yet; it does not mean that the check has failed. If another node runs the checks of a *watch* section, the
-	output shows the age and the message of a check result only if the check has failed.
+	Lists the checks of every group and of this node, and the watched services on each host, with their states and ages. It also shows each
+	*ack*, *silence* or *disable* with its comment. *unknown* means that a check has no result yet. If another node runs a *watch*, the age
+	and message appear only for a failure.
 
-	With *--json*, the output includes the array *others*, which lists the health checks of the other nodes and of the groups that run
-	there. The dashboard also shows these checks. Each element has the members *node*, *group* (null for a check of the node), *name*,
-	*state*, *age_us* and *text* (only for a failure). The state of such a check is *unknown* if its node is offline, or runs an older
-	release of haven that does not send check results to other nodes.
+	With *--json*, the array *others* lists the checks of the other nodes and their groups. Each element has the members *node*, *group*
+	(null for a check of the node), *name*, *state*, *age_us* and *text* (only for a failure). The state is *unknown* if the node is offline
+	or its release is too old.
 
 *checks* *--try* _CHECK_ [*--json*]
 	Runs a health check once and prints the result. _CHECK_ is written as described in *haven-checks*(7). havend need not be running. The
@@ -229,14 +213,12 @@ takes two to four bytes).
 	Pauses, restarts or rebuilds a PostgreSQL or MariaDB server, or starts the group with restored data. See *haven-database*(8).
 
 *drill* _GROUP_ [*-p*|*--port* _PORT_]
-	Tests a failover. Run the command on the node that runs the group. The command simulates a failure of the group, so that the group fails
-	over to another node. A test client measures how long the service is unavailable. The command then moves the group back. Alerts are sent
-	as for a real failure. *haven status* shows the time, the nodes and the result of the last drill.
+	Tests a failover. Run the command on the active node. It simulates a failure of the group, measures the outage, and moves the group
+	back. Alerts are sent as for a real failure, and *haven status* shows the result of the last drill. After a real crash, the failure
+	timeout adds to the outage.
 
-	The test client opens TCP connections to the first virtual IP of the group. The client connects to _PORT_ or, if you give no port, to
-	the port of the group's first *tcp* or *tls* check. If you give no port and the group has no such check, the drill tests only whether
-	the virtual IP is reachable: even a refused connection counts as a response. A drill does not measure the time that haven needs to
-	detect a crashed node (the *dead* timeout). After a real crash, the outage is the time measured by the drill plus the *dead* timeout.
+	The test client connects to the group's first virtual IP, on _PORT_ or on the port of the first *tcp* or *tls* check. Without either,
+	even a refused connection counts as a response.
 
 	A drill is refused, and nothing is changed, in these cases:
 
@@ -276,11 +258,9 @@ takes two to four bytes).
 	just started. Use *haven wait group* _GROUP_ *started on* _NODE_ to wait for such a failback.
 
 *fence* _NODE_ [*-y*, *--yes*]
-	Makes the leader power off the node through its fence devices (see *haven-fencing*(5)), and waits until a status query confirms that the
-	node is off. The node's groups then start on other nodes. The command asks for confirmation unless *--yes* is given. A fence agent for
-	storage (such as fence_scsi) or for a fabric switch only disconnects the node, and leaves its power on. After fencing, *haven status* on
-	the cluster leader shows whether haven has powered the fenced node on again. To fence the node that is the cluster leader, run
-	*haven fence* on another node. The leader then steps down, the nodes elect a new leader, and the new leader fences the old one.
+	Makes the leader power off the node through its fence devices (see *haven-fencing*(5)), and waits until the node is confirmed to be off.
+	Its groups then start on other nodes. The command asks for confirmation unless *--yes* is given. *haven status* on the leader shows
+	whether the node has been powered on again. To fence the leader, run the command on another node; a new leader is then elected first.
 
 *confirm-off* _NODE_ [*-y*, *--yes*]
 	Tells the cluster that an unreachable node is powered off. Make sure that the node really is off before you run the command. If the node
@@ -373,44 +353,11 @@ takes two to four bytes).
 	start again, the command reports the error, and haven handles it like any other failure. The command is refused if a resource that it
 	would stop is in maintenance.
 
-## Adding and removing nodes
+## Nodes, addresses and keys
 
-To add a node, add it to the configuration, copy the configuration and the key to the new node, and start *havend* there. Do not run
-*haven init* on the new node. Then run *haven apply*, or *haven reload* on each of the other nodes. To remove a node, stop
-*havend* on that node, and run *haven apply --remove-node* _NODE_ on another node. At least two nodes must remain.
-haven keeps using the old list of nodes to compute the quorum until all nodes in the new list are online and have the same configuration.
-*haven events* shows when the new list has taken effect.
-
-If the cluster uses a quorum disk (*arbiter disk*), the disk must have been formatted with room for the new nodes (see
-*haven disk init --nodes*). If fence devices act as the quorum tiebreaker (*arbiter fence*), you can add or remove nodes only while havend
-is stopped on all nodes.
-
-## Changing node addresses and links
-
-To change a node's own address, or the network that carries heartbeats, change one link at a time. Add the new address to the machine
-alongside the old one, put the new address in the configuration, and reload on all nodes. While you change one heartbeat link, the nodes
-communicate over another. *haven reload* refuses a change after which the nodes would have no heartbeat link in common. An address change
-does not move running groups.
-
-If the cluster has only one link, first add a temporary link. Give each machine an additional address, add that address as the second entry
-of the node's *address* setting, and reload on all nodes. When the change is complete, remove the temporary addresses from the
-configuration, reload on all nodes, and remove the addresses from the machines.
-
-## Key rotation
-
-*haven rotate-key* replaces the key of a running cluster in three steps. To take the steps yourself, run *haven keygen --rotate* on one node
-or edit the key file as follows. After each step, copy the file to all nodes and run *haven reload* on each:
-
-. Add the new key as a second line. Both keys are now accepted.
-. Swap the two lines. The nodes now use the new key for the messages that they send.
-. Delete the line with the old key.
-
-Two nodes can communicate as long as they have one key in common, regardless of which node received the new key first.
-
-A witness (the extra machine that provides a tie-breaking vote) reads its key files only at startup. If the cluster uses a witness, restart
-the witness after each of the three steps, so that it reads the changed key file. With all nodes up, these restarts do not interrupt the
-cluster. If the cluster uses a quorum disk (*arbiter disk*), keep all nodes up, and wait at least one second before you delete the old key.
-The pause gives each node time to rewrite its data on the quorum disk with the new key.
+_operations.md_ describes how to add and remove nodes, change their addresses, and rotate the key. A new list of nodes takes effect for the
+quorum when all nodes in it are online and have the same configuration; *haven events* shows this. A reload is refused if the nodes would
+have no heartbeat link in common.
 
 # VALIDATING AND IMPORTING A CONFIGURATION
 
@@ -419,11 +366,10 @@ The pause gives each node time to rewrite its data on the quorum disk with the n
 	_FILE_:_LINE_, the problem and the correction. The command also validates the ldirectord files that the directors use, the key file and
 	any password files, if you have permission to read those files.
 
-	For a valid configuration, the command summarizes what each group runs, what each *watch* section monitors, and how the directors (load
-	balancers) handle connections. It also warns about settings that are valid but might be mistakes. Lines on standard error that begin
-	with *on this machine* list the addresses, interfaces, units and files that the configuration requires but that this machine currently
-	lacks. On a cluster node, the command also pings the addresses that serve as quorum tiebreakers (*arbiter ping*), and warns if one does
-	not answer within a second.
+	For a valid configuration, the command summarizes what each group runs, what each *watch* section monitors, and how the directors handle
+	connections. It also warns about settings that are valid but might be mistakes. Lines on standard error that begin with *on this
+	machine* list the addresses, interfaces, units and files that the configuration requires but that this machine currently lacks. On a
+	cluster node, the command also pings the targets of *arbiter ping*, and warns if one does not answer within a second.
 
 	*--print* prints the complete configuration, including all defaults. Passwords, and values that might contain a password, are replaced
 	by three asterisks so that the output can be shared. If you add *--secrets*, the passwords are printed, and the output is a usable
@@ -443,11 +389,10 @@ The pause gives each node time to rewrite its data on the quorum disk with the n
 
 *prove* [*--json*] [_FILE_]
 	Simulates the failure of each node, and of each pair of nodes one after the other. The simulation starts from a healthy cluster and
-	places the groups as havend would. The simulation assumes that the quorum tiebreaker (a shared disk, a witness, etcd or fence devices)
-	does not fail.
+	places the groups as havend would. The simulation assumes that the arbiter does not fail.
 
 	For each case, one line shows which node runs each group, how much of each node's capacity is used, and which groups stop and why. If
-	the order of two failures matters, there is a line for each order. For a group whose data only one node may write (*exclusive = data*),
+	the order of two failures matters, there is a line for each order. For a group with *exclusive = data*,
 	the output states how haven makes sure that a failed node has stopped writing, for example by fencing. The output also states whether
 	the failover is automatic, or whether an operator must first confirm that the node is off.
 
@@ -494,7 +439,7 @@ The pause gives each node time to rewrite its data on the quorum disk with the n
 	name _ha.cf_, which contains the ping targets. A file with more than 2048 top-level resources (groups, clones, and primitives outside of
 	them) is refused.
 
-	For a two-node cluster that uses fencing, the generated configuration uses the fence devices as the quorum tiebreaker (*arbiter fence*).
+	For a two-node cluster that uses fencing, the generated configuration uses *arbiter fence*.
 	Secret parameters of fence agents, such as passwords, are never written to standard output. With *-o*, haven includes these secrets and
 	creates the output file with mode 600. After the conversion, the command compares the generated configuration with the input, and
 	reports every resource, constraint and fencing setting that was not converted. See _from-pacemaker.md_.
@@ -515,11 +460,14 @@ The pause gives each node time to rewrite its data on the quorum disk with the n
 	All nodes need the same key. With *--if-missing*, a file that already contains a valid key is not an error.
 
 *keygen* *--rotate* [_FILE_]
-	Replacing the key of a running cluster takes three steps. Each call of this command changes the key file for the next step. The first
-	step adds a new key, which is accepted alongside the old one. The second step makes the nodes encrypt and authenticate with the new key,
-	while they still accept the old one. The third step removes the old key. After each step, copy the file to every node and run
-	*haven reload* there. You can update the nodes in any order and take as long as you need, but do not start the next step until all nodes
-	have the file. See *Key rotation* above.
+	Changes the key file for the next of the three steps of a rotation. After each step, copy the file to every node and run *haven reload*
+	there, in any order and without a time limit. Also copy it to the witness, and restart the witness. Two nodes can communicate as long as
+	they have one key in common. The steps are:
+
+	. A new key is added as the second line. Both keys are accepted.
+	. The lines are swapped, so the nodes send with the new key.
+	. The old key is deleted. With *arbiter disk*, all nodes must first have been up for a second, to rewrite their records with the new
+	  key.
 
 *password* [*--read-only*] _NAME_
 	Prompts for a password, or reads it from standard input, and prints a line with the user name _NAME_ and the password hash. Add that
@@ -557,9 +505,8 @@ The pause gives each node time to rewrite its data on the quorum disk with the n
 	After the node has joined, *invite* runs *haven apply* if havend is running. If *haven apply* fails, *invite* reloads only the local
 	configuration, and prints the command to run for each of the other nodes.
 
-	If a two-node cluster has a quorum tiebreaker (an *arbiter* section), stop *havend* on both nodes before you add a third node. A
-	three-node cluster does not use a tiebreaker, and you cannot remove the tiebreaker from a running cluster. If you must stop havend,
-	*haven invite* tells you so before it invites the node.
+	If a two-node cluster has an *arbiter* section, havend must be stopped on both nodes before a third is added. *haven invite* says so
+	before it invites the node.
 
 *join* _ADDRESS_ [_WORD_]
 	Run this command on the new server. It fetches the configuration and the key from the server on which *invite* is waiting, installs
@@ -579,7 +526,7 @@ The pause gives each node time to rewrite its data on the quorum disk with the n
 # QUORUM DISK
 
 *disk* *init* _DEVICE_ [*-c*|*--config* _FILE_] [*--nodes* _NUMBER_] [*--force*]
-	Formats _DEVICE_ as this cluster's quorum disk, which provides the tie-breaking vote (see *haven-arbiters*(5)). _DEVICE_ is a block
+	Formats _DEVICE_ for *arbiter disk* (see *haven-arbiters*(5)). _DEVICE_ is a block
 	device that all nodes share, or a file on a shared file system. A file that does not exist is created. Run the command once, on one
 	node, while havend is stopped on all nodes, because formatting erases the quorum data that running nodes keep on the disk.
 
@@ -592,29 +539,18 @@ The pause gives each node time to rewrite its data on the quorum disk with the n
 	only with *--force*.
 
 *disk* *show* _DEVICE_ [*--json*]
-	Prints which cluster the quorum disk _DEVICE_ belongs to, and the last record that each node wrote to it. The disk counts as one vote in
-	the quorum. To request the disk's vote in a leader election, a node writes a record of the type *ballot*. To keep the disk's vote, the
-	elected leader repeatedly writes a record of the type *renewal*. For each record, the output shows its type, its age, a sequence number,
-	and the number of the election (the term). Each record also contains a copy of the cluster's state, such as which node runs each group.
-	The output shows the version number of the cluster state in each record.
+	Prints the cluster to which _DEVICE_ belongs, and the last record of each node: its type, age, sequence number, term, and version of the
+	cluster state. A *ballot* requests the disk's vote in an election, and a *renewal* keeps the vote.
 
 *disk* *measure* _DEVICE_ [*-c*|*--config* _FILE_] [*--json*]
-	Measures the latency of the device by writing and reading it in the same way as haven uses a quorum disk. The test stops after 200
-	rounds of writing and reading, or after ten seconds. The test writes to a disk block that the cluster does not use, so you can run it
-	while the cluster is using the device.
-
-	The command prints the median, the 99th percentile and the maximum of the latency. It also reports whether the device is fast enough for
-	the heartbeat interval, the failure timeout and the disk timeout. These are the settings *heartbeat* and *dead* in the *cluster*
-	section, and *dead* in the *arbiter* section. If the device is too slow, the command suggests timing values that suit the device, and
-	exits with an error. Multipath storage is slowest while it switches from one path to another. To measure this worst case, disconnect one
-	storage path during the test.
+	Measures the latency of writing and reading the device, for 200 rounds or ten seconds. It uses a spare block, so the cluster can keep
+	running. The command prints the median, the 99th percentile and the maximum. If the device is too slow for the configured timing, the
+	command suggests other values and fails. To measure the worst case of multipath storage, disconnect one path during the test.
 
 *disk* *clear* _DEVICE_ _NUMBER_ [*-c*|*--config* _FILE_]
-	Removes from the disk any pending reset requests for the node with the given _NUMBER_. Such a request (a poison pill) tells a node to
-	reset itself; see *agent = disk* in *haven-fencing*(5). *haven disk show* lists the number of each node. You normally do not need this
-	command, because a reset request becomes invalid once the target node has rebooted. If the target node does not reset itself, the sender
-	removes its request from the disk. Use the command if the sender failed before it could remove its reset request. Do not run the command
-	while another node is trying to fence the target node.
+	Removes the poison pills for the node with the _NUMBER_ that *haven disk show* lists; see *haven-fencing*(5). This is needed only if the
+	sender failed before it could remove a pill that its target has not taken. Do not run the command while a node is trying to fence the
+	target.
 
 # HELP
 

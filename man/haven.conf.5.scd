@@ -10,16 +10,14 @@ _/etc/haven/haven.conf_
 
 # DESCRIPTION
 
-The configuration file is the same on every node. It defines the cluster, its nodes, and groups of resources. Each group runs on one node,
-which is called the _owner_ of the group. The nodes elect one node as the _leader_, which makes the decisions for the cluster. A node is
-allowed to use virtual IPs only while it has a _lease_: a short, time-limited permission that the cluster renews continuously.
+The configuration file is the same on every node. It defines the cluster, its nodes, and groups of resources. _concepts.md_ explains the
+terms, and _settings.md_ is an index of all settings.
 
 If the file contains any error, *havend*(8) refuses to start and *haven reload* changes nothing. *haven check* reports up to 100 errors,
 each with its file and line. *haven check --print* prints the full configuration, including all defaults.
 
 A node sends no heartbeats while a reload applies the new configuration. For example, heartbeats pause for about 100 ms if the configuration
-has 1000 load-balanced services with ten real servers each. *haven check* warns if the pause is long compared with the failure timeout (the
-*dead* setting).
+has 1000 load-balanced services with ten real servers each. *haven check* warns if the pause is long compared with the failure timeout.
 
 # SYNTAX
 
@@ -90,10 +88,7 @@ Other users of the machine can see the arguments of a running command, so prefer
 The *cluster* _NAME_ section appears exactly once, and its settings are the same on all nodes.
 
 The cluster name, *port*, *multicast-group*, *multicast-ttl* and the arbiter type can be changed only while havend is stopped on all nodes.
-The other settings of this section can be changed with *haven reload*. A change of the heartbeat interval (*heartbeat*) or the failure
-timeout (*dead*) takes effect on all nodes together; see the description of the *dead* setting. While the cluster runs, you can also add and
-remove nodes, replace the cluster key, and change a node's heartbeat links, one link at a time. For these procedures, see *reload* in
-*haven*(8).
+The other settings can be changed with *haven apply* or *haven reload*.
 
 *key* = _PATH_
 	File containing the cluster key, created by *haven keygen*. The file is read when havend starts and at each *haven reload*. The file may
@@ -101,76 +96,34 @@ remove nodes, replace the cluster key, and change a node's heartbeat links, one 
 	that use either key. Two keys are needed while you replace the key of a running cluster. Default: /etc/haven/key.
 
 *profile* = *default*|*fast*|*wan*|*auto*
-	Selects the heartbeat timing. The profiles *default*, *fast* and *wan* supply fixed values for the heartbeat interval (the *heartbeat*
-	setting) and the failure timeout (the *dead* setting). An explicit *heartbeat* or *dead* setting overrides the value from the profile.
-	The *default* profile uses an interval of 100ms and a timeout of 500ms. The *fast* profile uses an interval of 20ms and a timeout of
-	100ms. The *wan* profile uses an interval of 500ms and a timeout of 5s.
+	Selects the heartbeat interval and the failure timeout: 100ms and 500ms with *default*, 20ms and 100ms with *fast*, and 500ms and 5s
+	with *wan*. *heartbeat* and *dead* override the profile. With *auto*, the cluster starts from those settings and tunes both values;
+	_timeouts.md_ describes how.
 
-	With *auto*, the cluster tunes the heartbeat interval and the failure timeout automatically, starting from the configured values or
-	their defaults. The cluster normally keeps the failure timeout between 170ms (see *dead-least*) and 1s. Each node measures three delays:
-	how late the messages from other nodes arrive on each link, how long the node itself waits for a CPU, and how late the replies from a
-	witness arrive. The node keeps these measurements for eight days.
-
-	A healthy node can be wrongly declared offline if its heartbeats are delayed. Automatic tuning aims for less than one such false alarm
-	in ten years. The cluster lowers the failure timeout a little each minute, as long as the measured delays show that false alarms would
-	stay that rare. If a measured delay shows that the failure timeout is too short, the cluster raises it immediately. *haven status* shows
-	why the failure timeout cannot be lowered further, and *haven events* shows each change of the timeout. Automatic tuning never lowers
-	the failure timeout below 500ms if the configuration has a *disk*, *etcd* or *fence* arbiter, a *fence* or *watchdog* section, or a
-	database. Tuning pauses while a node is offline.
-
-	A group that cannot be frozen (see *freeze-timeout* in *haven-groups*(5)) is restarted after every disturbance that outlasts the failure
-	timeout. If stopping and starting such a group takes 2s or more, automatic tuning raises the failure timeout to at most half that time,
-	and at most 5s. If heartbeats are interrupted repeatedly, the timeout rises further to cover the interruptions, but never above the
-	group's restart time or 10s. *haven status* names the group. Restart times are ignored if *dead-least* is set, or if a node runs a
-	release that does not measure them.
-
-	The profile of a new cluster defaults to *auto*, provided that its configuration contains none of the timing settings *profile*,
-	*heartbeat*, *dead* and *warn*. If *auto* is in effect only by default, adding one of these settings to any node's file suspends
-	automatic tuning. Tuning is also suspended while any node runs an old haven release in which *auto* is not the default. If you write
-	*profile = auto* explicitly, tuning continues in both cases. While tuning is suspended, the cluster uses a heartbeat interval of 100ms
-	and a failure timeout of 500ms.
-
-	If *profile* is omitted, the fixed *default* profile is used instead of *auto* in these cases:
-
-	- The configuration contains a *heartbeat*, *dead* or *warn* setting.
-	- The configuration contained a *profile*, *heartbeat*, *dead* or *warn* setting when the cluster was created.
-	- The cluster was created by an old release in which *auto* is not the default.
-
-	Default: auto for a new cluster without timing settings, otherwise default.
+	A cluster that is created without *profile*, *heartbeat*, *dead* and *warn* uses *auto* implicitly. Implicit tuning is suspended, with
+	100ms and 500ms, while any node's file has one of these settings or a node runs a release in which *auto* is not the default. An
+	explicit *profile = auto* is never suspended. Default: auto for a new cluster without timing settings, otherwise default.
 
 *heartbeat* = _TIME_
-	Interval at which each node sends a heartbeat to all other nodes. The *profile* setting can select a different default interval, or let
-	the cluster tune the interval automatically. Range: 10ms to 10s. Default: 100ms.
+	Interval at which each node sends a heartbeat to all other nodes. See also *profile*. Range: 10ms to 10s. Default: 100ms.
 
 *dead* = _TIME_
-	Failure timeout. A node is declared offline when no heartbeat arrives on any link for this long. The timeout must be at least three
-	heartbeat intervals. A timeout of five intervals is recommended, because a busy machine occasionally sends a heartbeat late. For a
-	timeout below 100ms, each node needs a CPU core that is not busy with other work.
+	Failure timeout: a node is offline when no heartbeat has arrived on any link for this long. It must be at least three heartbeat
+	intervals; five are recommended. Below 100ms, each node needs an idle CPU core. See also *profile*.
 
-	All nodes use the same heartbeat interval and the same failure timeout, even if their configuration files differ. Changing *heartbeat*
-	or *dead* in the file of only one node has no effect. When all nodes are online and have reloaded the same file, the leader changes the
-	timing of the cluster in steps, without interrupting service. If you lower the failure timeout, the shorter timeout takes effect after a
-	delay equal to the old timeout. Until the change is complete, *haven status* shows the old and the new value, and *haven events* names
-	the node that is delaying the change.
-
-	Range: 30ms to 5m. Default: 500ms. With the *auto* profile, which is the default for a new cluster, the failure timeout starts at 500ms
-	and is then tuned automatically. The default is 100ms with the *fast* profile and 5s with the *wan* profile.
+	A change of *heartbeat* or *dead* takes effect when all nodes are online and have the same file, and interrupts no service. A shorter
+	timeout applies after a delay equal to the old one. Meanwhile, *haven status* shows both values, and *haven events* names the node that
+	delays the change. Range: 30ms to 5m. Default: 500ms.
 
 *dead-least* = _TIME_
-	Lowest failure timeout (*dead*) that automatic tuning may choose. This setting requires an explicit *profile = auto*. A value other than
-	0s must be at least 30ms. The value must be at least 500ms if the configuration has a *disk*, *etcd* or *fence* arbiter, a *fence* or
-	*watchdog* section, or a database. Shorter timeouts cause more traffic: 30ms requires more than 100 heartbeats per second, and 80ms
-	requires 50 per second, as many as with the *fast* profile.
-
-	A value other than 0s also keeps haven from raising the failure timeout for groups that restart slowly (see *profile*).
-
-	With *dead-least = 0s*, haven chooses the lower limit itself. The limit is normally 170ms, a timeout that requires only ten heartbeats
-	per second. With more than about 170 virtual IPs, haven raises the limit, up to 500ms. If haven-core (the havend process that manages
-	the node's resources) is restarted, it needs the extra time to regain control of all the virtual IPs. Range: 0s to 1s. Default: 0s.
+	Lowest failure timeout that automatic tuning may choose; requires an explicit *profile = auto*. With 0s, haven chooses the limit, and
+	raises it for groups that restart slowly and for many virtual IPs. Any other value must be at least 30ms, or 500ms with a *disk*, *etcd*
+	or *fence* arbiter, a *fence* or *watchdog* section, or a database. A timeout of 170ms requires 10 heartbeats per second, 80ms requires
+	50, and 30ms more than 100. Range: 0s to 1s. Default: 0s.
 
 *warn* = _TIME_
-	Warning threshold for a heartbeat link. haven issues a warning when no heartbeat has arrived on a link for this long. The value must lie
-	between the heartbeat interval (*heartbeat*) and the failure timeout (*dead*). Range: 1ms to 5m. Default: 60% of *dead*.
+	haven warns when no heartbeat has arrived on a link for this long. The value must lie between *heartbeat* and *dead*. Range: 1ms to 5m.
+	Default: 60% of *dead*.
 
 *start-wait* = _TIME_
 	Time that a starting node waits for the other nodes before it starts groups without them. This applies only with *arbiter ping* or
@@ -209,30 +162,21 @@ remove nodes, replace the cluster key, and change a node's heartbeat links, one 
 	*haven*(8)). The value *everybody* allows all local users. Default: none.
 
 *gate* = *try*|*require*|*off*
-	Controls the kernel packet filter (eBPF) that blocks a node's virtual IPs when its lease expires (see *havend*(8)). The lease is the
-	node's time-limited permission to use virtual IPs. As soon as the lease expires, the filter drops all packets to and from the virtual
-	IPs, including ARP and neighbor discovery requests for them. The filter works even if no haven process is running.
-
-	With *try*, haven uses this packet filter if the kernel permits it. With *require*, a node that cannot load the packet filter brings up
-	no virtual IP. *off* disables the filter. *haven status* shows whether the filter is in use.
-
-	haven also gives each virtual IP a short lifetime, after which the kernel removes the address. The kernel counts this lifetime in whole
-	seconds. Without the packet filter, a node whose haven processes all hang might therefore answer on the virtual IP for up to 2 s after
-	its permission to use the address has expired. Default: try.
+	Whether the node uses the lease filter; see *havend*(8). *try* uses it if the kernel permits. With *require*, a node that cannot load
+	the filter brings up no virtual IP. *off* disables it. Without the filter, a hung node can answer on a virtual IP for up to 2 s after
+	its lease has expired, until the kernel removes the address at the end of its lifetime. Default: try.
 
 *gate-exclude* = _LIST_
-	Interfaces that do not get the packet filter of *gate*, as names or shell patterns such as "tap\*". On kernels before Linux 6.6, the
+	Interfaces that do not get the lease filter, as names or shell patterns such as "tap\*". On kernels before Linux 6.6, the
 	filter occupies the ingress qdisc of each interface, so other programs cannot limit the bandwidth of that interface. Exclude such
 	interfaces. If haven hangs, a virtual IP stays reachable through an excluded interface until the kernel removes the address. A pattern
 	must not match lo. If an excluded interface has a virtual IP, *haven status* reports the filter as incomplete. At most 64 patterns.
 	Default: none.
 
 *ungated-wait* = _TIME_
-	Additional delay before a failover. Use it if a node's kernel might lack the packet filter that blocks a hung node's virtual IPs (see
-	*gate*). After an unresponsive node's permission to use virtual IPs has expired, the other nodes wait this long before taking over its
-	groups. The wait ensures that the unresponsive node has stopped answering on the virtual IPs. 0s disables the wait. To enable the wait,
-	use 2.5s: haven accepts no shorter wait, and a longer one is not needed. With *gate = require*, no wait is needed, and haven rejects any
-	*ungated-wait* other than 0s. Range: 0s to 1m. Default: 0s.
+	Additional delay before a failover, for nodes that might lack the lease filter. The delay ensures that a hung node has stopped answering
+	on its virtual IPs. The value must be 0s or at least 2.5s, which is sufficient. With *gate = require*, it must be 0s. Range: 0s to 1m.
+	Default: 0s.
 
 *nonlocal-bind* = *yes*|*no*
 	Whether a service can bind to a virtual IP that is listed after the service in its group. With *yes*, haven enables the sysctl
@@ -245,10 +189,8 @@ remove nodes, replace the cluster key, and change a node's heartbeat links, one 
 Each machine has one *node* _NAME_ section; a cluster has at most 16 nodes. _NAME_ is the host name, with or without its domain, or the name
 given with *havend -n*.
 
-Like a group, a node may contain *check* sections (see *haven-checks*(7)). The node runs these health checks on itself. While one of these
-checks is down, the node's groups move to other nodes. haven then places a group on this node only if the group cannot run elsewhere.
-However, a group moves only if a healthier node is available for it. If the same check fails on all nodes at once, no group moves. On the
-affected node, *haven status* shows which check is down.
+A node may contain *check* sections (see *haven-checks*(7)). While one of them is down, the node's groups move to a healthier node, and the
+node runs a group only if no other can. If the same check fails on all nodes, no group moves.
 
 The settings *address*, *multicast*, *broadcast* and *serial* define the heartbeat links. A node needs at least one link. Two links that
 share no cable and no switch are recommended. A node can have at most 8 links of all types together. *haven status* shows each link.
@@ -294,7 +236,7 @@ share no cable and no switch are recommended. A node can have at most 8 links of
 	"/dev/ttyUSB0 115200 gamma". A three-wire null modem cable is sufficient, because the modem control lines are ignored. If two cables
 	connect the same two nodes, list the cables in the same order for both nodes. A getty (login prompt) must not run on the serial device;
 	disable the getty with *systemctl disable --now serial-getty@ttyS0*. The configuration is rejected if the line is too slow to carry two
-	heartbeats within the failure timeout (*dead*). *haven check* reports how much of the line's capacity a heartbeat uses. At most 8 lines.
+	heartbeats within the failure timeout. *haven check* reports how much of the line's capacity a heartbeat uses. At most 8 lines.
 	Default: none.
 
 *capacity* = _NUMBER_
@@ -313,9 +255,7 @@ share no cable and no switch are recommended. A node can have at most 8 links of
 
 # QUORUM AND SPLIT BRAIN
 
-An arbiter is the quorum tiebreaker of a cluster with an even number of nodes. The strong arbiters (*disk*, *witness*, *etcd*, *fence* and
-*majority*) prevent split brain, in which a group runs on both sides of a network partition. The weak arbiters (*ping* and *none*) cannot
-prevent split brain.
+The strong arbiters (*disk*, *witness*, *etcd*, *fence* and *majority*) prevent split brain. The weak arbiters (*ping* and *none*) do not.
 
 ## arbiter
 
@@ -325,9 +265,7 @@ See *haven-arbiters*(5) for the arbiters *none*, *majority*, *ping*, *disk*, *wi
 
 ## watchdog, fence, arbiter fence
 
-Fencing ensures that an unresponsive node has stopped before another node uses its data. *watchdog* { } makes a node that hangs reset
-itself. *fence* _NAME_ defines a device with which the other nodes can power a node off or reset it. *arbiter fence* uses fence devices as
-the quorum tiebreaker of a two-node cluster. See *haven-fencing*(5) for these sections and their settings.
+See *haven-fencing*(5).
 
 # GROUPS AND FAILOVER
 
@@ -345,7 +283,7 @@ group adds the address to an interface and announces the address to the other ho
 use the virtual IP as their source address, provided that the node has its own address on that network. To prevent the kernel from choosing
 an IPv6 virtual IP as a source address, haven marks it as deprecated (RFC 4862).
 
-In a switchover (a planned move), haven first terminates the TCP connections to the virtual IP, so that clients get an error immediately
+In a switchover, haven first terminates the TCP connections to the virtual IP, so that clients get an error immediately
 instead of waiting for a timeout. Terminating the connections requires kernel support (CONFIG_INET_DIAG_DESTROY). A configuration is
 rejected if any combination of failures could place more than 1024 virtual IPs on one node; see *LIMITS*.
 
@@ -374,7 +312,7 @@ address for each interface.
 	neighbor caches after a failover. haven creates a macvlan interface on *device* and adds the virtual IP to that interface. The addresses
 	of one group can share a MAC address. Different groups require different MAC addresses, unless *device* names different interfaces.
 
-	The setting requires the packet filter of *gate*, which blocks the MAC address on a node without a lease. A node that cannot load the
+	The setting requires the lease filter, which blocks the MAC address on a node without a lease. A node that cannot load the
 	filter or create the macvlan interface is not eligible for the group. For an IPv4 address, haven sets the sysctls arp_ignore to 1 and
 	arp_announce to 2 on *device*, and does not restore them. If *announce-interval* is 0s, haven announces the address every 30 seconds, so
 	that switches remember the MAC address. The setting cannot be combined with *label*. Default: the MAC address of the node's interface.
@@ -518,10 +456,9 @@ A unit that fails is restarted according to the group's *restart* setting. haven
 keep a unit stopped, use *haven stop* or *haven maintenance* instead. If systemd itself restarts the unit (Restart=), haven counts a failure
 only if the unit is not running stably again within *start-timeout*.
 
-If someone starts the unit on a node that is not running its group, *haven events* and *haven status* report this. If the group must never
-run on two nodes at once (*exclusive = data*), haven also stops the unit on that node, except in maintenance mode. While the manually
-started unit is running, no other node starts that unit. Because resources start in order, the other nodes do not start the resources that
-are listed after the unit either.
+If someone starts the unit on a node that is not running its group, *haven events* and *haven status* report this. With *exclusive = data*,
+haven also stops the unit on that node, except in maintenance mode. While the manually started unit is running, no other node starts that
+unit. Because resources start in order, the other nodes do not start the resources that are listed after the unit either.
 
 *warm* = *yes*|*no*
 	With *yes*, a switchover can start the service on the new node before the service has stopped on the old node. This shortens the
@@ -604,22 +541,16 @@ A *script* _NAME_ section in a group names a program that haven calls to start a
 
 ## filesystem, gluster, mirror, nfs, ocf, drbd, postgresql, mariadb
 
-These sections appear in a group. *filesystem* _PATH_ mounts a disk shared by all of the group's nodes, and *nfs* _NAME_ exports the mounted
-file system over NFS; see *haven-filesystem*(5). *mirror* _DIRECTORY_ replicates files to each node, and *gluster* _VOLUME_ provides a
-GlusterFS volume to which every node can write; see *haven-mirror*(5). *ocf* _NAME_ defines a resource that an OCF resource agent manages,
-as under Pacemaker; see *haven-agents*(5). *drbd* _NAME_ replicates a disk between two nodes, and *postgresql* _NAME_ and *mariadb* _NAME_
-replicate a database to each node; see *haven-databases*(5).
+These sections appear in a group. For *filesystem* and *nfs*, see *haven-filesystem*(5); for *mirror* and *gluster*, *haven-mirror*(5); for
+*ocf*, *haven-agents*(5); and for *drbd*, *postgresql* and *mariadb*, *haven-databases*(5).
 
 ## director, realserver
 
-In a group, *director* _NAME_ { } balances load over pools of real servers, and *realserver* _ADDRESS_ { } configures the node to act as a
-real server behind a load balancer. See *haven-director*(5) for the settings of both.
+These sections appear in a group; see *haven-director*(5).
 
 ## check, watch, alert, web
 
-In a group, *check* _KIND_ defines a health check that verifies the service on the node that runs the group; see *haven-checks*(7). *watch*
-_NAME_ lists machines to monitor, inside or outside the cluster, and *alert* _KIND_ defines who is notified of events; see
-*haven-alerts*(7). *web* { } makes every node answer HTTP requests from load balancers and monitoring systems; see *haven-web*(5).
+For *check*, see *haven-checks*(7); for *watch* and *alert*, *haven-alerts*(7); and for *web*, *haven-web*(5).
 
 # LIMITS
 

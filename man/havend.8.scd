@@ -12,45 +12,55 @@ havend - high-availability cluster daemon
 
 # DESCRIPTION
 
-*havend* runs on every node of a cluster. The nodes exchange heartbeats, elect a leader, and keep each group of resources running on one
-node. When a node fails, its groups fail over: another node takes over their virtual IPs and starts their services.
+*havend* runs on every node of a cluster. _concepts.md_ explains how the nodes work together. Before its first start, a node needs the
+cluster key (*haven keygen*) and its state files (*haven init*); see *haven*(8).
 
-Before havend starts for the first time, the node needs the cluster key, which *haven keygen* creates, and the files for its persistent
-state, which *haven init* creates. See *haven*(8).
+havend consists of several processes. The _supervisor_ starts the others, and stops the node's resources when the lease expires.
+*haven-core* communicates with the other nodes and manages the resources. If haven-core crashes, the supervisor restarts it before the lease
+expires, so the services are not affected.
 
-havend consists of several small processes. The _supervisor_ starts and restarts the others. The supervisor also stops the node's resources
-when the node's _lease_ expires. The lease is the node's time-limited permission to run these resources, and the cluster renews it
-continuously. The _core_ (the haven-core process) communicates with the other nodes and manages the resources. If haven-core crashes, the
-supervisor restarts it so quickly that the lease does not expire and the services are not affected.
+Helpers perform the tasks that might hang or that parse untrusted data. A helper starts only if the configuration needs it.
 
-Separate helper processes perform tasks that might hang or that parse data from untrusted hosts. A helper is started only if the
-configuration needs it. The main helpers are listed below; all of them except *haven-nft* run without privileges.
+[[ *Program*
+:< *Task*
+|  haven-checker
+:  Health checks; each director has its own process
+|  haven-look
+:  Checks of files, disks, load and processes; haven-look-mysql and haven-look-postgresql check databases
+|  haven-alert
+:  Delivers one alert as a mail, a webhook request or a log entry
+|  haven-disk, haven-etcd
+:  The votes of *arbiter disk* and *arbiter etcd*
+|  haven-witness
+:  The witness
+|  haven-pill, haven-fence-disk
+:  Read and write poison pills
+|  haven-bgp
+:  Queries BIRD or FRR
+|  haven-agent, haven-crm
+:  Read the metadata of an OCF agent; emulate Pacemaker's tools for agents
+|  haven-cloud
+:  Calls the API of a cloud provider
+|  haven-guard
+:  Supervises one *process* resource
+|  haven-data
+:  Manages one PostgreSQL or MariaDB server, or one DRBD device
+|  haven-data-copy, haven-drbd
+:  Copy a MariaDB server's data; answer DRBD's *fence-peer* call
+|  haven-mount, haven-nfs, haven-gluster
+:  Manage file systems, NFS servers and GlusterFS volumes
+|  haven-mirror
+:  Replicates one directory
+|  haven-nft
+:  Applies one update of a director's nftables rules
+|  haven-web
+:  The dashboard and the HTTP endpoints
+|  haven-admin, haven-join
+:  Carry out *haven apply*, *rotate-key* and *report*; accept a server for *haven invite*
+|  haven-detached
+:  Keeps the shared memory after *haven detach*
 
-*haven-checker*
-	Runs health checks. Each director (load balancer) runs its own additional haven-checker process.
-
-*haven-look*
-	Runs checks of files, disks, load and processes.
-
-*haven-alert*
-	Delivers one alert as a mail, a webhook request or a log entry.
-
-*haven-nft*
-	Reads and updates the nftables rules of a director (load balancer). Each run of haven-nft applies one update.
-
-*haven-disk*, *haven-etcd*
-	Communicate with the quorum tiebreaker: haven-disk accesses the shared disk of *arbiter disk*, and haven-etcd connects to the servers of
-	*arbiter etcd*.
-
-*haven-cloud*
-	Calls the API of a cloud provider for the virtual IPs that have the setting *provider*; see *haven-cloud*(7).
-
-*haven-pill*
-	Reads the shared disk and resets this node if another node has written a reset request (a poison pill) for it. See *haven-fencing*(5).
-
-In addition, a *haven-guard* process supervises each *process* resource of a group. *haven-admin* carries out *haven apply*, *haven
-rotate-key* and *haven report*. After *haven detach*, which stops havend but leaves the resources running, *haven-detached* preserves
-havend's shared memory until havend starts again. These three programs run as root.
+_internals/processes.md_ lists the privileges of each process.
 
 # OPTIONS
 
@@ -78,17 +88,13 @@ havend's shared memory until havend starts again. These three programs run as ro
 	Prints the version.
 
 *--can-take-over* _LAYOUT_
-	Performs a dry run of an upgrade: tests whether this havend executable could replace the havend that is running. The executable verifies
-	that it can use the configuration, the files in the state directory, and the data that the running havend keeps in shared memory.
-	_LAYOUT_ is the format version of that shared memory. Error messages call the shared memory the _ledger_. The exit status is 0 if the
-	replacement is possible. *haven restart* runs this test on the program that it is about to start.
+	Exits with status 0 if this executable could replace the running havend, that is, use its configuration, state directory and shared
+	memory. _LAYOUT_ is the format version of the shared memory. *haven restart* runs this test.
 
 # WITNESS
 
-*havend --witness* runs a quorum tiebreaker, which provides the deciding vote for clusters with an even number of nodes (see
-*haven-arbiters*(5)). Run the witness on a machine that is not a node of any cluster that it serves. The machine should not
-share a point of failure, such as a power supply, with the nodes. A witness runs no resources and never becomes the leader. It drops root
-privileges after it has read the keys and bound its sockets. One witness can serve up to 256 clusters.
+*havend --witness* runs the arbiter of up to 256 clusters; see *haven-arbiters*(5). Its machine must not be a node of one of them, and
+should share no point of failure with the nodes. The witness drops root privileges after it has read the keys and bound its sockets.
 
 The default configuration file is _/etc/haven/witness.conf_:
 
@@ -109,53 +115,26 @@ cluster mail { key = /etc/haven/mail.key }
 	Makes the witness serve the cluster _NAME_. _FILE_ is the absolute path of that cluster's key file. The name and the key must be the
 	same as on the cluster's nodes.
 
-The witness saves each vote to disk before it sends the vote to a node. The witness keeps one state file per cluster in its state directory,
-by default _/var/lib/haven-witness_. A witness that has no state file for a cluster, such as a new witness, does not know how it voted
-before. Such a witness does not vote until the cluster's leader permits it. The leader permits the witness to vote only while more than half
-of the nodes are online. If all nodes are up, the witness gets permission to vote automatically, in about one second.
+The witness saves each vote before it sends it, in one file per cluster in _/var/lib/haven-witness_. Without that file, the witness does not
+vote until the leader permits it. That requires more than half of the nodes, and takes about a second.
 
-Never restore a witness state file from a backup. If restoring the witness machine has brought back an old state file, delete that file. The
-nodes tell the witness which data they have already received from it. If that data is newer than the state file, the witness logs that the
-file is outdated. The witness then discards the outdated state, and does not vote until the cluster's leader permits it.
+Never restore a state file from a backup; delete it instead. If a node has received a newer vote than the file contains, the witness logs
+that the file is outdated, and discards it.
 
 *haven -s /run/haven/witness.sock status* shows which clusters the witness serves, when it last received a message from each cluster, and
 which messages it rejected and why.
 
 # UPGRADING
 
-To perform a rolling upgrade, install the new release and run *haven restart* on one node at a time, in any order, including the leader. On
-each node, havend's main process (the supervisor) replaces itself with the new executable. The supervisor then stops the old haven-core
-process and starts a new one. The new haven-core process reads the state that the old process left in shared memory. It takes control of the
-running resources before the node's time-limited permission to run them (its lease) expires. No service is restarted, and no virtual IP or
-group moves.
-
-Before it replaces anything, *haven restart* tests the newly installed havend program. The test fails if the new program does not start,
-finds errors in the configuration, or cannot read havend's state files or shared memory. If the test fails, the old havend keeps running
-unchanged. If the new haven-core process fails immediately after it starts, the supervisor starts the previous version of haven-core again.
-
-Nodes that run two different releases can work together for as long as necessary. Some features of a new release work only if every node
-runs that release. After the last node has been upgraded, the cluster enables such a feature when the configuration or a command first needs
-it. *haven events* then shows "all nodes support feature level". Once the new features are enabled, a node that runs the previous release
-can no longer take part in the cluster. Such a node reports that it must be upgraded.
-
-Until the last node has been upgraded, you can downgrade a node by installing the previous release and running *haven restart*. A downgrade
-with *haven restart* works only if both releases store their data in shared memory in the same format. If the two releases use different
-formats, *haven restart* refuses to run, and you must stop and start havend on the node instead.
-
-Unlike *haven restart*, *systemctl restart havend* stops havend completely before starting it again, so the node's groups move to other
-nodes. To avoid moving the groups, a package upgrade runs *haven restart* and not *systemctl restart*.
+_upgrading.md_ has the procedure. On *haven restart*, the supervisor tests the installed havend, and replaces itself with it. The new
+haven-core reads the state of the old one from shared memory, and adopts the resources before the lease expires. If the test fails, nothing
+changes. If the new haven-core fails immediately, the supervisor starts the previous version again.
 
 # THE LEASE FILTER
 
-A node is allowed to use its virtual IPs only while it has a lease from the cluster. With the default timing, the lease is valid for less
-than half a second, and the cluster renews it continuously. If the lease expires, havend removes the virtual IPs and stops or freezes the
-node's other resources (see *freeze-timeout* in *haven-groups*(5)).
-
-The _lease filter_ is an eBPF packet filter that haven loads into the kernel. Its setting is *gate*, and its line in *haven status* is
-*VIP filter*. If all havend processes hang and cannot remove the virtual IPs, the packet filter blocks these addresses and so prevents split
-brain. The filter consists of two eBPF programs on every interface, one for incoming and one for outgoing packets. When the node's
-permission to use its virtual IPs has expired, the filter drops all packets to and from these addresses. It also drops ARP and neighbor
-discovery requests and replies for them. The programs are named _haven_gate_in_ and _haven_gate_out_.
+The lease filter blocks the virtual IPs when the lease has expired, even if all havend processes hang. It drops all packets to and from
+these addresses, including ARP and neighbor discovery. It consists of two eBPF programs on every interface, _haven_gate_in_ and
+_haven_gate_out_. Its setting is *gate*, and its line in *haven status* is *VIP filter*.
 
 On Linux 6.6 and later, haven attaches the programs through TCX, which leaves the traffic control settings of the interfaces to other
 software. *bpftool net* (version 7.3 or later) lists the programs. On older kernels, or without CAP_SYS_ADMIN, haven attaches the programs
@@ -169,10 +148,8 @@ The filter has these requirements:
   restarted havend find leftover virtual IPs, which are still on an interface although you have removed them from the configuration file.
 - On kernels before 5.11, 100 kB of locked memory (_LimitMEMLOCK_).
 
-In an unprivileged container, haven cannot load the eBPF packet filter. The systemd unit havend.service grants all privileges that the
-packet filter needs. If you restrict the unit further, check the *VIP filter* line of *haven status* to see whether the filter still works.
-Without the filter, a hung node can keep answering on its virtual IPs for a short time; see the settings *gate* and *ungated-wait* in
-*haven.conf*(5).
+havend.service grants these privileges, but an unprivileged container does not. Without the filter, a hung node can keep answering on its
+virtual IPs for a short time; see *gate* and *ungated-wait* in *haven.conf*(5).
 
 # RUNNING IN A CONTAINER
 
@@ -257,11 +234,9 @@ capability fail.
 :  -
 :  A *mirror* is not notified of changes and finds them by scanning.
 
-If the container has no writable cgroup, run *havend* under an init process (the *--init* option of Docker and Podman). Without an init
-process, havend runs as process 1 and inherits all orphaned processes in the container. As process 1, havend cannot tell which orphaned
-processes belong to its resources. If haven-core hangs until the node's permission to run resources expires, havend must kill the resources'
-processes. When havend runs as process 1, it can kill only the main process of each *process* resource. The children of those processes, and
-any processes that *script* resources have started, keep running.
+If the container has no writable cgroup, run *havend* under an init process (*--init*). As process 1, havend cannot tell which orphans
+belong to its resources. If haven-core then hangs until the lease expires, havend can kill only the main process of each *process* resource;
+their children and the processes of *script* resources keep running.
 
 If _/proc/sys_ is read-only, havend cannot set kernel parameters. Set the following parameters yourself, on the host or with the container's
 *--sysctl* option:
@@ -315,16 +290,14 @@ _/run/haven/running.conf_
 	cases, haven-core reads _running.conf_ instead and logs an event:
 
 	- haven-core was restarted after a crash, and a group that runs on this node is missing from the configuration file.
-	- You have edited a group that must never run on two nodes at once (*exclusive = data*), and the group is running on this node or might
-	  have been left running by a crash of havend. The edits that count are removing the group, and removing or changing any of its
-	  resources other than a virtual IP. Even *haven restart* does not apply such an edit. Use *haven reload*, which first stops the
-	  resource under its old configuration.
+	- You have removed a group with *exclusive = data*, or changed one of its resources other than a virtual IP, and the group might be
+	  running on this node. Even *haven restart* does not apply such an edit; *haven reload* first stops the resource under its old
+	  configuration.
 	- The cluster is in maintenance mode, and the configuration file would change the resources of a group on this node.
 
 _/run/haven/unconfirmed.conf_
-	The previous configuration, saved by *haven reload --confirm*. The file also records the time at which haven restores that configuration
-	unless you run *haven confirm*. The previous configuration is restored even if haven-core crashes and is restarted in the meantime.
-	haven does not restore the previous configuration if you first reload again, edit the configuration file, or stop and start havend.
+	The configuration that *haven reload --confirm* restores, and the time at which it does. The rollback survives a crash of haven-core. It
+	is canceled if you reload again, edit the configuration file, or stop and start havend.
 
 _/run/haven/restart-times_
 	The measured start and stop times of slow groups, from which automatic tuning derives the failure timeout. The file preserves these
@@ -337,23 +310,18 @@ _/etc/haven/witness.conf_, _/run/haven/witness.sock_, _/var/lib/haven-witness_
 	The configuration, control socket and state directory of *havend --witness*.
 
 _/run/haven/checks_, and files whose names begin with _/run/haven/director._
-	These files record the latest health check results. For each load balancer, they also record the virtual services that haven has set up,
-	and the real servers that are being drained of connections. A restarted haven-core process reads these files to recover its state. The
-	files are valid only until the machine reboots.
+	The latest check results, and each director's virtual services and drained servers, for a restarted haven-core.
 
 _/run/haven/disk.lock_, _/run/haven/pill.lock_, _/run/haven/pill.taken_
-	The two _.lock_ files are the lock files of the processes that access the shared disk. Another node can fence this machine by writing a
-	reset request (a poison pill) to the shared disk. The file _pill.taken_ records that this machine has read such a request and is about
-	to reset itself.
+	The lock files of the processes that access the shared disk, and the record that this machine has read a poison pill and is about to
+	reset itself.
 
 _/var/lib/haven/detached_, _/run/haven/detached_
 	These files exist after *haven detach* has stopped havend and left the resources running. When havend starts again, it uses the files to
 	find those resources.
 
 _/var/lib/haven/boot_, _/var/lib/haven/cluster_
-	The data that the node must remember across reboots (its persistent state). The files record how many times havend has been started, and
-	how the node has taken part in leader elections, including its votes. They also hold a copy of the data that all nodes share, such as
-	which node runs each group.
+	The number of starts of havend, the node's votes, and its copy of the cluster state.
 
 _/var/lib/haven/watch_
 	The current failures of monitored services, and the alerts that have not been delivered yet.
