@@ -242,7 +242,7 @@ static bool abandon_recovery_if_in_maintenance(struct resource_group *g, size_t 
 
 static bool step_starting(struct resource_group *g)
 {
-        bool more;
+        bool more, awaits_provider = false;
 
         if (step_pending_reload(g, &more) ||
             (g->was_fully_started && abandon_recovery_if_in_maintenance(g, g->count, &more)))
@@ -256,7 +256,14 @@ static bool step_starting(struct resource_group *g)
                 if (!is_in_start_scope(g, r) ||
                     (r->state == RESOURCE_STARTED && r->freeze_state == RESOURCE_THAWED))
                         continue;
-                if (r->state == RESOURCE_STARTING || defer_if_time_slice_used(g, r))
+                /* Consecutive addresses start together, because a provider needs seconds for each. */
+                if (r->state == RESOURCE_STARTING &&
+                    config_as_address(&r->config)->provider.type != PROVIDER_NONE) {
+                        awaits_provider = true;
+                        continue;
+                }
+                if (r->state == RESOURCE_STARTING || (awaits_provider && r->ops != &resource_ops_address) ||
+                    defer_if_time_slice_used(g, r))
                         return false;
                 if (group_waits_for_dependency_reload(g) || group_waits_for_remote_stray(g, r)) {
                         group_schedule_poll(g);
@@ -271,6 +278,8 @@ static bool step_starting(struct resource_group *g)
                 resource_start(r, g->epoch, g->probe_addresses);
                 return true;
         }
+        if (awaits_provider)
+                return false;
         if (g->start_scope == ENGINE_START_WARM && group_waits_for_remote_stray(g, NULL)) {
                 /* Waiting causes no outage, because the old owner keeps serving until this node reports that
                  * its warm resources have started. */
