@@ -263,7 +263,7 @@ fails twice within a few seconds, or takes 12 s or more to fail.
 
 # EXAMPLES
 
-Power two servers off through their IPMI interfaces, and use fencing as the quorum tiebreaker:
+Power two servers off through their IPMI interfaces, and use fencing as the arbiter:
 
 ```
 arbiter fence { }

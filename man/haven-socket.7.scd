@@ -212,15 +212,12 @@ never renamed, but new members might be added.
 	because an unreachable node might still be running it) or *unknown* (havend on the group's node was stopped with *haven detach*; see
 	*haven-maintenance*(7)).
 
-	The object *gate* describes the kernel packet filter (eBPF) that blocks this node's virtual IPs when the node's permission to run them
-	(its lease) expires. The state of the filter is *in-force* (active), *incomplete* (not attached to every interface), *impossible*
-	(unavailable on this node) or *off* (disabled in the configuration).
+	For the object *gate*, which describes the lease filter: *in-force* (active), *incomplete* (not attached to every interface),
+	*impossible* (unavailable on this node) or *off* (disabled in the configuration).
 
 *code*, *arbiter_code*
-	A machine-readable identifier for the current condition of a node, a group, the quorum or the quorum tiebreaker (arbiter). The member
-	*text* of the same object describes the condition in words. The identifier does not change between releases. The identifier is empty if
-	there is no condition to report. Programs should compare codes, because messages change between releases. The document
-	_events-and-metrics.md_ lists all codes.
+	A stable identifier for the condition of a node, a group, the quorum or the arbiter, or empty. _events-and-metrics.md_ lists the codes.
+	The member *text* describes the same condition in words, which can change between releases.
 
 *running_on*
 	The reachable nodes on which the group is starting, running or stopping, separated by spaces. During a move, the list includes the
@@ -235,9 +232,8 @@ never renamed, but new members might be added.
 	True if the configuration sets a heartbeat interval (*heartbeat*) or failure timeout (*dead*) that the cluster has not applied yet.
 
 *unavailable*
-	A list of the safety mechanisms and features that this node cannot use for lack of privileges. An entry appears if havend's main process
-	(haven-core) was started without a privilege that the feature needs. In each entry, the member *text* gives the cause and the remedy.
-	The possible values of the member *name* are listed under RUNNING IN A CONTAINER in *havend*(8).
+	The protections and features that this node lacks the privileges for. *text* gives the cause and the remedy. *RUNNING IN A CONTAINER* in
+	*havend*(8) lists the values of *name*.
 
 *survives*, *stops*
 	In the object *quorum*, the member *survives* is a message that says which further failures the cluster can tolerate. Keeping quorum
@@ -271,16 +267,15 @@ never renamed, but new members might be added.
 *silent_us*, *age_us*
 	Elapsed times in microseconds. *silent_us* is the time since the last heartbeat on the link. For a group, *age_us* is the time since the
 	group started. For a health check, *age_us* is the time since the check changed its state. In the object *quorum*, *age_us* is the time
-	since the quorum tiebreaker (arbiter) last replied. An elapsed time is -1 if the event has not happened yet or its time is unknown.
+	since the arbiter last replied. An elapsed time is -1 if the event has not happened yet or its time is unknown.
 
 *since_us*
 	For a group, the time at which it started on its current node, in microseconds since 1970. The value is 0 if the group is not running
 	or the time is unknown.
 
 *leader*, *node*, *epoch*
-	*leader* names the node that was elected to coordinate the cluster, or is empty if there is none. In a group's object, *node* names the
-	node that the group is assigned to. The member *epoch* is an identifier that changes whenever a node takes over the group. *node* and
-	*epoch* are empty if the group is not assigned to any node.
+	*leader* is empty if there is no leader. In a group's object, *node* is the owner. *node* and *epoch* are empty if the group is not
+	assigned.
 
 *everywhere*
 	The state of the group on each node. This member is present only for groups that have the setting *everywhere = yes*.
@@ -318,9 +313,7 @@ one hour, and the default is 10000. havend responds with { lock, state }, where 
 	free.
 
 *held*
-	The program holds the lock. The member *token* is a number, encoded as a JSON string, that increases each time the lock is granted. This
-	number is called the fencing token. A system such as a database can use it to reject writes from a former holder of the lock, whose
-	number is lower.
+	The program holds the lock. The member *token* is the fencing token: a number, encoded as a JSON string, that increases with each grant.
 
 *leaving*
 	The lock is being revoked. The program must finish its work within its *grace* time and close the connection.
@@ -336,11 +329,9 @@ the process into the cgroup of that lock. havend kills all processes in that cgr
 cgroup of that resource group. The response to a *confine* request is { ok, confine }, with the additional member *error* if the request
 failed. The commands *haven lock* and *haven run* send a *confine* request if they cannot create a cgroup themselves.
 
-A lock expires unless havend keeps renewing it. A program cannot get the lock's expiry time from the socket, because havend publishes that
-time only in shared memory. The function *haven_lock()* of the libhaven library reads it from there (see _haven.h_). If havend hangs, a
-program that uses only the socket might therefore continue to work after its lock has expired. To prevent damage from such late work, the
-program should send the lock's *token* value with each write to another system, such as a database. The system that receives the writes
-should reject a token that is lower than the highest token it has seen.
+A lock expires unless havend keeps renewing it. The expiry time is published only in shared memory, from which *haven_lock()* of libhaven
+reads it. If havend hangs, a program that uses only the socket might continue after its lock has expired, so it should send *token* with
+each write; see _applications.md_.
 
 # EXAMPLES
 
