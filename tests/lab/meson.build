@@ -38,6 +38,7 @@ lab_files = [
   'resource/database/mariadb_storm', 'quorum/ready_arbiter', 'resource/ocf', 'cluster/orders', 'monitor/kinds', 'resource/promotable',
   'quorum/witness', 'monitor/watch', 'cluster/storm', 'cluster/changeover', 'resource/agents_examples', 'resource/database/replica_classes',
   'tools/rotate', 'monitor/alerts', 'monitor/ready_monitoring', 'cluster/deaths', 'quorum/disk', 'tools/import', 'tools/quickstart',
+  'tools/guides',
   'cluster/full_disk', 'resource/director/balance', 'resource/database/databases_page', 'cluster/life', 'monitor/checks', 'tools/web',
   'resource/director/farm', 'net/gate', 'net/links', 'tools/messages', 'net/addresses',
   'net/address_removal', 'tools/apply', 'lab_itself', 'net/networks',
