@@ -38,7 +38,8 @@ def start_haproxy_pair(lab, servers, groups):
 
 
 def wait_served_by(client, address, name):
-    wait_for(lambda: client.run("curl", "-sm", "1", "http://%s/" % address, check=False).stdout == name, 30, "%s serves %s" % (name, address))
+    wait_for(lambda: client.run("curl", "-sm", "1", "http://%s/" % address, check=False).stdout == name, 30,
+             "%s serves %s" % (name, address))
 
 
 def test_standby_haproxy_takes_over_after_a_power_cut(lab, servers):
