@@ -275,11 +275,21 @@ directory of havend's control socket, so specify *-s* if havend runs with *--run
 	deleted within _DURATION_. The JSON members are *path*, *type* (*file*, *directory* or *link*), *size*, *node* and *deleted* (seconds
 	since 1970).
 
-*haven mirror restore* _PATH_... [*--since* _DURATION_] [*--json*]
-	Restores the deleted files at and below _PATH_ on the primary, from whichever node keeps them. Files get back their owner, mode,
-	modification time and extended attributes. If a path was deleted several times, the latest version is restored. A file that exists is
-	never overwritten. The command fails if nothing was restored, if a file could not be restored, or if a node did not answer. The JSON
-	members are *path*, *node*, *state* (*restored*, *exists* or *failed*) and *reason*.
+*haven mirror quarantined* [_PATH_...] [*--since* _DURATION_] [*--json*]
+	Lists the quarantined files of all nodes, in the format of *haven mirror deleted*. The time is that of the move into the quarantine.
+
+*haven mirror restore* _PATH_... [*--since* _DURATION_] [*--quarantined* [*--force*]] [*--json*]
+	Restores the deleted and quarantined files at and below _PATH_ on the primary, from whichever node keeps them. *--quarantined* leaves
+	out the deleted files. Files get back their owner, mode, modification time and extended attributes. If a path has several versions, the
+	latest is restored. A restored file leaves the quarantine.
+
+	An existing file is replaced only with *--force*, and is then quarantined on the primary. An empty file never replaces a file with
+	content. Lock files are restored only if _PATH_ names them: files named _\*.lock_ in a Git directory, and empty files named _\*.lock_ or
+	_\*.lck_.
+
+	The command fails if nothing was restored, if a deleted file was not kept, if a file could not be restored, if an existing file is in
+	the way of a quarantined one, or if a node did not answer. The JSON members are *path*, *node*, *state* (*restored*, *exists*, *skipped*
+	or *failed*) and *reason*.
 
 	A missing parent directory is created with the attributes that it had when the file was deleted. If no node has recorded these
 	attributes, the new directory is accessible only to root, and the command reports this.
@@ -290,6 +300,10 @@ directory of havend's control socket, so specify *-s* if havend runs with *--run
 	haven cannot tell which of them owned the file. In these cases, create the user or group, or copy the file manually from the node that
 	*haven mirror deleted* shows. That node keeps the files of _/srv/www_ in _/srv/.haven/www/deleted_, or in _/srv/www/.haven/deleted_ if
 	the directory is a mount point or a subvolume.
+
+*haven mirror discard* _PATH_... [*--json*]
+	Permanently deletes the quarantined files at and below _PATH_ on all nodes. The JSON members are *path*, *node* and *state*
+	(*discarded*).
 
 *haven mirror verify* [_PATH_...] [*--repair*] [*--json*]
 	Compares the files of all nodes by checksum. *--repair* replaces damaged files. See *VERIFICATION*.
@@ -398,6 +412,10 @@ separate directory, where you can inspect them. This applies to:
 
 Quarantined files are stored in a directory named _.haven_ next to the mirrored directory. If the mirrored directory is a mount point or
 a btrfs subvolume, _.haven_ is inside the mirrored directory instead. *haven files* lists them. They are never removed automatically.
+
+A node with quarantined files has the problem *mirror-files-quarantined*. The problem ends when *haven mirror restore* or *haven mirror
+discard* has removed the last file, or when you delete the files manually. These commands do not reach a receiver. A node that has no space
+to quarantine a file leaves the file in place, and reports the change as failed.
 
 # VERIFICATION
 

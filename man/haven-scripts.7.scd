@@ -63,8 +63,8 @@ The following commands print the JSON that their manual pages describe, and repo
 	is true even after a failure, because the command might have completed some of its steps.
 
 *mirror*
-	*haven mirror* prints one object per line, each with the member *changed*. That member is true in the line for a file that was restored
-	or repaired, and in a summary line that counts such a repair. The command has changed something if *changed* is true in any line.
+	*haven mirror* prints one object per line, each with the member *changed*. That member is true in the line for a file that was restored,
+	discarded or repaired, and in a summary line that counts a repair. The command has changed something if *changed* is true in any line.
 
 # REPEATING A COMMAND
 

@@ -185,10 +185,10 @@ takes two to four bytes).
 	Prints a configuration file for the server _NAME_, which is outside the cluster and receives copies of mirrored directories. See
 	*haven-mirror*(8).
 
-*mirror* *list*|*verify*|*wait*|*deleted*|*restore* [_PATH_...] [*--repair*] [*--timeout* _DURATION_] [*--since* _DURATION_] [*--json*]
+*mirror* *list*|*verify*|*wait*|*deleted*|*quarantined*|*restore*|*discard* [_PATH_...] [*--repair*] [*--timeout* _DURATION_] [*--since* _DURATION_] [*--quarantined*] [*--force*] [*--json*]
 	Operates on a mirrored directory. *list* shows the files that are not replicated, *verify* compares all copies by checksum, and *wait*
-	waits until all replicas are up to date. *deleted* lists deleted files, and *restore* restores them. See *COMMANDS* in
-	*haven-mirror*(5).
+	waits until all replicas are up to date. *deleted* and *quarantined* list the files that the nodes keep, *restore* restores them, and
+	*discard* deletes quarantined files. See *COMMANDS* in *haven-mirror*(5).
 
 # SWITCHOVER, FENCING AND MAINTENANCE
 

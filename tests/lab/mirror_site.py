@@ -29,16 +29,16 @@ def checksums(root):
 
 
 class Site:
-    """alpha is the first primary. `fs` None: the caller has mounted something at /mnt. `prepare` creates the directory.
-    `programs` is {node: havend} for nodes of another release."""
+    """alpha is the first primary. `fs` is one type, one for each node, or None if the caller has mounted something at /mnt.
+    `prepare` creates the directory. `programs` is {node: havend} for nodes of another release."""
 
     def __init__(self, cluster, names=("alpha", "beta"), fs="ext4", settings="", resources="", prepare="mkdir " + WWW, programs=None):
         self.names = list(names)
         self.c = cluster(names, service=None, watch=False, arbiter="ping" if len(names) == 2 else "none",
                          groups=[GROUP % (", ".join(names), settings, resources)])
-        for machine in self.c.machines():
+        for i, machine in enumerate(self.c.machines()):
             if fs:
-                machine.add_disk("/mnt", fs=fs, mib=400)
+                machine.add_disk("/mnt", fs=fs if isinstance(fs, str) else fs[i], mib=400)
             machine.run("sh", "-ec", prepare + "\nsync -f /mnt")
         self.sh("alpha", "echo page >index.html; sync -f .")
         for name, program in (programs or {}).items():

@@ -26,7 +26,7 @@ if sqlite.found() and zstd.found() and xxhash.found()
     'scan/busy_files.c', 'scan/content.c', 'scan/exclude.c', 'scan/file_events.c', 'scan/growing_files.c', 'scan/hard_links.c',
     'scan/mounts.c',
     'scan/name_history.c', 'scan/new_database.c', 'scan/path_set.c', 'scan/pending.c', 'scan/renames.c', 'scan/scan.c', 'scan/skip.c',
-    'snapshot/copy.c', 'snapshot/scan.c', 'snapshot/snapshot.c', 'snapshot/sqlitedb.c', 'trash/arrivals.c', 'trash/deletions.c',
+    'snapshot/copy.c', 'snapshot/scan.c', 'snapshot/snapshot.c', 'snapshot/sqlitedb.c', 'trash/arrivals.c', 'trash/deletions.c', 'trash/dropped.c',
     'trash/mass_deletion.c', 'trash/owners.c', 'trash/read.c', 'trash/requests.c', 'trash/restore.c', 'trash/restore_entry.c',
     'trash/trash.c', 'trash/usage.c', '../../monitor/check/types/mirror_lag.c',
     dependencies: [base, child_blocking, libcrypto, mirror_ipc, sodium, sqlite, xxhash, zstd], include_directories: inc)

@@ -66,6 +66,7 @@ static const struct {
                             "how long to wait (default: 10m; 8s for 'health', 5m for 'mirror wait')"},
         [OPTION_REPAIR] = {"repair", 0, NULL, "repair the copies that differ"},
         [OPTION_SINCE] = {"since", 0, "DURATION", "select only the files that were deleted within DURATION"},
+        [OPTION_QUARANTINED] = {"quarantined", 0, NULL, "select only the quarantined files"},
         [OPTION_USER] = {"user", 'u', "USER", "run COMMAND as USER, with the groups of that user"},
         [OPTION_CONFLICT_EXIT_CODE] =
                 {"conflict-exit-code", 'E', "NUMBER",

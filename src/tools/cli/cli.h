@@ -69,6 +69,7 @@ enum cli_option {
         OPTION_TIMEOUT,
         OPTION_REPAIR,
         OPTION_SINCE,
+        OPTION_QUARANTINED,
         OPTION_USER,
         OPTION_CONFLICT_EXIT_CODE,
         OPTION_READ_ONLY,

@@ -201,16 +201,20 @@ const struct command cli_commands[] = {
          "  haven database rebuild shop-db db2\n"
          "  haven database adopt shop-db db1 --accept-loss\n",
          command_database},
-        {"mirror", "list|verify|wait|deleted|restore [PATH...]", 1, 1024,
-         BIT(OPTION_JSON) | BIT(OPTION_REPAIR) | BIT(OPTION_TIMEOUT) | BIT(OPTION_SINCE),
+        {"mirror", "list|verify|wait|deleted|quarantined|restore|discard [PATH...]", 1, 1024,
+         BIT(OPTION_JSON) | BIT(OPTION_REPAIR) | BIT(OPTION_TIMEOUT) | BIT(OPTION_SINCE) |
+                 BIT(OPTION_QUARANTINED) | BIT(OPTION_FORCE),
          "inspect or maintain mirrored directories",
          "Runs an operation on a mirrored directory, or on a PATH inside one. Without PATH, the operation\n"
          "applies to all mirrors. Run the command as root on any node of the mirror's group.\n\n"
-         "  list      Lists the files that are pending, failed or skipped, with the reason.\n"
-         "  verify    Compares the files of all nodes by checksum. With --repair, replaces damaged files.\n"
-         "  wait      Waits until all replicas have everything that was written before the call.\n"
-         "  deleted   Lists the deleted files that the nodes still keep.\n"
-         "  restore   Brings deleted files back on the primary. Existing files are not overwritten.\n\n"
+         "  list         Lists the files that are pending, failed or skipped, with the reason.\n"
+         "  verify       Compares the files of all nodes by checksum. --repair replaces damaged files.\n"
+         "  wait         Waits until all replicas have everything that was written before the call.\n"
+         "  deleted      Lists the deleted files that the nodes still keep.\n"
+         "  quarantined  Lists the quarantined files of all nodes.\n"
+         "  restore      Brings deleted and quarantined files back on the primary. Existing files are\n"
+         "               replaced only with --quarantined --force.\n"
+         "  discard      Deletes quarantined files permanently.\n\n"
          "  haven mirror list /srv/www\n"
          "  haven mirror wait /srv/www --timeout 2m\n"
          "  haven mirror restore /srv/www/shop --since 1h\n",

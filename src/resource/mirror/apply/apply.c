@@ -189,7 +189,10 @@ void round_record_change_result(struct applier *c, const struct queued_change *w
         postpone_change(c, w);
         if (error == -EPERM)
                 attributes_clear_immutable(c->tree, w->dir, w->name);
-        c->disk_full |= error == -ENOSPC || error == -EDQUOT;
+        if (error == -ENOSPC || error == -EDQUOT) {
+                c->disk_full = true;
+                deletions_make_room(c, w, error);
+        }
         if (error == -ESTALE || error == -ENOENT) {
                 c->superseded++;
                 backlog_set(
@@ -197,7 +200,9 @@ void round_record_change_result(struct applier *c, const struct queued_change *w
                         "changed again on the primary before it was transferred; the new version will be transferred instead");
                 return;
         }
-        report_failure(c, w, strerror(-error));
+        report_failure(c, w,
+                       error == -E2BIG ? "its extended attributes are too large for this node's file system"
+                                       : strerror(-error));
 }
 
 /* Returns true if `dir` is within something local to this node that is not replicated, such as a mount or a

@@ -95,6 +95,17 @@ bool apply_keep_skipped_file(struct applier *c, const struct queued_change *w, c
         return file;
 }
 
+/* Fails if the change `w` would quarantine the file `old`, and there is no space for that. The file then stays
+ * in the tree until there is. `old` may be NULL. */
+static int check_quarantine_space(struct applier *c, const struct queued_change *w, const char *path,
+                                  const struct manifest_row *old)
+{
+        if (old && (old->item.type == ITEM_DIRECTORY || apply_can_discard_old_file(c, path, old) ||
+                    (w->item.type == ITEM_FILE && item_same_content(&old->item, &w->item))))
+                return 0;
+        return apply_prepare_quarantine(c, w->dir);
+}
+
 static int remove_file(struct applier *c, int fd, const char *name, const char *path,
                        const struct manifest_row *old, uint64_t published);
 
@@ -398,9 +409,10 @@ static int swap_new_and_old_entry(struct applier *c, int fd, const struct queued
                 return -errno;
         if (S_ISDIR(before.st_mode) && has_local_only_entries(c, path))
                 return -EBUSY;
+        error = check_quarantine_space(c, w, path, old);
         /* Move the new entry to WORK_DIR_SWAP first. After a crash, a file there may be the old or the new
          * one, so recovery quarantines it instead of discarding it. */
-        error = link_staged_file(c, number, new, at, file);
+        error = error ? error : link_staged_file(c, number, new, at, file);
         if (error)
                 return error;
         if (renameat2(at, file, fd, w->name, RENAME_EXCHANGE) == -1) {
@@ -507,6 +519,8 @@ static int remove_directory(struct applier *c, int fd, const struct queued_chang
                 return -errno;
         if (has_local_only_entries(c, path) || exclude_matches_descendant(c->exclude, c->tree, path))
                 return -EBUSY;
+        if (c->disk_full) /* The remaining files may be waiting for space in the quarantine. */
+                return -ENOSPC;
         uint64_t number = c->next_work_number++;
         if (renameat2(fd, w->name, c->tree->work_fd[WORK_DIR_SWAP], apply_work_file_name(number, file),
                       RENAME_NOREPLACE) == -1)
@@ -620,7 +634,7 @@ int apply_remove_entry(struct applier *c, const struct queued_change *w, uint64_
                 error = remove_skipped_path(c, fd, w, path, &old);
         else if (old.item.type == ITEM_DIRECTORY)
                 error = remove_directory(c, fd, w, path, published);
-        else
+        else if ((error = check_quarantine_space(c, w, path, &old)) == 0)
                 error = remove_file(c, fd, w->name, path, &old, published);
         if (fd >= 0)
                 close(fd);

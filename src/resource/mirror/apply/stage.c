@@ -12,9 +12,11 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
-#define HOLE_HASH_STEP_BYTES (1 << 30) /* maximum bytes of a hole to hash between checks of the stop flag */
+#define XATTR_SPACE_BYTES    (64 << 20) /* free space that certainly suffices for the attributes of a file */
+#define HOLE_HASH_STEP_BYTES (1 << 30)  /* maximum bytes of a hole to hash between checks of the stop flag */
 
 const char *apply_work_file_name(uint64_t number, char text[static WORK_NAME_SIZE])
 {
@@ -62,6 +64,11 @@ int apply_file_attributes(int fd, const struct item *is)
             fchown(fd, is->uid, is->gid) == -1)
                 return -errno;
         int error = tree_set_xattrs(fd, is->extra, is->extra_size);
+        struct statvfs fs;
+        /* ext4 also answers ENOSPC if the attributes of a file exceed one block. */
+        if (error == -ENOSPC && fstatvfs(fd, &fs) == 0 &&
+            (uint64_t)fs.f_bavail * fs.f_frsize > XATTR_SPACE_BYTES)
+                return -E2BIG;
         if (error)
                 return error;
         return fchmod(fd, is->mode) == -1 ? -errno : apply_file_mtime(fd, is->mtime);

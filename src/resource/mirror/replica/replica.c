@@ -382,11 +382,10 @@ int replica_pull_changes(struct mirror_replica *f)
         update_lag_after_reply(f, &changes_end, now);
         update_status(f);
         error = prefetch_continue(f);
-        /* The disk is full. Shrink the trash, or else pause, so that the same files are not transferred again
-         * and again in vain. The connection stays open, because deletions may free space. */
+        /* The disk is full. Pause, so that the same files are not transferred again and again in vain. The
+         * connection stays open, because deletions may free space. */
         if (f->applier.disk_full) {
-                if (!manifest_has_free_space(f->mirror->manifest) || !trash_shrink(f->mirror->trash))
-                        mirror_wait_for_event(f->mirror, DISK_FULL_RETRY_MS);
+                mirror_wait_for_event(f->mirror, DISK_FULL_RETRY_MS);
                 return 0;
         }
         manifest_set_space_reserve(f->mirror->manifest_path, true);

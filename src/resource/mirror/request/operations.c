@@ -17,7 +17,8 @@ static const struct {
         {"content", repair_handle_content_request}, {"list", request_handle_list},
         {"verify", request_handle_verify},          {"wait", request_handle_wait},
         {"deleted", trash_handle_list_request},     {"fetch-deleted", trash_handle_fetch_request},
-        {"restore", trash_handle_restore_request},
+        {"restore", trash_handle_restore_request},  {"restore-quarantined", trash_handle_restore_request},
+        {"quarantined", trash_handle_list_request}, {"discard", trash_handle_discard_request},
 };
 
 request_operation_fn *request_find_operation(const char *name)

@@ -7,8 +7,10 @@
 #include "resource/mirror/mirror.h"
 #include "resource/mirror/problems.h"
 #include "resource/mirror/trash/arrivals.h"
+#include "resource/mirror/trash/dropped.h"
 #include "resource/mirror/trash/mass_deletion.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
@@ -35,8 +37,7 @@ struct deletion_tracker {
         struct arrivals arrivals;
         int64_t arrivals_expired_ms, next_count_ms, warn_ms;
         uint64_t deleted, arrived; /* files deleted and received since the last check_for_mass_deletion() */
-        uint64_t dropped;     /* deleted files that could not be kept in the trash, since the last warning */
-        pthread_mutex_t lock; /* protects `mass_deletion` */
+        pthread_mutex_t lock;      /* protects `mass_deletion` */
         struct mass_deletion mass_deletion;
 };
 
@@ -145,8 +146,8 @@ static void trash_unless_renamed(struct applier *c, int at, const char *file, co
         if (was_renamed(c, path, is) || (in_use && arrivals_find(&d->arrivals, inode_key(st->st_ino))))
                 return;
         d->deleted += is->type == ITEM_FILE;
-        if (d->keep_ms && !trash_add_file(d->trash, c->tree, c->id_map, at, file, path, in_use) && !in_use)
-                d->dropped++;
+        if (d->keep_ms)
+                (void)trash_add_file(d->trash, c->tree, c->id_map, at, file, path, in_use);
 }
 
 void deletions_remove_file(struct applier *c, int at, const char *file, const char *path,
@@ -194,6 +195,16 @@ void deletions_trash_directory(struct applier *c, const char *path, const struct
 
         if (d && d->keep_ms && !was_renamed(c, path, is))
                 trash_add_directory(d->trash, c->tree, c->id_map, path, is);
+}
+
+void deletions_make_room(struct applier *c, const struct queued_change *w, int error)
+{
+        char path[ITEM_PATH_SIZE];
+
+        if (c->deletions && error == -ENOSPC)
+                trash_reclaim_space(c->deletions->trash, w->item.size);
+        else if (c->deletions && item_path_join(w->dir, w->name, path))
+                trash_shrink_share(c->deletions->trash, path, w->item.uid);
 }
 
 static void forget_old_arrivals(struct applier *c, int64_t now)
@@ -260,11 +271,11 @@ void deletions_housekeeping(struct applier *c)
         pthread_mutex_unlock(&d->lock);
         if (due)
                 check_for_mass_deletion(c, now);
-        if (d->dropped > 0 && now >= d->warn_ms) {
+        uint64_t dropped = d->keep_ms && now >= d->warn_ms ? trash_dropped_take_count() : 0;
+        if (dropped > 0) {
                 log_warning(
                         "%s: %llu deleted files were not kept, because they exceed the setting keep-deleted-size or the disk is almost full; 'haven mirror restore' cannot restore them from this node",
-                        c->tree->path, (unsigned long long)d->dropped);
-                d->dropped = 0;
+                        c->tree->path, (unsigned long long)dropped);
                 d->warn_ms = now + PROBLEM_LIFETIME_MS;
         }
 }

@@ -29,6 +29,8 @@ void deletions_remove_file(struct applier *c, int at, const char *file, const ch
 void deletions_release_held_file(struct applier *c, const struct held_file *h);
 /* Records the attributes of a removed directory in the trash, unless the directory was renamed. */
 void deletions_trash_directory(struct applier *c, const char *path, const struct item *is);
+/* Removes files from the trash if that can help the change `w`, which has failed with -ENOSPC or -EDQUOT. */
+void deletions_make_room(struct applier *c, const struct queued_change *w, int error);
 /* Forgets received files that arrived too long ago to be part of a rename, and checks for a mass deletion. To
  * be called after each reply from the primary, outside of a transaction. */
 void deletions_housekeeping(struct applier *c);

@@ -140,6 +140,7 @@ static bool read_times_xattr(int fd, const char *attribute, int64_t *ret_deleted
 
 struct walk_state {
         int trash;
+        bool quarantine;
         const char *top;
         trash_entry_fn *on_entry;
         void *user;
@@ -169,8 +170,9 @@ static void push_directory(struct walk_state *w, const char *id)
 
 static struct trash_entry entry_from_id(const char *id)
 {
-        return (struct trash_entry){.id = id,
-                                    .path = id + TRASH_GENERATION_SIZE - !id[TRASH_GENERATION_SIZE - 1]};
+        size_t n = strcspn(id, "/");
+
+        return (struct trash_entry){.id = id, .path = id + n + (id[n] == '/')};
 }
 
 static void visit_name(struct walk_state *w, int fd, const char *dir, const char *name)
@@ -207,11 +209,14 @@ static void visit_directory(struct walk_state *w, const char *id)
         DIR *d = fd < 0 ? NULL : fdopendir(fd);
 
         if (!d || fstat(fd, &e.st) == -1) {
-                w->error = fd == -ENOENT ? w->error : fd < 0 ? fd : -errno;
+                w->error = fd == -ENOENT || fd == -ENOTDIR ? w->error : fd < 0 ? fd : -errno;
         } else {
                 e.deleted = read_times_xattr(fd, TRASH_DELETED_XATTR, &e.deleted_ns, &e.mtime);
                 e.has_attributes =
                         e.deleted || read_times_xattr(fd, TRASH_PARENT_XATTR, &e.deleted_ns, &e.mtime);
+                /* A directory in the quarantine has its original attributes, unless these were unknown. */
+                e.has_attributes |= w->quarantine && e.path[0] &&
+                                    (e.st.st_uid != geteuid() || (e.st.st_mode & 07777) != 0700);
                 w->stopped = !w->on_entry(w->user, &e);
                 for (const struct dirent *child; !w->stopped && (child = readdir(d));)
                         visit_name(w, fd, id, child->d_name);
@@ -222,30 +227,71 @@ static void visit_directory(struct walk_state *w, const char *id)
                 close(fd);
 }
 
-int trash_walk(int trash, const char *prefix, const char *top, trash_entry_fn *on_entry, void *user)
+static int is_quarantine_generation(const struct dirent *e)
 {
-        struct walk_state w = {.trash = trash, .top = top, .on_entry = on_entry, .user = user};
+        return e->d_name[0] != '.' && trash_is_quarantine_id(e->d_name);
+}
+
+static int walk_generations(struct walk_state *w, const char *prefix)
+{
         struct dirent **names = NULL;
-        int count = scandirat(trash, ".", &names, is_generation_directory, compare_by_name);
+        int count = scandirat(w->trash, ".", &names,
+                              w->quarantine ? is_quarantine_generation : is_generation_directory,
+                              compare_by_name);
 
         if (count == -1)
                 return -errno;
-        for (int i = 0; i < count && !w.stopped; i++) {
+        for (int i = 0; i < count && !w->stopped; i++) {
                 if (strncmp(names[i]->d_name, prefix, strlen(prefix)) != 0)
                         continue;
-                w.latest_ns = (trash_parse_generation_time(names[i]->d_name) + 60) * NS_PER_SECOND;
-                push_directory(&w, names[i]->d_name);
-                while (w.count > 0) {
-                        char *id = w.stack[--w.count];
+                w->latest_ns = w->quarantine
+                                       ? INT64_MAX
+                                       : (trash_parse_generation_time(names[i]->d_name) + 60) * NS_PER_SECOND;
+                push_directory(w, names[i]->d_name);
+                while (w->count > 0) {
+                        char *id = w->stack[--w->count];
 
-                        if (!w.stopped)
-                                visit_directory(&w, id);
+                        if (!w->stopped)
+                                visit_directory(w, id);
                         free(id);
                 }
         }
-        free(w.stack);
+        free(w->stack);
         free_names(names, count);
-        return w.error;
+        return w->error;
+}
+
+int trash_walk(int trash, const char *prefix, const char *top, trash_entry_fn *on_entry, void *user)
+{
+        struct walk_state w = {.trash = trash, .top = top, .on_entry = on_entry, .user = user};
+
+        return walk_generations(&w, prefix);
+}
+
+int trash_walk_quarantine(const struct mirror_tree *tree, const char *top, trash_entry_fn *on_entry,
+                          void *user)
+{
+        struct walk_state w = {.trash = tree->work_fd[WORK_DIR_QUARANTINE],
+                               .quarantine = true,
+                               .top = top,
+                               .on_entry = on_entry,
+                               .user = user};
+
+        return walk_generations(&w, "");
+}
+
+bool trash_is_quarantine_id(const char *id)
+{
+        return trash_parse_generation_time(id) < 0;
+}
+
+bool trash_can_trust_quarantined(const struct mirror_tree *tree, const char *id)
+{
+        char generation[ITEM_NAME_SIZE];
+
+        text_format(generation, sizeof(generation), "%.*s", (int)strcspn(id, "/"), id);
+        return is_writable_only_by_self(tree->work_fd[WORK_DIR_QUARANTINE]) &&
+               !strstr(generation, "-" TRASH_DIRECTORY); /* See quarantine_trash(). */
 }
 
 static int read_link(int fd, struct item *is)

@@ -1,14 +1,16 @@
-/* Handles the requests `deleted` and `fetch-deleted`, which list and send the deleted files in this node's
- * trash. */
+/* Handles the requests that list, send and discard the files in this node's trash and quarantine. */
 #include "resource/mirror/trash/requests.h"
 
+#include "base/json.h"
 #include "base/text.h"
 #include "resource/mirror/fs/sparse.h"
+#include "resource/mirror/trash/dropped.h"
 #include "resource/mirror/trash/owners.h"
 #include "resource/mirror/trash/trash.h"
 
 #include <dirent.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -39,29 +41,14 @@ static void await_held_files(const struct mirror_tree *tree)
         }
 }
 
-/* Opens the trash directory. Returns -1 if the request has failed or this node has no trash. */
-static int open_trash(struct mirror_request *r, bool settle)
-{
-        struct mirror_tree tree;
-
-        if (!request_open_tree(r, &tree))
-                return -1;
-        if (settle)
-                await_held_files(&tree);
-        int trash = trash_open(&tree, false);
-        if (trash < 0 && trash != -ENOENT)
-                request_fail(r, "cannot open %s/" TRASH_DIRECTORY ": %s", tree.work_path, strerror(-trash));
-        tree_close(&tree);
-        return trash < 0 ? -1 : trash;
-}
-
 struct list_filter {
         struct mirror_request *request;
+        struct mirror_tree tree;
         int64_t earliest_ns;
         bool for_restore, with_parents;
 };
 
-static bool send_deleted_file_row(void *user, const struct trash_entry *e)
+static bool send_kept_file_row(void *user, const struct trash_entry *e)
 {
         const struct list_filter *s = user;
         bool below = request_path_is_below(e->path, s->request->path), file = S_ISREG(e->st.st_mode);
@@ -69,6 +56,15 @@ static bool send_deleted_file_row(void *user, const struct trash_entry *e)
 
         if (!selected && !(s->with_parents && e->has_attributes))
                 return true;
+        if (s->for_restore && trash_is_quarantine_id(e->id) &&
+            !trash_can_trust_quarantined(&s->tree, e->id)) {
+                if (selected)
+                        request_fail(
+                                s->request,
+                                "another user could have changed the files in %s/aside; check and copy them manually",
+                                s->tree.work_path);
+                return true;
+        }
         json_t *row = json_pack("{s:s, s:I, s:I}", "type",
                                 file                     ? "file"
                                 : S_ISDIR(e->st.st_mode) ? "directory"
@@ -86,26 +82,51 @@ static bool send_deleted_file_row(void *user, const struct trash_entry *e)
         return request_send_reply_row(s->request, request_set_file_name(row, "path", e->path));
 }
 
+static bool send_dropped_file_row(void *user, const struct trash_entry *e)
+{
+        const struct list_filter *s = user;
+
+        if (e->deleted_ns < s->earliest_ns)
+                return true;
+        json_t *row = json_pack("{s:s, s:I}", "type", "dropped", "mtime", (json_int_t)e->mtime);
+        return request_send_reply_row(s->request, request_set_file_name(row, "path", e->path));
+}
+
+static int list_trash(struct list_filter *s, bool with_dropped)
+{
+        await_held_files(&s->tree);
+        int trash = trash_open(&s->tree, false);
+
+        if (trash < 0)
+                return trash == -ENOENT ? 0 : trash;
+        int error = trash_walk(trash, "", s->request->path, send_kept_file_row, s);
+        /* These records come last, so that they include the files that were dropped during the walk. */
+        if (!error && with_dropped)
+                error = trash_dropped_walk(trash, s->request->path, send_dropped_file_row, s);
+        close(trash);
+        return error;
+}
+
 void trash_handle_list_request(struct mirror_request *r)
 {
-        int64_t since_ms = json_integer_value(json_object_get(r->arguments, "since_ms")),
-                now_ms = time(NULL) * 1000LL;
+        int64_t since_ms = json_get_integer(r->arguments, "since_ms"), now_ms = time(NULL) * 1000LL;
         struct list_filter s = {.request = r,
                                 .earliest_ns =
                                         since_ms > 0 && since_ms < now_ms ? (now_ms - since_ms) * 1000000 : 0,
-                                .for_restore = json_is_true(json_object_get(r->arguments, "restore")),
-                                .with_parents = json_is_true(json_object_get(r->arguments, "parents"))};
-        int trash = open_trash(r, true);
+                                .for_restore = json_get_bool(r->arguments, "restore"),
+                                .with_parents = json_get_bool(r->arguments, "parents")};
+        bool all = json_get_bool(r->arguments, "all"),
+             quarantine = strcmp(json_get_string(r->arguments, "operation"), "quarantined") == 0;
 
-        if (trash == -1)
+        if (!request_open_tree(r, &s.tree))
                 return;
-        int error = trash_walk(trash, "", r->path, send_deleted_file_row, &s);
+        int error = quarantine ? 0 : list_trash(&s, all);
+        if (!error && (all || quarantine))
+                error = trash_walk_quarantine(&s.tree, r->path, send_kept_file_row, &s);
         if (error)
-                request_fail(
-                        r,
-                        "the list is incomplete, because some of the saved copies of deleted files cannot be read: %s",
-                        strerror(-error));
-        close(trash);
+                request_fail(r, "the list is incomplete, because some files in %s cannot be read: %s",
+                             s.tree.work_path, strerror(-error));
+        tree_close(&s.tree);
 }
 
 static int send_item(struct mirror_request *r, int fd, const struct item *is)
@@ -142,13 +163,18 @@ static int send_content(struct mirror_request *r, int fd, uint64_t size)
         return 0;
 }
 
-static int send_entry(struct mirror_request *r, int trash, const json_t *entry)
+static int send_entry(struct mirror_request *r, const struct mirror_tree *tree, int trash,
+                      const json_t *entry)
 {
         char id[ITEM_PATH_SIZE];
         struct item is;
-        int fd = request_get_file_name(entry, "id", id, sizeof(id)) ? trash_open_entry(trash, id, &is)
-                                                                    : -EINVAL;
 
+        if (!request_get_file_name(entry, "id", id, sizeof(id)))
+                return -EINVAL;
+        int at = !trash_is_quarantine_id(id)             ? trash
+                 : trash_can_trust_quarantined(tree, id) ? tree->work_fd[WORK_DIR_QUARANTINE]
+                                                         : -EPERM;
+        int fd = at < 0 ? at : trash_open_entry(at, id, &is);
         if (fd < 0)
                 return fd;
         int error = send_item(r, fd, &is);
@@ -161,20 +187,78 @@ static int send_entry(struct mirror_request *r, int trash, const json_t *entry)
 void trash_handle_fetch_request(struct mirror_request *r)
 {
         const json_t *entries = json_object_get(r->arguments, "entries");
-        int trash = r->channel ? open_trash(r, false) : -1;
+        struct mirror_tree tree;
 
-        if (trash == -1) {
-                request_fail(
-                        r,
-                        "this node cannot open the directory in which it keeps deleted files; see 'haven mirror deleted'");
+        if (!r->channel || !request_open_tree(r, &tree))
                 return;
-        }
+        int trash = trash_open(&tree, false);
         for (size_t i = 0; i < json_array_size(entries) && !r->closed; i++) {
-                int error = send_entry(r, trash, json_array_get(entries, i));
+                int error = send_entry(r, &tree, trash, json_array_get(entries, i));
 
                 writer_put_u32(channel_begin_message(r->channel, TRASH_MSG_DONE, sizeof(uint32_t)),
                                (uint32_t)-error);
                 channel_end_message(r->channel);
         }
-        close(trash);
+        if (trash >= 0)
+                close(trash);
+        tree_close(&tree);
+}
+
+/* Removes the quarantine's entry `id`, and the directories above it that become empty. Returns 0 or a negative
+ * errno. */
+static int remove_quarantined(const struct mirror_tree *tree, const char *id, bool is_directory)
+{
+        char path[ITEM_PATH_SIZE], dir[ITEM_PATH_SIZE];
+
+        text_copy(path, sizeof(path), id);
+        for (bool first = true; path[0]; first = false, text_copy(path, sizeof(path), dir)) {
+                const char *name = item_path_split(path, dir);
+                int at = item_path_is_valid(dir, name)
+                                 ? trash_open_directory(tree->work_fd[WORK_DIR_QUARANTINE], dir)
+                                 : -EINVAL;
+                int flags = first && !is_directory ? 0 : AT_REMOVEDIR;
+                int error = at < 0 ? at : unlinkat(at, name, flags) == -1 ? -errno : 0;
+
+                if (at >= 0)
+                        close(at);
+                if (error)
+                        return flags || error == -ENOENT ? 0 : error;
+        }
+        return 0;
+}
+
+static bool discard_entry(void *user, const struct trash_entry *e)
+{
+        const struct list_filter *s = user;
+        int error = request_path_is_below(e->path, s->request->path)
+                            ? remove_quarantined(&s->tree, e->id, S_ISDIR(e->st.st_mode))
+                            : 0;
+
+        if (error)
+                request_fail(s->request, "cannot delete %s/aside/%s: %s", s->tree.work_path, e->id,
+                             strerror(-error));
+        if (error || S_ISDIR(e->st.st_mode))
+                return true;
+        return request_send_reply_row(
+                s->request, request_set_file_name(json_pack("{s:s}", "state", "discarded"), "path", e->path));
+}
+
+void trash_handle_discard_request(struct mirror_request *r)
+{
+        const json_t *entries = json_object_get(r->arguments, "entries");
+        struct list_filter s = {.request = r};
+        char id[ITEM_PATH_SIZE];
+
+        if (!request_open_tree(r, &s.tree))
+                return;
+        int error = entries ? 0 : trash_walk_quarantine(&s.tree, r->path, discard_entry, &s);
+        for (size_t i = 0; i < json_array_size(entries) && !error; i++)
+                error = request_get_file_name(json_array_get(entries, i), "id", id, sizeof(id))
+                                ? remove_quarantined(&s.tree, id, false)
+                                : -EINVAL;
+        /* Otherwise a power failure could bring back the files and their problem. */
+        error = error ? error : tree_sync_file_system(&s.tree);
+        if (error)
+                request_fail(r, "cannot delete files in %s/aside: %s", s.tree.work_path, strerror(-error));
+        tree_close(&s.tree);
 }

@@ -19,12 +19,17 @@ enum trash_message_tag {
  * - "restore" adds the deleted directories above the path, and gives each row the members "id", "mtime" and
  *   "inode".
  * - "parents" adds the directories that were not deleted themselves but held deleted entries. Their rows have
- *   the member "parent". */
+ *   the member "parent".
+ * - "all" adds the quarantined entries, and a row of the type "dropped" for each file that was not kept.
+ * The request `quarantined` lists only the quarantine. */
 void trash_handle_list_request(struct mirror_request *r);
-/* Handles `fetch-deleted`: sends files from this node's trash to another node. Each object in the array
+/* Handles `fetch-deleted`: sends files from this node's trash or quarantine to another node. Each object in the array
  * "entries" selects one entry by its "id". */
 void trash_handle_fetch_request(struct mirror_request *r);
-/* Handles the request `restore` on the primary (restore.c), which restores the deleted entries below the
- * path. The argument "nodes" lists the nodes from which the entries can be fetched, each with "name" and
- * "address". */
+/* Handles `discard`: deletes the quarantined files below the path, or those in the array "entries". */
+void trash_handle_discard_request(struct mirror_request *r);
+/* Handles the request `restore` on the primary (restore.c), which restores the deleted and quarantined entries
+ * below the path. The argument "nodes" lists the nodes from which the entries can be fetched, each with "name"
+ * and "address". `restore-quarantined` leaves out the deleted files; with "force", it replaces existing
+ * files. */
 void trash_handle_restore_request(struct mirror_request *r);

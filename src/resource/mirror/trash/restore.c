@@ -1,16 +1,19 @@
-/* Handles `haven mirror restore` on the primary. The primary asks every node which deleted files it keeps,
- * chooses one version of each path, and fetches the paths that are missing from its tree.
+/* Handles `haven mirror restore` on the primary. The primary asks every node which deleted and quarantined
+ * files it keeps, chooses one version of each path, and fetches the paths that are missing from its tree.
  *
- * The reply has a row for each such path, with "path", "node", "state" (restored, exists or failed) and, if
- * the administrator has to act, "reason". */
+ * The reply has a row for each such path, with "path", "node", "state" (restored, exists, skipped or failed)
+ * and, if the administrator has to act, "reason". */
 #include "resource/mirror/trash/requests.h"
 
 #include "base/json.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "resource/mirror/trash/restore_entry.h"
+#include "resource/mirror/trash/trash.h"
 
 #include <errno.h>
+#include <fnmatch.h>
+#include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -19,14 +22,14 @@
 #define BATCH_BYTES       8000
 #define JSON_BYTES_PER_ID 8
 
-/* A file or directory in one node's trash that might be restored. */
+/* A file or directory in one node's trash or quarantine that might be restored. */
 struct restore_candidate {
         char *id;
         const char *path; /* points into `id` */
         size_t node;      /* index into the request's array "nodes" of the node that has the file */
-        bool directory;
+        bool directory, quarantined;
         bool optional; /* a directory that was not deleted; it is needed only for entries below it */
-        int64_t deleted_ns, mtime, inode;
+        int64_t deleted_ns, mtime, inode, size;
         /* an earlier candidate that is a hard link to the same file, or NULL */
         const struct restore_candidate *link;
         bool restored, failed;
@@ -37,6 +40,8 @@ struct restore_job {
         struct mirror_request *request;
         const json_t *nodes;
         struct mirror_tree tree;
+        bool only_quarantined, force;
+        json_t *dropped; /* the rows for the files that a node has not kept, each with the index "node" */
         struct restore_candidate *candidate;
         size_t count, capacity, restored;
 };
@@ -46,13 +51,21 @@ static const char *get_node_field(const struct restore_job *s, size_t node, cons
         return json_get_string(json_array_get(s->nodes, node), key);
 }
 
-static bool add_candidate(struct restore_job *s, size_t node, const json_t *row)
+static bool add_candidate(struct restore_job *s, size_t node, json_t *row)
 {
-        const char *type = json_string_value(json_object_get(row, "type"));
+        const char *type = json_get_string(row, "type");
         char id[ITEM_PATH_SIZE], dir[ITEM_PATH_SIZE];
 
-        if (!request_get_file_name(row, "id", id, sizeof(id)) || !type || !strchr(id, '/'))
+        if (strcmp(type, "dropped") == 0) {
+                json_object_set_new(row, "node", json_integer((json_int_t)node));
+                return s->only_quarantined || json_array_append(s->dropped, row) == 0;
+        }
+        if (!request_get_file_name(row, "id", id, sizeof(id)) || !type[0] || !strchr(id, '/'))
                 return false;
+        bool directory = strcmp(type, "directory") == 0, quarantined = trash_is_quarantine_id(id);
+        bool wanted = quarantined || !s->only_quarantined;
+        if (!wanted && !directory)
+                return true;
         size_t offset = strcspn(id, "/") + 1;
         const char *name = item_path_split(id + offset, dir);
         if (!item_path_is_valid(dir, name) || tree_is_reserved_path(dir, name))
@@ -72,8 +85,10 @@ static bool add_candidate(struct restore_job *s, size_t node, const json_t *row)
                         .id = copy,
                         .path = copy + offset,
                         .node = node,
-                        .directory = strcmp(type, "directory") == 0,
-                        .optional = json_is_true(json_object_get(row, "parent")),
+                        .directory = directory,
+                        .quarantined = quarantined,
+                        .optional = !wanted || json_get_bool(row, "parent"),
+                        .size = strcmp(type, "link") == 0 ? 1 : json_get_integer(row, "size"),
                         .deleted_ns = json_integer_value(json_object_get(row, "deleted_ns")),
                         .mtime = json_integer_value(json_object_get(row, "mtime")),
                         .inode = json_integer_value(json_object_get(row, "inode"))};
@@ -85,8 +100,9 @@ static bool add_candidate(struct restore_job *s, size_t node, const json_t *row)
 static void fetch_node_candidates(struct restore_job *s, size_t node)
 {
         struct mirror_request *r = s->request;
-        json_t *arguments = json_pack("{s:s, s:b, s:b, s:O*}", "operation", "deleted", "restore", true,
-                                      "parents", true, "since_ms", json_object_get(r->arguments, "since_ms"));
+        json_t *arguments =
+                json_pack("{s:s, s:b, s:b, s:b, s:O*}", "operation", "deleted", "restore", true, "all", true,
+                          "parents", true, "since_ms", json_object_get(r->arguments, "since_ms"));
         char why[MIRROR_REQUEST_ERROR_SIZE];
         struct channel *call = request_send_to_node(r->mirror, get_node_field(s, node, "address"),
                                                     request_set_file_name(arguments, "path", r->path), why);
@@ -96,7 +112,7 @@ static void fetch_node_candidates(struct restore_job *s, size_t node)
                 complete &= add_candidate(s, node, row);
         if (why[0] || !complete)
                 request_fail(
-                        r, "deleted files that are kept only on node %s were not restored: %s",
+                        r, "files that are kept only on node %s were not restored: %s",
                         get_node_field(s, node, "name"),
                         why[0] ? why
                                : "that node's list of deleted files is invalid, or too large for the available memory");
@@ -104,43 +120,52 @@ static void fetch_node_candidates(struct restore_job *s, size_t node)
         json_decref(arguments);
 }
 
-/* Sorts by path, then by node, with each node's latest deletion first. A directory sorts before its
+/* Numbers the places in which files are kept: the trash and the quarantine of each node. */
+static size_t get_source(const struct restore_candidate *c)
+{
+        return 2 * c->node + c->quarantined;
+}
+
+/* Sorts by path, then by source, with each source's latest deletion first. A directory sorts before its
  * entries. */
 static int compare_candidates(const void *a, const void *b)
 {
         const struct restore_candidate *x = a, *y = b;
         int order = strcmp(x->path, y->path);
 
-        if (order || x->node != y->node)
-                return order ? order : x->node < y->node ? -1 : 1;
+        if (order || get_source(x) != get_source(y))
+                return order ? order : get_source(x) < get_source(y) ? -1 : 1;
         return x->deleted_ns != y->deleted_ns ? (x->deleted_ns < y->deleted_ns ? 1 : -1)
                                               : strcmp(y->id, x->id);
 }
 
-/* Chooses which version of each path to restore. Of one node's versions, the one that was deleted last wins.
- * Between nodes, the newest mtime wins. The deletion time would mislead there, because a node that was
+/* Chooses which version of each path to restore. Of one source's versions, the one that was deleted last wins.
+ * Between sources, the newest mtime wins. The deletion time would mislead there, because a node that was
  * offline deletes its outdated version later than the others. */
 static void choose_versions(struct restore_job *s)
 {
-        size_t kept = 0, node = 0;
+        size_t kept = 0, source = 0;
 
         if (s->count > 0)
                 qsort(s->candidate, s->count, sizeof(*s->candidate), compare_candidates);
         for (size_t i = 0; i < s->count; i++) {
                 struct restore_candidate c = s->candidate[i], *best = kept ? &s->candidate[kept - 1] : NULL;
                 bool is_first = !best || strcmp(best->path, c.path) != 0;
+                bool better = !is_first && (c.directory != best->directory && c.optional != best->optional
+                                                    ? best->optional
+                                                    : get_source(&c) != source && c.mtime > best->mtime);
 
+                source = get_source(&c);
                 if (!is_first)
                         c.optional = best->optional = c.optional && best->optional;
                 if (is_first) {
                         s->candidate[kept++] = c;
-                } else if (c.node != node && c.mtime > best->mtime) {
+                } else if (better) {
                         free(best->id);
                         *best = c;
                 } else {
                         free(c.id);
                 }
-                node = c.node;
         }
         s->count = kept;
 }
@@ -234,6 +259,12 @@ static void report_result(struct restore_job *s, struct restore_candidate *c, in
         if (error == -EEXIST && c->directory)
                 return;
         c->restored = !error;
+        if (error == -EEXIST && c->quarantined)
+                request_fail(
+                        s->request,
+                        s->force
+                                ? "some quarantined files were not restored, because they are empty or a directory is in the way; 'haven mirror discard' deletes them"
+                                : "some quarantined files were not restored, because files of the same name exist; add --quarantined --force to replace those, or run 'haven mirror discard'");
         c->failed = error && error != -EEXIST;
         s->restored += !error;
         send_result_row(s, c->node, c->path,
@@ -267,6 +298,49 @@ static void create_unrecorded_parent_dirs(struct restore_job *s, const struct re
         }
 }
 
+/* Returns true for a lock file that was not asked for by name. Its process has ended, and the file would only
+ * block the next one. Git's lock files, unlike others, have content. */
+static bool is_stale_lock(const struct restore_job *s, const char *path, int64_t size)
+{
+        return strcmp(path, s->request->path) != 0 &&
+               (fnmatch("*.git/*.lock", path, 0) == 0 ||
+                (size == 0 && (fnmatch("*.lock", path, 0) == 0 || fnmatch("*.lck", path, 0) == 0)));
+}
+
+/* Reports the missing files that no node has kept, or of which only an older version is left. */
+static void report_dropped_files(struct restore_job *s)
+{
+        const struct restore_candidate *named = find_candidate(s, s->request->path);
+        json_t *reported = json_object(), *row;
+        char path[ITEM_PATH_SIZE];
+        size_t i;
+
+        json_array_foreach(s->dropped, i, row)
+        {
+                size_t node = (size_t)json_get_integer(row, "node");
+
+                if (!request_get_file_name(row, "path", path, sizeof(path)) || !path[0]) {
+                        if (!named || named->directory)
+                                request_fail(
+                                        s->request,
+                                        "files might be missing, because node %s had no space to keep or even list them",
+                                        get_node_field(s, node, "name"));
+                        continue;
+                }
+                const struct restore_candidate *kept = find_candidate(s, path);
+                if ((kept && (kept->directory || kept->mtime >= json_get_integer(row, "mtime"))) ||
+                    json_object_get(reported, path) || is_stale_lock(s, path, 1) ||
+                    restore_path_exists(&s->tree, path))
+                        continue;
+                json_object_set_new_nocheck(reported, path, json_true());
+                send_result_row(
+                        s, node, path, "failed",
+                        kept ? "only an older version was kept (setting keep-deleted-size, or a full disk)"
+                             : "was not kept (setting keep-deleted-size, or a full disk)");
+        }
+        json_decref(reported);
+}
+
 static bool may_continue_restore(struct restore_job *s)
 {
         struct request_node_state now;
@@ -276,6 +350,38 @@ static bool may_continue_restore(struct restore_job *s)
             !tree_is_available(&s->tree))
                 return request_fail(s->request, "the primary has stopped; run the command again");
         return !request_is_cancelled(s->request);
+}
+
+static bool is_skipped(const struct restore_job *s, const struct restore_candidate *c)
+{
+        return !c->directory && is_stale_lock(s, c->path, c->size);
+}
+
+static bool should_replace(const struct restore_job *s, const struct restore_candidate *c)
+{
+        return s->force && !c->directory && restore_can_replace(&s->tree, c->path, (uint64_t)c->size);
+}
+
+static int receive_candidate(struct restore_job *s, struct restore_candidate *c, struct channel *call,
+                             struct id_map *owners, char reason[static RESTORE_ERROR_SIZE])
+{
+        char dir[ITEM_PATH_SIZE], name[32], temporary[ITEM_PATH_SIZE];
+        struct mirror *m = s->request->mirror;
+
+        (void)item_path_split(c->path, dir);
+        text_format(name, sizeof(name), TREE_WORK_AREA_NAME "-restore-%08x", randombytes_random());
+        bool replace = should_replace(s, c) && item_path_join(dir, name, temporary);
+        create_unrecorded_parent_dirs(s, c);
+        int error = restore_receive_entry(m, &s->tree, call, owners, replace ? temporary : c->path, &c->file,
+                                          reason);
+        return error || !replace ? error : restore_replace(m, &s->tree, temporary, c->path);
+}
+
+/* Returns the name of the entry `c` for a request, and adds its size to `*bytes`. */
+static json_t *encode_entry(const struct restore_candidate *c, size_t *bytes)
+{
+        *bytes += strlen(c->id) + JSON_BYTES_PER_ID;
+        return request_set_file_name(json_object(), "id", c->id);
 }
 
 /* Restores `s->candidate[first]` and some of the following entries of the same node with one request. Returns
@@ -289,10 +395,9 @@ static size_t fetch_and_restore_batch(struct restore_job *s, size_t first)
         char why[MIRROR_REQUEST_ERROR_SIZE];
 
         do {
-                json_array_append_new(entries, request_set_file_name(json_object(), "id", c[end].id));
-                bytes += strlen(c[end++].id) + JSON_BYTES_PER_ID;
+                json_array_append_new(entries, encode_entry(&c[end++], &bytes));
         } while (end < s->count && bytes + strlen(c[end].id) < BATCH_BYTES && c[end].node == c[first].node &&
-                 !c[end].link && !restore_path_exists(&s->tree, c[end].path));
+                 !c[end].link && !is_skipped(s, &c[end]) && !restore_path_exists(&s->tree, c[end].path));
         json_t *arguments = json_pack("{s:s, s:o}", "operation", "fetch-deleted", "entries", entries);
         struct channel *call = request_send_to_node(
                 s->request->mirror, get_node_field(s, c[first].node, "address"), arguments, why);
@@ -300,11 +405,8 @@ static size_t fetch_and_restore_batch(struct restore_job *s, size_t first)
         for (size_t i = first; i < end && may_continue_restore(s); i++) {
                 char reason[RESTORE_ERROR_SIZE] = "";
 
-                if (error != -ENOTCONN) {
-                        create_unrecorded_parent_dirs(s, &c[i]);
-                        error = restore_receive_entry(s->request->mirror, &s->tree, call, &owners, c[i].path,
-                                                      &c[i].file, reason);
-                }
+                if (error != -ENOTCONN)
+                        error = receive_candidate(s, &c[i], call, &owners, reason);
                 report_result(s, &c[i], error, reason);
         }
         channel_close(call);
@@ -321,7 +423,10 @@ static void restore_all(struct restore_job *s)
 
                 if (linked)
                         create_unrecorded_parent_dirs(s, c);
-                if (restore_path_exists(&s->tree, c->path))
+                if (is_skipped(s, c))
+                        send_result_row(s, c->node, c->path, "skipped",
+                                        "is a lock file; name it to restore it");
+                else if (restore_path_exists(&s->tree, c->path) && !should_replace(s, c))
                         report_result(s, c, -EEXIST, "");
                 else if (linked && restore_hard_link(s->request->mirror, &s->tree, c->link->path,
                                                      &c->link->file, c->path) == 0)
@@ -332,17 +437,51 @@ static void restore_all(struct restore_job *s)
         }
 }
 
+/* Makes `node` delete the restored files from its quarantine. */
+static void release_from_quarantine(struct restore_job *s, size_t node)
+{
+        char why[MIRROR_REQUEST_ERROR_SIZE] = "";
+
+        for (size_t i = 0; i < s->count && !why[0];) {
+                json_t *entries = json_array();
+                json_t *arguments = json_pack("{s:s, s:o}", "operation", "discard", "entries", entries);
+                size_t bytes = 0;
+
+                for (; i < s->count && (bytes == 0 || bytes + strlen(s->candidate[i].id) < BATCH_BYTES);
+                     i++) {
+                        const struct restore_candidate *c = &s->candidate[i];
+
+                        if (c->node == node && c->quarantined && c->restored && !c->directory)
+                                json_array_append_new(entries, encode_entry(c, &bytes));
+                }
+                struct channel *call =
+                        bytes == 0 ? NULL
+                                   : request_send_to_node(s->request->mirror,
+                                                          get_node_field(s, node, "address"), arguments, why);
+                if (call)
+                        json_decref(request_next_remote_row(call, s->request, why));
+                channel_close(call);
+                json_decref(arguments);
+        }
+        if (why[0])
+                request_fail(s->request, "restored files are still in the quarantine of node %s: %s",
+                             get_node_field(s, node, "name"), why);
+}
+
 void trash_handle_restore_request(struct mirror_request *r)
 {
         struct restore_job s = {.request = r, .nodes = json_object_get(r->arguments, "nodes")};
         bool any = false;
 
+        s.only_quarantined = strcmp(json_get_string(r->arguments, "operation"), "restore-quarantined") == 0;
+        s.force = s.only_quarantined && json_get_bool(r->arguments, "force");
         if (r->node.role != MIRROR_GOAL_PRIMARY) {
                 request_fail(r, "no node is the primary; see 'haven status'");
                 return;
         }
         if (!request_open_tree(r, &s.tree))
                 return;
+        s.dropped = json_array();
         for (size_t node = 0; node < json_array_size(s.nodes); node++)
                 fetch_node_candidates(&s, node);
         choose_versions(&s);
@@ -350,10 +489,18 @@ void trash_handle_restore_request(struct mirror_request *r)
         find_hard_links(&s);
         for (size_t i = 0; i < s.count; i++)
                 any |= request_path_is_below(s.candidate[i].path, r->path);
+        report_dropped_files(&s);
         if (any)
                 restore_all(&s);
         if (s.restored > 0)
-                log_info("%s: restored %zu deleted files and directories", r->settings->path, s.restored);
+                log_info("%s: restored %zu files and directories", r->settings->path, s.restored);
+        /* A quarantined file is the only copy until its restored name is on disk. */
+        int error = s.restored > 0 ? tree_sync_file_system(&s.tree) : 0;
+        if (error)
+                request_fail(r, "cannot flush the restored files to disk: %s", strerror(-error));
+        for (size_t node = 0; !error && node < json_array_size(s.nodes); node++)
+                release_from_quarantine(&s, node);
+        json_decref(s.dropped);
         for (size_t i = 0; i < s.count; i++)
                 free(s.candidate[i].id);
         free(s.candidate);

@@ -11,6 +11,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 #include <unistd.h>
@@ -27,6 +28,41 @@ bool restore_path_exists(const struct mirror_tree *tree, const char *path)
         if (at >= 0)
                 close(at);
         return exists;
+}
+
+bool restore_can_replace(const struct mirror_tree *tree, const char *path, uint64_t size)
+{
+        int fd = tree_open_path(tree, path, O_PATH | O_NOFOLLOW);
+        struct stat st;
+        bool can = fd >= 0 && fstat(fd, &st) == 0 &&
+                   (S_ISLNK(st.st_mode) || (S_ISREG(st.st_mode) && (size > 0 || st.st_size == 0)));
+
+        if (fd >= 0)
+                close(fd);
+        return can;
+}
+
+int restore_replace(struct mirror *m, const struct mirror_tree *tree, const char *temporary, const char *path)
+{
+        char dir[ITEM_PATH_SIZE];
+        const char *from = item_path_split(temporary, dir), *name = item_path_split(path, dir);
+        struct applier *c = calloc(1, sizeof(*c));
+        int at = c ? tree_open_directory(tree, dir) : -ENOMEM;
+        int error = at < 0 ? at : renameat2(at, from, at, name, RENAME_EXCHANGE) == -1 ? -errno : 0;
+        bool exchanged = !error;
+
+        if (exchanged) {
+                c->tree = tree;
+                error = apply_move_to_quarantine(c, at, from, path);
+        }
+        if (error && at >= 0 && (!exchanged || renameat2(at, from, at, name, RENAME_EXCHANGE) == 0))
+                (void)unlinkat(at, from, 0);
+        primary_request_scan(m, dir, from);
+        primary_request_scan(m, dir, name);
+        if (at >= 0)
+                close(at);
+        free(c);
+        return error;
 }
 
 /* Returns true if `fd` is the directory that was just created. The owner of the parent could have renamed

@@ -1,4 +1,4 @@
-/* Creates restored entries in the primary's tree. An existing entry is never replaced (mirror rule M30).
+/* Creates restored entries in the primary's tree. An existing entry is never discarded (mirror rule M30).
  *
  * The functions return 0 or a negative errno; -EEXIST means that the name is in use. */
 #pragma once
@@ -25,6 +25,13 @@ int restore_receive_entry(struct mirror *m, const struct mirror_tree *tree, stru
  * `file`. */
 int restore_hard_link(struct mirror *m, const struct mirror_tree *tree, const char *existing,
                       const struct restored_file *file, const char *path);
+/* Returns true if `path` is a file or link that a restored file of `size` bytes may replace. An empty file
+ * replaces no content, because it is usually what a power failure has left of that content. */
+bool restore_can_replace(const struct mirror_tree *tree, const char *path, uint64_t size);
+/* Moves the restored file `temporary` to `path` in the same directory, and quarantines the file that was there.
+ * After a failure, `path` is unchanged and `temporary` is removed. */
+int restore_replace(struct mirror *m, const struct mirror_tree *tree, const char *temporary,
+                    const char *path);
 /* Creates a directory whose owner and mode are unknown. Only root can enter it. */
 int restore_create_root_only_dir(struct mirror *m, const struct mirror_tree *tree, const char *path);
 /* Returns true if any type of file exists at `path` in the mirrored directory. */

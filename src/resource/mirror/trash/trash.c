@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/text.h"
 #include "resource/mirror/apply/apply.h"
+#include "resource/mirror/trash/dropped.h"
 #include "resource/mirror/trash/owners.h"
 #include "resource/mirror/trash/usage.h"
 
@@ -19,8 +20,9 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#define NS_PER_SECOND     1000000000LL
-#define CHECK_INTERVAL_US 500000
+#define NS_PER_SECOND            1000000000LL
+#define CHECK_INTERVAL_US        500000
+#define CHECKS_PER_RECORD_EXPIRY 120
 /* interval at which the used space is counted again, because an administrator may remove files from the
  * trash */
 #define RECOUNT_INTERVAL_NS    (3600 * NS_PER_SECOND)
@@ -119,7 +121,7 @@ static bool remove_oldest(struct trash *t, int64_t until_ns)
                 const struct trash_removal_candidate *v = &t->queue.victim[t->queue.next];
                 if (v->deleted_ns > until_ns)
                         return false;
-                t->made_progress |= trash_usage_unlink_entry(&t->used, t->dir, v->id);
+                t->made_progress |= trash_usage_unlink_entry(&t->used, t->dir, v, until_ns == INT64_MAX);
                 t->queue.next++;
                 return true;
         }
@@ -161,17 +163,16 @@ void trash_reclaim_space(struct trash *t, uint64_t bytes)
                 ;
 }
 
-bool trash_shrink(struct trash *t)
+void trash_shrink_share(struct trash *t, const char *path, uid_t uid)
 {
-        if (!t)
-                return false;
+        size_t index = trash_share_index(path, &(struct stat){.st_uid = uid});
+        const struct trash_share *share = &t->used.share[index];
+
         pthread_mutex_lock(&t->lock);
-        int64_t half = t->used.bytes / 2;
-        bool removed = evict_entry(t, 0, 0);
+        for (int64_t half = share->bytes / 2; t->dir != -1 && share->bytes > half;)
+                if (!trash_usage_evict_from_share(&t->used, t->dir, index))
+                        break;
         pthread_mutex_unlock(&t->lock);
-        while (remove_one_if_needed(t, -1, half, 0))
-                ;
-        return removed;
 }
 
 static bool count_entry_usage(void *user, const struct trash_entry *e)
@@ -212,8 +213,12 @@ static void *run_cleanup_thread(void *user)
 {
         struct trash *t = user;
 
-        for (;; usleep(CHECK_INTERVAL_US)) {
+        for (unsigned i = 0;; i++, usleep(CHECK_INTERVAL_US)) {
                 recount_used_space_if_due(t);
+                pthread_mutex_lock(&t->lock);
+                if (t->dir != -1 && i % CHECKS_PER_RECORD_EXPIRY == 0)
+                        trash_dropped_expire(t->dir, clock_now_ns(CLOCK_REALTIME) - t->keep_ns);
+                pthread_mutex_unlock(&t->lock);
                 while (remove_one_if_needed(t, clock_now_ns(CLOCK_REALTIME) - t->keep_ns, t->limit, 0))
                         ;
         }
@@ -440,11 +445,11 @@ static bool make_space_for_entry(struct trash *t, const struct mirror_tree *tree
         size_t share = trash_share_index(path, st);
         int64_t cost = trash_entry_charged_bytes(st);
 
+        if (t->dir == -1)
+                attach_to_tree(t, tree, true);
         if (!trash_usage_can_fit(&t->used, share, cost, t->limit) ||
             strlen(path) + TRASH_GENERATION_SIZE + 2 > ITEM_PATH_SIZE)
                 return false;
-        if (t->dir == -1)
-                attach_to_tree(t, tree, true);
         while (t->dir != -1 && (t->used.bytes + cost > t->limit || !has_free_space(t, 0)))
                 if (!evict_entry(t, share, cost))
                         return false;
@@ -464,6 +469,10 @@ bool trash_add_file(struct trash *t, const struct mirror_tree *tree, struct id_m
         if (make_space_for_entry(t, tree, path, &st))
                 for (int digit = 0; digit < GENERATIONS_PER_MINUTE && is_name_conflict(error); digit++)
                         error = store_file(t, &o, digit, at, file, path, copy);
+        if (error && t->dir != -1) {
+                (void)unlinkat(at, file, 0); /* The record may need this space. */
+                trash_dropped_add(t->dir, path, clock_now_ns(CLOCK_REALTIME), item_timespec_ns(&st.st_mtim));
+        }
         pthread_mutex_unlock(&t->lock);
         return !error;
 }

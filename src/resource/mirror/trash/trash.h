@@ -39,9 +39,8 @@ void trash_add_directory(struct trash *t, const struct mirror_tree *tree, struct
  * empty trash would not give enough room, as can happen for the nominal size of a large sparse file. `t` may
  * be NULL. */
 void trash_reclaim_space(struct trash *t, uint64_t bytes);
-/* Removes at least half of the data in the trash after a write has failed for lack of space. Returns false if
- * the trash was empty. `t` may be NULL. */
-bool trash_shrink(struct trash *t);
+/* Removes half of the files that count against the same disk quota as the file `path` of the user `uid`. */
+void trash_shrink_share(struct trash *t, const char *path, uid_t uid);
 
 /* --- read.c --- */
 
@@ -79,6 +78,14 @@ int64_t trash_parse_generation_time(const char *name);
  * each, visits the directories above `top`, `top` itself, and everything below it. A directory precedes its
  * entries. Returns 0, or a negative errno if something could not be read. */
 int trash_walk(int trash, const char *prefix, const char *top, trash_entry_fn *on_entry, void *user);
+/* Works like trash_walk() for the quarantine, which has the same layout but other names for its generations. An
+ * entry counts as deleted at the time at which it was quarantined. */
+int trash_walk_quarantine(const struct mirror_tree *tree, const char *top, trash_entry_fn *on_entry,
+                          void *user);
+/* Returns true if `id` names an entry of the quarantine instead of the trash. */
+bool trash_is_quarantine_id(const char *id);
+/* Returns false if another user could have forged the quarantine's entry `id`. */
+bool trash_can_trust_quarantined(const struct mirror_tree *tree, const char *id);
 /* Finds the first per-minute trash directory (generation) whose name sorts after `after`. Returns false if
  * there is none. */
 bool trash_find_next_generation(int trash, const char *after, char name[static TRASH_GENERATION_SIZE]);

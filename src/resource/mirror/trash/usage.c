@@ -2,6 +2,8 @@
  * the share that uses the most. */
 #include "resource/mirror/trash/usage.h"
 
+#include "resource/mirror/trash/dropped.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -125,8 +127,10 @@ void trash_usage_clear(struct trash_usage *u)
 
 /* No symbolic link is followed, because the directories in the trash keep their original owners, who are not
  * trusted. */
-bool trash_usage_unlink_entry(struct trash_usage *u, int trash, const char *id)
+bool trash_usage_unlink_entry(struct trash_usage *u, int trash, const struct trash_removal_candidate *v,
+                              bool early)
 {
+        const char *id = v->id;
         char dir[ITEM_PATH_SIZE];
         const char *name = item_path_split(id, dir);
         int at = trash_open_directory(trash, dir);
@@ -140,6 +144,9 @@ bool trash_usage_unlink_entry(struct trash_usage *u, int trash, const char *id)
         close(at);
         if (removed)
                 trash_usage_subtract(u, id, &st);
+        if (removed && early && !S_ISDIR(st.st_mode))
+                trash_dropped_add(trash, id + TRASH_GENERATION_SIZE, v->deleted_ns,
+                                  item_timespec_ns(&st.st_mtim));
         return gone;
 }
 
@@ -222,11 +229,11 @@ static struct trash_share *find_largest_share(struct trash_usage *u, size_t shar
         return largest;
 }
 
-bool trash_usage_evict(struct trash_usage *u, int trash, size_t share, int64_t cost)
+bool trash_usage_evict_from_share(struct trash_usage *u, int trash, size_t share)
 {
-        for (struct trash_share *s; (s = find_largest_share(u, share, cost));) {
+        for (struct trash_share *s = &u->share[share]; s->oldest_minute;) {
                 if (s->queue.next < s->queue.count) {
-                        if (trash_usage_unlink_entry(u, trash, s->queue.victim[s->queue.next++].id))
+                        if (trash_usage_unlink_entry(u, trash, &s->queue.victim[s->queue.next++], true))
                                 s->queue_valid = false;
                         return true;
                 }
@@ -235,5 +242,13 @@ bool trash_usage_evict(struct trash_usage *u, int trash, size_t share, int64_t c
                 else
                         fill_eviction_queues(u, trash, s);
         }
+        return false;
+}
+
+bool trash_usage_evict(struct trash_usage *u, int trash, size_t share, int64_t cost)
+{
+        for (struct trash_share *s; (s = find_largest_share(u, share, cost));)
+                if (trash_usage_evict_from_share(u, trash, (size_t)(s - u->share)))
+                        return true;
         return false;
 }

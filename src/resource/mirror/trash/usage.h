@@ -60,8 +60,9 @@ void trash_usage_merge(struct trash_usage *to, const struct trash_usage *from);
 void trash_usage_clear(struct trash_usage *u);
 
 /* Removes the entry from the directory `trash`, and subtracts its size from `u`. Returns false if the entry
- * still exists. */
-bool trash_usage_unlink_entry(struct trash_usage *u, int trash, const char *id);
+ * still exists. `early` means that the entry has not expired, so that its removal is recorded (dropped.h). */
+bool trash_usage_unlink_entry(struct trash_usage *u, int trash, const struct trash_removal_candidate *v,
+                              bool early);
 /* Returns true if a new entry of `cost` bytes can fit within the trash's size `limit`, if necessary after
  * evicting other entries. `share` identifies the entry's user and top-level directory. Every other share may
  * keep up to `cost` bytes, so that one large file cannot displace all files of other users. */
@@ -70,3 +71,5 @@ bool trash_usage_can_fit(const struct trash_usage *u, size_t share, int64_t cost
  * this comparison, `share` is also charged `cost` bytes for the entry that is about to be added. Returns
  * false if there is nothing left to try. */
 bool trash_usage_evict(struct trash_usage *u, int trash, size_t share, int64_t cost);
+/* Works like trash_usage_evict(), but touches only this share. */
+bool trash_usage_evict_from_share(struct trash_usage *u, int trash, size_t share);

@@ -88,9 +88,8 @@ static enum cli_status show_mirror_quarantine(const struct config_resource *r, j
                         all, json_pack("{s:s, s:s, s:o}", "mirror", r->name, "aside", first, "files", files));
         else if (found.files)
                 printf("  %llu quarantined files, %llu bytes. These files contain changes that never reached the active node.\n"
-                       "  To restore a file, copy it into %s on the active node. You can delete the files "
-                       "that you do not need.\n",
-                       found.files, found.bytes, r->name);
+                       "  Run 'haven mirror restore --quarantined %s' or 'haven mirror discard %s'.\n",
+                       found.files, found.bytes, r->name, r->name);
         else
                 puts("  no quarantined files (files with changes that never reached the active node) on this node");
         return CLI_OK;

@@ -21,7 +21,10 @@ static const struct mirror_subcommand {
         {"verify", cli_mirror_verify, BIT(OPTION_REPAIR), false},
         {"wait", cli_mirror_wait_for_replicas, BIT(OPTION_TIMEOUT), false},
         {"deleted", cli_mirror_list_deleted, BIT(OPTION_SINCE), false},
-        {"restore", cli_mirror_restore, BIT(OPTION_SINCE), true},
+        {"quarantined", cli_mirror_list_quarantined, BIT(OPTION_SINCE), false},
+        {"restore", cli_mirror_restore, BIT(OPTION_SINCE) | BIT(OPTION_QUARANTINED) | BIT(OPTION_FORCE),
+         true},
+        {"discard", cli_mirror_discard, 0, true},
 };
 
 /* Makes `given` absolute, and removes empty components, "." and "..". The file need not exist. */
@@ -166,6 +169,8 @@ static enum cli_status check_arguments(const struct command *command, const stru
                         return command_usage_error(command, "'%s' is not a duration such as 90s, 20m or 2h",
                                                    a->value[option]);
         }
+        if (a->given[OPTION_FORCE] && !a->given[OPTION_QUARANTINED])
+                return command_usage_error(command, "--force requires --quarantined");
         return CLI_OK;
 }
 

@@ -1,5 +1,5 @@
-/* `haven mirror deleted` and `haven mirror restore`: list and restore the deleted files that the nodes of a
- * mirror still keep. */
+/* `haven mirror deleted`, `quarantined`, `restore` and `discard`: the operations on the files that the nodes of
+ * a mirror keep outside the mirrored directory. */
 #include "tools/cli/mirror/mirror.h"
 
 #include "base/json.h"
@@ -36,6 +36,25 @@ void cli_mirror_list_deleted(struct cli_mirror_context *run)
 {
         cli_mirror_query_and_print(run, new_deleted_files_request(run, "deleted"), print_deleted_file,
                                    "no matching deleted files are kept on any node");
+}
+
+void cli_mirror_list_quarantined(struct cli_mirror_context *run)
+{
+        cli_mirror_query_and_print(run, new_deleted_files_request(run, "quarantined"), print_deleted_file,
+                                   "no matching files are quarantined on any node");
+}
+
+static void print_discarded_file(const struct cli_mirror_context *run, const json_t *row)
+{
+        printf("discarded  %s  ", json_get_string(row, "node"));
+        cli_mirror_print_path(run, row);
+        putchar('\n');
+}
+
+void cli_mirror_discard(struct cli_mirror_context *run)
+{
+        cli_mirror_query_and_print(run, json_pack("{s:s}", "operation", "discard"), print_discarded_file,
+                                   "no matching files are quarantined on any node");
 }
 
 static json_t *group_nodes_to_json(const struct cli_mirror_context *run)
@@ -87,14 +106,18 @@ static size_t print_files_in_state(const struct cli_mirror_context *run, const j
 
 void cli_mirror_restore(struct cli_mirror_context *run)
 {
-        json_t *request = new_deleted_files_request(run, "restore"), *rows = json_array();
+        bool quarantined = run->arguments->given[OPTION_QUARANTINED];
+        json_t *request = new_deleted_files_request(run, quarantined ? "restore-quarantined" : "restore"),
+               *rows = json_array();
 
+        json_object_set_new(request, "force", json_boolean(run->arguments->given[OPTION_FORCE]));
         json_object_set_new(request, "nodes", group_nodes_to_json(run));
         bool succeeded =
                 cli_mirror_request(run, MIRROR_NODE_PRIMARY, request, span_us(0), append_reply_row, rows);
         size_t restored = print_files_in_state(run, rows, "restored"),
-               existing = print_files_in_state(run, rows, "exists"),
-               failed = print_files_in_state(run, rows, "failed");
+               existing = print_files_in_state(run, rows, "exists");
+        (void)print_files_in_state(run, rows, "skipped");
+        size_t failed = print_files_in_state(run, rows, "failed");
         json_decref(rows);
         if (succeeded && failed > 0)
                 text_format(run->error, sizeof(run->error),
@@ -106,6 +129,8 @@ void cli_mirror_restore(struct cli_mirror_context *run)
                         run->mirror->name, run->path,
                         existing
                                 ? "a file of that name exists, and haven does not overwrite files; rename the existing file first"
+                        : quarantined
+                                ? "no matching files are quarantined; see 'haven mirror quarantined'"
                                 : "no matching deleted files are kept on any node; see 'haven mirror deleted'");
         else if (succeeded)
                 return;

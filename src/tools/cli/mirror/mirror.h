@@ -53,4 +53,6 @@ void cli_mirror_list(struct cli_mirror_context *run);
 void cli_mirror_verify(struct cli_mirror_context *run);
 void cli_mirror_wait_for_replicas(struct cli_mirror_context *run);
 void cli_mirror_list_deleted(struct cli_mirror_context *run);
+void cli_mirror_list_quarantined(struct cli_mirror_context *run);
+void cli_mirror_discard(struct cli_mirror_context *run);
 void cli_mirror_restore(struct cli_mirror_context *run);

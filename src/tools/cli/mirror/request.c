@@ -201,12 +201,13 @@ static void build_absolute_path(const struct cli_mirror_context *run, const json
                 path[n - 1] = '\0';
 }
 
-/* Returns true if `row`, a result from haven-mirror, says that a file was repaired or restored. The member
+/* Returns true if `row`, a result from haven-mirror, says that a file was repaired, restored or discarded. The member
  * "repaired" is a boolean in the row for a single file, and a count in a summary row. */
 static bool row_reports_change(const json_t *row)
 {
         return json_is_true(json_object_get(row, "repaired")) || json_get_integer(row, "repaired") > 0 ||
-               strcmp(json_get_string(row, "state"), "restored") == 0;
+               strcmp(json_get_string(row, "state"), "restored") == 0 ||
+               strcmp(json_get_string(row, "state"), "discarded") == 0;
 }
 
 void cli_mirror_print_json(const struct cli_mirror_context *run, const json_t *row)

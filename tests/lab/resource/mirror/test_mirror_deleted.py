@@ -138,3 +138,45 @@ def test_kept_files_expire(cluster):
 
     wait_for(lambda: "d/file" in kept(), PATIENCE, "the file is kept", 0.2)
     wait_for(lambda: not kept(), PATIENCE, kept, 0.5)
+
+
+def test_partial_restore_names_the_missing_files_and_fails(cluster):
+    s = Site(cluster, settings="keep-deleted-size = 2M")
+    s.sh("alpha", "mkdir up other; for i in $(seq 12); do head -c 400K /dev/urandom >up/$i; done; head -c 3M /dev/urandom >up/large\n"
+         "echo a >other/a")
+    s.mirror("alpha", "wait")
+    s.sh("alpha", "rm -r up other")
+    assert "other/a" in deleted(s)
+    s.c["beta"].stop()
+    s.c["beta"].start()
+    wait_for(lambda: s.mirror("alpha", "wait", check=False).returncode == 0, PATIENCE, s.texts, 0.5)
+
+    done = s.mirror("alpha", "restore", WWW + "/up", check=False)
+    restored = len(s.sh("alpha", "ls up").split())
+    assert 0 < restored < 13 and done.returncode == 1 and "%d files could not be restored" % (13 - restored) in done.stderr
+    assert "up/large: was not kept" in done.stdout
+    s.mirror("alpha", "restore", WWW + "/other")
+
+
+def test_attribute_that_does_not_fit_leaves_the_kept_files_alone(cluster):
+    s = Site(cluster, fs=("xfs", "ext4"))
+    s.mirror("alpha", "wait")
+    s.sh("alpha", "rm index.html")
+    assert deleted(s) == ["index.html"]
+    s.sh("alpha", "echo x >../letter; setfattr -n user.resource -v %s ../letter; mv ../letter ." % ("a" * 6000))
+    s.wait_text("beta", "letter: its extended attributes are too large")
+    s.sh("alpha", "setfattr -x user.resource letter")
+    assert deleted(s) == ["index.html"]
+
+
+def test_restore_leaves_out_lock_files(cluster):
+    s = Site(cluster)
+    s.sh("alpha", "mkdir -p app/.git; echo ref >app/.git/HEAD; echo index >app/.git/index.lock; echo list >app/composer.lock")
+    s.mirror("alpha", "wait")
+    s.sh("alpha", "rm app/.git/index.lock")
+    assert deleted(s) == ["app/.git/index.lock"]
+    s.sh("alpha", "rm -r app")
+    s.mirror("alpha", "wait")
+    s.mirror("alpha", "restore", WWW + "/app", "--since", "1h")
+    assert sorted(s.files("alpha")) == ["app/.git/HEAD", "app/composer.lock", "index.html"]
+    s.mirror("alpha", "restore", WWW + "/app/.git/index.lock")
