@@ -10,8 +10,17 @@ The health checks on this page test a server by using its application protocol. 
 states and failure reasons of a check, and the settings that all checks accept, such as *interval* and *timeout*. That page also defines the
 value types _HOST_ and _REGEX_.
 
-Checks read files, such as certificates, with the permissions of the _checker user_. The checker user is the account _haven_ or, if that
-account does not exist, the account _nobody_.
+The following settings have the same meaning in every check type that accepts them. The checker user (see *File access* in
+*haven-checks*(7)) must be able to read the files that they name.
+
+- *address* and *port* identify the server.
+- *password* is stored in the configuration as plain text, so use an account without privileges.
+- *tls* is *none* for no encryption, *starttls* to start TLS after the greeting, or *tls* for TLS from the first byte. With *tls*, also set
+  *port* to the server's TLS port.
+- *server-name* is the name to request in TLS (SNI), if *address* is not the server's TLS name.
+- *verify* requires a certificate that is valid for *server-name* or, without that setting, for *address*.
+- *ca* is the file of trusted CA certificates.
+- *days* fails the check if the certificate expires in fewer than this number of days.
 
 # CHECK TYPES
 
@@ -21,35 +30,31 @@ Logs in to an FTP server. If the *path* setting names a file, the check download
 data connection. If you cannot log in to the server, check only its greeting: use *check tcp* with port = 21 and expect = "^220".
 
 *address* = _HOST_
-	Server to connect to. Required.
+	Required.
 
 *port* = _NUMBER_
-	Port of the server. Range: 1 to 65535. Default: 21.
+	Range: 1 to 65535. Default: 21.
 
 *user* = _NAME_
 	User to log in as. Default: anonymous.
 
 *password* = _TEXT_
-	Password for the login. The password is stored in the configuration file as plain text, so use an account without privileges.
 	Default: none.
 
 *tls* = *none*|*starttls*|*tls*
-	Encryption mode: *none* for no encryption, *starttls* to start TLS after the greeting, or *tls* for TLS from the first byte. With
-	*tls = tls*, also change the *port* setting to the server's TLS port. Default: none.
+	Default: none.
 
 *server-name* = _NAME_
-	Server name to request in TLS (SNI). Use this setting if the *address* setting contains an IP address, or a host name that is not the
-	server's TLS name. Default: none.
+	Default: none.
 
 *days* = _NUMBER_
-	The check fails if the server certificate expires in fewer than this number of days. Range: 0 to 1000. Default: 0.
+	Range: 0 to 1000. Default: 0.
 
 *verify* = yes|no
-	Whether the check verifies the server certificate. The certificate must then be valid for the name in the *server-name* setting or, if
-	that setting is omitted, for the host in the *address* setting. Default: no.
+	Default: no.
 
 *ca* = _PATH_
-	File of trusted CA certificates, readable by the user that runs the checks (see *DESCRIPTION*). Default: the system's certificates.
+	Default: the system's certificates.
 
 *path* = _PATH_
 	File to download, relative to the login directory or, with a leading _/_, to the server's root. If the file does not exist or is
@@ -65,70 +70,62 @@ strongest authentication mechanism that the server offers. If the server rejects
 or with LOGIN if the server does not offer PLAIN.
 
 *address* = _HOST_
-	Server to connect to. Required.
+	Required.
 
 *port* = _NUMBER_
-	Port of the server. Range: 1 to 65535. Default: 25.
+	Range: 1 to 65535. Default: 25.
 
 *user* = _NAME_
 	User to log in as. Default: no login.
 
 *password* = _TEXT_
-	Password for the login. The password is stored in the configuration file as plain text, so use an account without privileges.
 	Default: none.
 
 *tls* = *none*|*starttls*|*tls*
-	Encryption mode: *none* for no encryption, *starttls* to start TLS after the greeting, or *tls* for TLS from the first byte. With
-	*tls = tls*, also change the *port* setting to the server's TLS port. Default: none.
+	Default: none.
 
 *server-name* = _NAME_
-	Server name to request in TLS (SNI). Use this setting if the *address* setting contains an IP address, or a host name that is not the
-	server's TLS name. Default: none.
+	Default: none.
 
 *days* = _NUMBER_
-	The check fails if the server certificate expires in fewer than this number of days. Range: 0 to 1000. Default: 0.
+	Range: 0 to 1000. Default: 0.
 
 *verify* = yes|no
-	Whether the check verifies the server certificate. The certificate must then be valid for the name in the *server-name* setting or, if
-	that setting is omitted, for the host in the *address* setting. Default: no.
+	Default: no.
 
 *ca* = _PATH_
-	File of trusted CA certificates, readable by the user that runs the checks (see *DESCRIPTION*). Default: the system's certificates.
+	Default: the system's certificates.
 
 ## check imap
 
 Checks that an IMAP server sends its greeting and responds to NOOP.
 
 *address* = _HOST_
-	Server to connect to. Required.
+	Required.
 
 *port* = _NUMBER_
-	Port of the server. Range: 1 to 65535. Default: 143.
+	Range: 1 to 65535. Default: 143.
 
 *user* = _NAME_
 	User to log in as. Default: no login.
 
 *password* = _TEXT_
-	Password for the login. The password is stored in the configuration file as plain text, so use an account without privileges.
 	Default: none.
 
 *tls* = *none*|*starttls*|*tls*
-	Encryption mode: *none* for no encryption, *starttls* to start TLS after the greeting, or *tls* for TLS from the first byte. With
-	*tls = tls*, also change the *port* setting to the server's TLS port. Default: none.
+	Default: none.
 
 *server-name* = _NAME_
-	Server name to request in TLS (SNI). Use this setting if the *address* setting contains an IP address, or a host name that is not the
-	server's TLS name. Default: none.
+	Default: none.
 
 *days* = _NUMBER_
-	The check fails if the server certificate expires in fewer than this number of days. Range: 0 to 1000. Default: 0.
+	Range: 0 to 1000. Default: 0.
 
 *verify* = yes|no
-	Whether the check verifies the server certificate. The certificate must then be valid for the name in the *server-name* setting or, if
-	that setting is omitted, for the host in the *address* setting. Default: no.
+	Default: no.
 
 *ca* = _PATH_
-	File of trusted CA certificates, readable by the user that runs the checks (see *DESCRIPTION*). Default: the system's certificates.
+	Default: the system's certificates.
 
 ## check pop3
 
@@ -137,68 +134,60 @@ that command. If the server offers only APOP and plain-text login, the check use
 fails with the reason _denied_.
 
 *address* = _HOST_
-	Server to connect to. Required.
+	Required.
 
 *port* = _NUMBER_
-	Port of the server. Range: 1 to 65535. Default: 110.
+	Range: 1 to 65535. Default: 110.
 
 *user* = _NAME_
 	User to log in as. Default: no login.
 
 *password* = _TEXT_
-	Password for the login. The password is stored in the configuration file as plain text, so use an account without privileges.
 	Default: none.
 
 *tls* = *none*|*starttls*|*tls*
-	Encryption mode: *none* for no encryption, *starttls* to start TLS after the greeting, or *tls* for TLS from the first byte. With
-	*tls = tls*, also change the *port* setting to the server's TLS port. Default: none.
+	Default: none.
 
 *server-name* = _NAME_
-	Server name to request in TLS (SNI). Use this setting if the *address* setting contains an IP address, or a host name that is not the
-	server's TLS name. Default: none.
+	Default: none.
 
 *days* = _NUMBER_
-	The check fails if the server certificate expires in fewer than this number of days. Range: 0 to 1000. Default: 0.
+	Range: 0 to 1000. Default: 0.
 
 *verify* = yes|no
-	Whether the check verifies the server certificate. The certificate must then be valid for the name in the *server-name* setting or, if
-	that setting is omitted, for the host in the *address* setting. Default: no.
+	Default: no.
 
 *ca* = _PATH_
-	File of trusted CA certificates, readable by the user that runs the checks (see *DESCRIPTION*). Default: the system's certificates.
+	Default: the system's certificates.
 
 ## check ldap
 
 Queries an LDAP server for the entry that the *base* setting names. The check fails if the entry does not exist.
 
 *address* = _HOST_
-	Server to connect to. Required.
+	Required.
 
 *port* = _NUMBER_
-	Port of the server. Range: 1 to 65535. Default: 389.
+	Range: 1 to 65535. Default: 389.
 
 *user* = _NAME_
 	Distinguished name (DN) to log in as. Default: no login.
 
 *password* = _TEXT_
-	Password for the login. The password is stored in the configuration file as plain text, so use an account without privileges.
 	Default: none.
 
 *tls* = *none*|*starttls*|*tls*
-	Encryption mode: *none* for no encryption, *starttls* to start TLS with a StartTLS request, or *tls* for TLS from the first byte. With
-	*tls = tls*, also change the *port* setting, usually to 636. *starttls* is rejected if haven was built with libcurl 7.87 to 8.5 (Debian
+	The TLS port is usually 636. *starttls* is rejected if haven was built with libcurl 7.87 to 8.5 (Debian
 	12), because StartTLS for LDAP is broken in these versions. Default: none.
 
 *server-name* = _NAME_
-	Server name to request in TLS (SNI). Use this setting if the *address* setting contains an IP address, or a host name that is not the
-	server's TLS name. Default: none.
+	Default: none.
 
 *verify* = yes|no
-	Whether the check verifies the server certificate. The certificate must then be valid for the name in the *server-name* setting or, if
-	that setting is omitted, for the host in the *address* setting. Default: no.
+	Default: no.
 
 *ca* = _PATH_
-	File of trusted CA certificates, readable by the user that runs the checks (see *DESCRIPTION*). Default: the system's certificates.
+	Default: the system's certificates.
 
 *base* = _DN_
 	Distinguished name of the entry. Default: the server's root DSE.
@@ -209,31 +198,28 @@ Checks that a Redis server responds to PING with PONG. The check fails if the se
 password and the check has no *password* setting.
 
 *address* = _HOST_
-	Server to connect to. Required.
+	Required.
 
 *port* = _NUMBER_
-	Port of the server. Range: 1 to 65535. Default: 6379.
+	Range: 1 to 65535. Default: 6379.
 
 *user* = _NAME_
 	User to log in as. Default: none; *password* alone logs in as the default user.
 
 *password* = _TEXT_
-	Password for the login. The password is stored in the configuration file as plain text, so use an account without privileges.
 	Default: none.
 
 *tls* = *none*|*tls*
-	Encryption mode: *none* for no encryption, or *tls* for TLS from the first byte. Default: none.
+	Default: none.
 
 *server-name* = _NAME_
-	Server name to request in TLS (SNI). Use this setting if the *address* setting contains an IP address, or a host name that is not the
-	server's TLS name. Default: none.
+	Default: none.
 
 *verify* = yes|no
-	Whether the check verifies the server certificate. The certificate must then be valid for the name in the *server-name* setting or, if
-	that setting is omitted, for the host in the *address* setting. Default: no.
+	Default: no.
 
 *ca* = _PATH_
-	File of trusted CA certificates, readable by the user that runs the checks (see *DESCRIPTION*). Default: the system's certificates.
+	Default: the system's certificates.
 
 *certificate* = _PATH_
 	Client certificate file, for a server that requires one. The user that runs the checks must be able to read the file. Default: none.
@@ -248,20 +234,19 @@ Logs in to a PostgreSQL server and runs a query. Each probe runs in a separate p
 fails with the reason *mismatch* and shows the server's error message.
 
 *address* = _HOST_
-	Server to connect to. Required.
+	Required.
 
 *port* = _NUMBER_
-	Port of the server. Range: 1 to 65535. Default: 5432.
+	Range: 1 to 65535. Default: 5432.
 
 *user* = _NAME_
 	User to log in as. Default: haven.
 
 *password* = _TEXT_
-	Password for the login. The password is stored in the configuration file as plain text, so use an account without privileges.
 	Default: none.
 
 *password-file* = _PATH_
-	File whose first line is the password, readable by the user that runs the checks (see *DESCRIPTION*). Default: none.
+	File whose first line is the password. Default: none.
 
 *database* = _NAME_
 	Database to connect to. Default: postgres.
@@ -270,8 +255,7 @@ fails with the reason *mismatch* and shows the server's error message.
 	Whether the connection is encrypted with TLS. Default: none.
 
 *verify* = yes|no
-	Whether the check verifies that the server certificate is valid for the host in the *address* setting. Verification requires
-	*tls = starttls*. Default: no.
+	Requires *tls = starttls*. Default: no.
 
 *ca* = _PATH_
 	File of trusted CA certificates. With *verify = yes*, you must set *ca*, because libpq does not use the system's certificates
@@ -289,20 +273,19 @@ Logs in to a MariaDB or MySQL server and runs a query. Each probe runs in a sepa
 connection slot, the check fails with the reason *mismatch* and shows the server's error message.
 
 *address* = _HOST_
-	Server to connect to. Required.
+	Required.
 
 *port* = _NUMBER_
-	Port of the server. Range: 1 to 65535. Default: 3306.
+	Range: 1 to 65535. Default: 3306.
 
 *user* = _NAME_
 	User to log in as. Default: haven.
 
 *password* = _TEXT_
-	Password for the login. The password is stored in the configuration file as plain text, so use an account without privileges.
 	Default: none.
 
 *password-file* = _PATH_
-	File whose first line is the password, readable by the user that runs the checks (see *DESCRIPTION*). Default: none.
+	File whose first line is the password. Default: none.
 
 *database* = _NAME_
 	Database to connect to. Default: none.
@@ -311,11 +294,10 @@ connection slot, the check fails with the reason *mismatch* and shows the server
 	Whether the connection is encrypted with TLS. Default: none.
 
 *verify* = yes|no
-	Whether the check verifies that the server certificate is valid for the host in the *address* setting. Verification requires
-	*tls = starttls*. Default: no.
+	Requires *tls = starttls*. Default: no.
 
 *ca* = _PATH_
-	File of trusted CA certificates, readable by the user that runs the checks (see *DESCRIPTION*). Default: the system's certificates.
+	Default: the system's certificates.
 
 *query* = _SQL_
 	Query to run. Default: SELECT 1.
@@ -329,10 +311,10 @@ Sends a SIP OPTIONS request, which every server answers without a login (RFC 326
 and 2 s, and then every 4 s. The check ignores responses that do not belong to its request.
 
 *address* = _HOST_
-	Server to connect to. Required.
+	Required.
 
 *port* = _NUMBER_
-	Port of the server. Range: 1 to 65535. Default: 5060.
+	Range: 1 to 65535. Default: 5060.
 
 *transport* = *udp*|*tcp*
 	Transport protocol. Default: udp.
@@ -352,16 +334,15 @@ response must be signed too. If the server responds, but none of its responses h
 *bad-answer*. If the *secret* setting is wrong, most servers do not respond at all, and the probe fails with the reason *silent*.
 
 *address* = _HOST_
-	Server to connect to. Required.
+	Required.
 
 *port* = _NUMBER_
-	Port of the server. Range: 1 to 65535. Default: 1812.
+	Range: 1 to 65535. Default: 1812.
 
 *user* = _NAME_
 	User to log in as. Required.
 
 *password* = _TEXT_
-	Password for the login. The password is stored in the configuration file as plain text, so use an account without privileges.
 	Default: an empty password.
 
 *secret* = _TEXT_
