@@ -73,11 +73,17 @@ further step begins. For example, if you interrupt *haven database adopt*, the g
 	Starts the group with _NODE_ as the primary, using whatever data is in that node's data directory. Use this operation for point-in-time
 	recovery. First run *haven stop*, and wait until *haven database status* shows that the servers have stopped. Then restore the data
 	directory on one node, and run *adopt* for that node. The other nodes become replicas of _NODE_. Writes that are newer than the restored
-	data disappear from the database, but the other nodes save them in separate files; see *haven-postgresql*(5) and *haven-databases*(5).
+	data disappear from the database, but the other nodes keep their old data; see *Data that an operator did not choose* in
+	*haven-databases*(5).
 
-	If the restored PostgreSQL data directory contains _recovery.signal_, haven first runs PostgreSQL in single-user mode to complete the
-	recovery. haven then comments out *restore_command* and the recovery target in _postgresql.auto.conf_. For MariaDB, run
-	*mariadb-backup --prepare* and replay any binary logs yourself, before you move the backup into the data directory.
+	For PostgreSQL, haven first runs *pg_verifybackup* on the database files if the backup has a _backup_manifest_. It then recovers the
+	backup in single-user mode. If you have created _recovery.signal_, haven afterwards comments out *restore_command* and the recovery
+	target in _postgresql.auto.conf_. For MariaDB, run *mariadb-backup --prepare* and replay any binary logs yourself, before you move the
+	backup into the data directory.
+
+	The data becomes the group's data only after the server has started on it once, read-only. If a step fails, *adopt* prints the reason,
+	and the group stays stopped. Either restore again and repeat *adopt*, or run *haven start* to continue with the data of a synchronous
+	node. _NODE_ then keeps the rejected data and takes a new copy.
 
 *restart* and *rebuild* are refused in maintenance mode, and on a paused replica. *restart* is also refused on a replica that haven is
 copying or rewinding. With *synchronous-strict*, commits wait for as long as the only synchronous replica is being restarted or rebuilt.

@@ -194,10 +194,9 @@ cluster with an even number of nodes needs a tiebreaker that prevents split brai
 
 If the backing disk (setting *disk*) is a logical volume, haven preserves the data on the disk that is overwritten after a split brain.
 Before anything is overwritten, haven creates an LVM snapshot of the volume. The name of the snapshot contains the date and the group's
-epoch, a number that changes each time the cluster assigns the group to a node. haven also creates a snapshot after an operator has used
-*--accept-loss* to start the group on a node that lacks the newest writes. That snapshot is made on the node that has the newest writes,
-before resynchronization overwrites them. *haven files* lists the snapshots, with the commands to inspect and to remove each one. A snapshot
-takes up space and slows down writes until you remove it.
+epoch, a number that changes each time the cluster assigns the group to a node. haven also creates a snapshot on the other node after
+an operator has chosen one node's data with *--accept-loss*. *haven files* lists the snapshots, with the commands to inspect and to remove
+each one. A snapshot takes up space and slows down writes until you remove it.
 
 If the backing disk is not a logical volume, no snapshot is possible. Without a snapshot, resynchronization after a split brain would
 destroy the writes that exist only on the replica's disk. haven therefore leaves that diverged disk unchanged. Until you start the
@@ -266,6 +265,19 @@ node cannot know whether the other node accepted writes in the meantime.
 
 When a failed node returns, it catches up with the primary and then becomes a synchronous replica again. Writes that exist only on the
 returning node are rolled back. The rolled-back writes were never acknowledged to a client.
+
+## Data that an operator did not choose
+
+After *haven database adopt* or *haven move --accept-loss*, the other nodes may have the only complete copy of some data. None of them
+therefore rewinds, overwrites or deletes its data without keeping all of it, even if the node was offline during the command. A database
+replica that can continue to replicate does so, and keeps its data when it next needs to be resynchronized.
+
+- PostgreSQL keeps the data directory as _DATA.haven-old_, with its tablespaces and WAL (*haven-postgresql*(5)).
+- MariaDB keeps the data in _DATA/.haven_ (see *Preserved data*).
+- DRBD keeps an LVM snapshot that is as large as the volume, unless *keep* is *no*.
+
+Only an operator removes these copies. A node that has no room for the copy waits, and its status names the remedies. To return to a kept
+database, stop the group, move the kept directory into the place of the data directory, and run *haven database adopt*.
 
 ## Asynchronous, delayed and never-promoted replicas
 
@@ -596,7 +608,8 @@ _restored_
 
 _before/haven.redundant_
 	This file records that the old data in _.haven/before_ is redundant, because the primary had all of its transactions (see *Preserved
-	data*). haven therefore deletes that directory the next time this node copies all data from the primary.
+	data*). haven therefore deletes that directory the next time this node copies all data from the primary, unless an operator has chosen
+	the group's data in the meantime.
 
 haven uses the table _mysql.haven_recovery_ to tell replicas that the primary has crashed. The table has no rows; haven stores a random ID
 of 16 hexadecimal digits in the table's COMMENT. haven changes the ID when a server with non-transactional tables becomes the primary after

@@ -175,7 +175,8 @@ also reconnects before the comparison.
 ## Data that haven keeps
 
 haven never rewinds or deletes a data directory that might contain the only copy of some data. This protection applies to a data directory
-that was restored from a backup, was written outside haven's control, or contains commits that no synchronous replica confirmed. If a
+that was restored from a backup, was written outside haven's control, contains commits that no synchronous replica confirmed, or dates from
+before an operator chose another node's data with *haven database adopt* or *--accept-loss*. If a
 protected data directory has diverged from the primary, it cannot be used for a replica. haven then keeps the old data by renaming the
 directory to _DATA.haven-old_. haven then copies the database from the primary again. If _DATA.haven-old_ already exists, haven first
 renames it to _DATA.haven-old.N_, where N is a number. Only *haven database rebuild --accept-loss* can make haven delete a protected data

@@ -55,11 +55,11 @@ WHO_WAITS = "ps -eLo pid,stat,wchan:30,args | awk '$2 ~ /^[DZT]/ || /haven/'; gr
 class Pair:
     """alpha and beta, each with a disk to be copied and one that keeps what haven remembers."""
 
-    def __init__(self, lab):
+    def __init__(self, lab, size="64M", first=":"):
         self.lab, self.guests = lab, {}
         for name in ("alpha", "beta"):
             data, state = (os.path.join(lab.directory, name + suffix) for suffix in (".data", ".state"))
-            run("truncate", "-s", "64M" if LVM else "32M", data)
+            run("truncate", "-s", size if LVM else "32M", data)
             run("truncate", "-s", "32M", state)
             run("mkfs.ext4", "-q", state)
             # Each LVM command locks its memory, and those of haven and of a test can run at the same time.
@@ -77,7 +77,7 @@ class Pair:
                 "witness": witness.arbiter(), "floating": lab.floating(), "database": database("/guest-data"), "disk": DISK,
                 "keep": "yes" if LVM else "no"})
         for name in self.guests:
-            self.start(name, "%s init -n %s --state-dir /var/lib/lab/haven" % (haven_program(), name))
+            self.start(name, "%s\n%s init -n %s --state-dir /var/lib/lab/haven" % (first.replace("NODE", name), haven_program(), name))
 
     @staticmethod
     def write(g, name, text):

@@ -87,3 +87,43 @@ def test_the_file_system_is_mounted_only_after_the_promotion_has_finished(lab):
     pair.haven("alpha", "standby alpha")
     pair.wait_on("beta")
     assert wait_for(lambda: beta.run("cat /run/mounted-early", check=False).stdout, 60, pair.story, 0.5) == "0\n"
+
+
+EXISTING_DATA = """mkfs.ext4 -q /dev/vg0/files 28M; echo NODE >/run/name; debugfs -w -R 'write /run/name name' /dev/vg0/files
+drbdmeta --force 0 v08 /dev/vg0/files internal create-md"""
+
+
+def kept_files(guest, name):
+    """The contents of the file in each snapshot."""
+    return guest.run("vgmknodes; for s in /dev/vg0/files.haven-*; do debugfs -c -R 'cat %s' $s 2>/dev/null; done" % name).stdout.split()
+
+
+def test_the_data_that_an_operator_did_not_choose_is_kept(lab):
+    pair = Pair(lab, size="160M", first=EXISTING_DATA)
+    alpha, beta = pair.guests.values()
+
+    def choose(name):
+        wait_for(lambda: "--accept-loss" in pair.status(name).get("text", ""), 180, pair.story, 0.5)
+        wait_for(lambda: pair.haven(name, "move files %s --accept-loss --no-wait" % name, check=False).returncode == 0, 180, pair.story, 1)
+        pair.wait_on(name)
+
+    # Both disks have data from before DRBD.
+    choose("alpha")
+    pair.wait_in_step("alpha")
+    assert kept_files(beta, "name") == ["beta"]
+
+    # beta's data is chosen while alpha is off. DRBD sees no split brain, because alpha has never written alone.
+    alpha.run("echo earlier >/guest-data/file; lvcreate -y -Zn -Wn -n filler -L 96M vg0; sync")
+    beta.run("sync")
+    beta.kill()
+    alpha.kill()
+    beta.boot()
+    pair.start("beta", "rm $(find /var/lib/lab -name haven.mark)")
+    choose("beta")
+    beta.run("echo changed >/guest-data/file; sync")
+    alpha.boot()
+    pair.start("alpha")
+    wait_for(lambda: "MB are needed" in pair.haven("alpha", "status", check=False).stdout, 180, pair.story, 0.5)
+    alpha.run("lvremove -y vg0/filler")
+    pair.wait_in_step("beta")
+    alpha.run("vgmknodes; mkdir -p /run/kept; mount -t ext4 /dev/vg0/files.haven-* /run/kept; grep earlier /run/kept/file")

@@ -19,6 +19,7 @@
 /* A replica must be ready for this long before that is reported, because the cluster may be about to remove
  * it from the synchronous set. */
 #define READY_DEBOUNCE_MS 1000
+#define START_TIMEOUT_S   300 /* For the trial start of adopted data, unless start-timeout is set. */
 
 /* The `haven database` request that is waiting to be handled. Its ID is 0 if there is none. */
 static struct data_operation_request pending_request;
@@ -35,6 +36,7 @@ static struct {
          * normal steps of the main loop do the rest. */
         bool acted;
         unsigned failures;
+        uint64_t trial_began; /* When adopt began its trial start of the server; 0 if not yet. */
 } current_op;
 
 static bool is_operation_running(enum data_operation operation)
@@ -150,6 +152,11 @@ static bool start_operation(struct data_context *d, const struct data_operation_
         case DATA_OP_CHECK_RESTART: return engine->check_restart(d, &report.lowers_limits);
         case DATA_OP_RESTART: return engine->check_restart(d, &unused);
         case DATA_OP_REBUILD: return engine->rebuild_begin(d, call->accept_loss);
+        case DATA_OP_ADOPT:
+                if (!data_job_is_running(d))
+                        data_job_clear(
+                                d); /* The result of an earlier attempt says nothing about this data. */
+                return true;
         default: return true;
         }
 }
@@ -202,23 +209,46 @@ static void step_pause_operation(struct data_context *d, enum data_replay_state 
         }
 }
 
+/* Starts the server on the adopted data. The cluster chooses that data only afterwards, so the other nodes'
+ * data remains the group's data if the server cannot start. */
+static enum data_step_result try_adopted_data(struct data_context *d)
+{
+        uint32_t limit = d->settings.start_timeout != 0 ? d->settings.start_timeout : START_TIMEOUT_S;
+        uint8_t owner = d->desired.owner;
+
+        d->desired.owner = DATA_NO_NODE; /* The server must not be configured to replicate. */
+        enum data_step_result step = d->engine->operations->adopt_try_start(d);
+        d->desired.owner = owner;
+        if (step != DATA_STEP_PENDING || data_now_ms() < current_op.trial_began + limit * UINT64_C(1000))
+                return step;
+        data_set_status(d, "the server did not start within %u s (start-timeout); see its log", limit);
+        return DATA_STEP_FAILED;
+}
+
 static enum data_step_result run_adopt_step(struct data_context *d)
 {
-        /* Report the adopt operation as finished only after haven-core has been told that the data exists,
-         * which takes one more iteration. The cluster cannot choose this data for the primary before then. */
+        const struct data_operations *engine = d->engine->operations;
+        enum data_step_result step = DATA_STEP_PENDING;
+
         if (current_op.acted) {
-                finish_operation_if(d->observed.data >= DATA_REPLICA_UNVERIFIED &&
+                /* Report the operation as finished only after haven-core has been told that the data exists,
+                 * which takes one more iteration. The cluster cannot choose this data before then. */
+                finish_operation_if(d->engine->step_to_shutdown(d) == DATA_STEP_DONE &&
+                                    d->observed.data >= DATA_REPLICA_UNVERIFIED &&
                                     d->previous.data == d->observed.data);
-                return DATA_STEP_PENDING;
-        }
-        if (d->engine->operations->get_server_pid(d) != 0) {
+        } else if (current_op.trial_began != 0) {
+                step = try_adopted_data(d);
+                current_op.acted = step == DATA_STEP_DONE;
+                if (current_op.acted)
+                        d->engine->step_to_shutdown(d);
+        } else if (engine->get_server_pid(d) != 0) {
                 d->engine->step_to_shutdown(d);
-                return DATA_STEP_PENDING;
+        } else {
+                step = engine->adopt(d);
+                current_op.trial_began = step == DATA_STEP_DONE ? data_now_ms() : 0;
         }
-        enum data_step_result step = d->engine->operations->adopt(d);
         if (step == DATA_STEP_FAILED)
                 fail_operation(d->observed.text, "");
-        current_op.acted = step == DATA_STEP_DONE;
         return DATA_STEP_PENDING;
 }
 

@@ -47,6 +47,9 @@ struct data_operations {
         /* Takes one step of `haven database adopt`, which prepares data restored from a backup so that the
          * primary can start with it. The server is stopped. DATA_STEP_FAILED ends the operation. */
         enum data_step_result (*adopt)(struct data_context *d);
+        /* Takes one step toward starting the server read-only on the data that adopt() has prepared. Returns
+         * DATA_STEP_DONE when it answers queries; the caller then stops it at once. */
+        enum data_step_result (*adopt_try_start)(struct data_context *d);
 };
 
 /* Stores a request for a `haven database` operation, to be handled in the next loop iteration. */

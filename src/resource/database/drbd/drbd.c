@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 #include "resource/database/error_text.h"
+#include "resource/database/keep_data.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -364,6 +365,27 @@ static enum data_step_result resolve_split_brain(struct data_context *d, struct 
                              action_commands[DRBD_ACTION_DISCARD_MY_DATA].option);
 }
 
+/* Takes one step toward keeping the data from before an operator's choice (replication rule K12). Returns
+ * DATA_STEP_DONE if nothing more can be done for that now. */
+static enum data_step_result keep_data_before_connecting(struct data_context *d, struct drbd_engine *m)
+{
+        m->snapshot.whole = data_must_be_kept(d) && !d->desired.stale && m->setup.peer != DATA_NO_NODE &&
+                            d->desired.owner == m->setup.peer;
+        m->snapshot.never_synced = m->never_synced;
+        if (!m->snapshot.whole || !m->state.exists || m->state.primary ||
+            m->state.disk < DRBD_DISK_INCONSISTENT)
+                return DATA_STEP_DONE;
+        if (d->settings.keep && drbd_has_data_to_lose(m)) {
+                if (m->state.connection != DRBD_STANDALONE)
+                        return DATA_STEP_DONE;
+                enum data_step_result step = drbd_snapshot_create(d, &m->snapshot, false);
+                if (step != DATA_STEP_DONE)
+                        return step;
+        }
+        data_keep_release(d, d->desired.choice);
+        return DATA_STEP_PENDING;
+}
+
 static enum data_step_result execute_planned_action(struct data_context *d, struct drbd_engine *m,
                                                     const struct drbd_plan *plan)
 {
@@ -439,7 +461,7 @@ static enum data_step_result step_toward_goal(struct data_context *d, enum data_
         }
         if (goal == DATA_GOAL_DOWN && !m->state.exists)
                 return handle_steady_state(d, m);
-        if (m->needs_adjust && m->state.exists &&
+        if (m->needs_adjust && m->state.exists && !desired.stay_disconnected &&
             !(desired.in_sync_set && m->state.connection == DRBD_STANDALONE))
                 return start_drbdadm(d, "adjust", NULL);
         if ((!m->state.exists || m->never_synced) && !m->probed && data_now_ms() < m->probe_next)
@@ -457,6 +479,10 @@ static enum data_step_result step_toward_goal(struct data_context *d, enum data_
         if (goal == DATA_GOAL_PRIMARY && m->state.primary &&
             epoch_compare(d->desired.epoch, d->persistent.led) > 0)
                 return enter_new_epoch(d, m, &desired);
+        enum data_step_result kept =
+                goal == DATA_GOAL_REPLICA ? keep_data_before_connecting(d, m) : DATA_STEP_DONE;
+        if (kept != DATA_STEP_DONE)
+                return kept;
         struct drbd_plan plan = drbd_plan_next_action(&m->state, &desired);
         return execute_planned_action(d, m, &plan);
 }

@@ -76,7 +76,9 @@ struct drbd_desired_state {
         /* The group is being stopped on this node, so writes that wait for the peer may fail (copied from
          * data_desired_state.lost). */
         bool may_fail_writes;
-        /* The next two fields apply to a replica. */
+        /* The remaining fields apply to a replica. */
+        /* DRBD overwrites the disk as soon as it connects, and the disk's data may have to be kept first. */
+        bool stay_disconnected;
         /* There is a split brain, and the peer runs the group, so this node must give up its own writes. */
         bool discard_local_writes;
         /* The peer runs the group, and the cluster still counts this node as a synchronous replica. */
@@ -218,6 +220,10 @@ struct drbd_snapshot {
         uint64_t size; /* Size to allocate in bytes; 0 if not known yet. */
         uint64_t retry_at;
         char name[DRBD_VOLUME_NAME_SIZE];
+        /* The data is kept because of an operator's choice (keep_data.h). It is unknown how much of the disk
+         * will be overwritten, so the snapshot needs room for all of it. */
+        bool whole;
+        bool never_synced; /* The disk has data from before DRBD, which `drbdadm invalidate` does not affect. */
         bool failure_logged; /* The failure to create the snapshot has been logged. */
 };
 /* Takes one step toward creating the LVM snapshot that preserves this node's data after a split brain.

@@ -17,6 +17,7 @@ struct drbd_engine {
         /* Time since which I/O has stayed suspended although the peer is no longer synchronous and no
          * fence-peer request is pending; otherwise 0. */
         uint64_t suspended_since;
+        uint64_t stale_since;     /* Time since which the node has had no current cluster state, or 0. */
         uint64_t detach_deadline; /* End of the wait for the detach that is in progress, or 0. */
 
         bool needs_adjust;      /* The kernel uses an outdated configuration. */
@@ -46,6 +47,8 @@ struct drbd_engine *drbd_get_engine(struct data_context *d);
 const char *drbd_peer_name(const struct data_context *d);
 /* Returns true if DRBD is connected to the peer and the peer has an attached disk. */
 bool drbd_is_peer_connected(const struct drbd_engine *m);
+/* Returns true if the disk holds complete data that a resynchronization could overwrite. */
+bool drbd_has_data_to_lose(const struct drbd_engine *m);
 /* Translates `goal` and the cluster's instructions into the input of plan.c. */
 struct drbd_desired_state drbd_build_desired_state(const struct data_context *d, enum data_goal goal);
 /* Implements data_engine.inspect(). Also replies to pending fence-peer requests. Keeps the previous

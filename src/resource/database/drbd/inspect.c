@@ -2,11 +2,16 @@
  * and replies to DRBD's fence-peer requests. */
 #include "resource/database/drbd/engine_internal.h"
 
+#include "resource/database/keep_data.h"
+
 #include <string.h>
 
 #define FENCE_REQUEST_TIMEOUT_MS 2000
 /* Longest wait for a detach, which never completes if the disk hangs. */
 #define DETACH_TIMEOUT_MS 30000
+/* A replica keeps trying to connect for this long without a current cluster state, which is enough for an
+ * election and too short for an operator's choice. */
+#define STALE_STATE_GRACE_MS 5000
 
 static uint64_t peer_bit(const struct drbd_engine *m)
 {
@@ -42,6 +47,29 @@ static bool has_valid_primary_epoch(const struct data_context *d)
                 (epoch_equal(d->desired.epoch, d->persistent.led) && !d->persistent.left));
 }
 
+bool drbd_has_data_to_lose(const struct drbd_engine *m)
+{
+        if (m->never_synced)
+                return m->has_existing_data;
+        /* Once DRBD is connected, any resynchronization has begun. */
+        return !m->state.exists ||
+               (m->state.connection != DRBD_CONNECTED && m->state.disk != DRBD_DISK_INCONSISTENT);
+}
+
+/* Returns true if a replica must not be connected, because its data might have to be kept (replication rule
+ * K12). Data from before DRBD waits for the first choice. If it were connected, DRBD would overwrite it at the
+ * peer's promotion, before this node could act. */
+static bool must_stay_disconnected(const struct data_context *d, const struct drbd_engine *m)
+{
+        if (!d->settings.keep || !drbd_has_data_to_lose(m))
+                return false;
+        if (m->never_synced && d->desired.owner != m->setup.peer)
+                return true;
+        if (d->desired.stale && m->state.exists && m->state.connection == DRBD_CONNECTING)
+                return data_now_ms() > m->stale_since + STALE_STATE_GRACE_MS;
+        return data_must_be_kept(d);
+}
+
 struct drbd_desired_state drbd_build_desired_state(const struct data_context *d, enum data_goal goal)
 {
         const struct drbd_engine *m = d->engine_state;
@@ -56,6 +84,7 @@ struct drbd_desired_state drbd_build_desired_state(const struct data_context *d,
                 .no_fence_request = m->suspended_since != 0 &&
                                     data_now_ms() - m->suspended_since > FENCE_REQUEST_TIMEOUT_MS,
                 .may_fail_writes = d->desired.lost,
+                .stay_disconnected = goal == DATA_GOAL_REPLICA && must_stay_disconnected(d, m),
                 .discard_local_writes = m->handler.split_brain && m->setup.peer != DATA_NO_NODE &&
                                         d->desired.owner == m->setup.peer,
                 .in_sync_set = goal == DATA_GOAL_REPLICA && d->desired.committed &&
@@ -194,6 +223,7 @@ void drbd_inspect_device(struct data_context *d)
 {
         struct drbd_engine *m = drbd_get_engine(d);
 
+        m->stale_since = !d->desired.stale ? 0 : m->stale_since != 0 ? m->stale_since : data_now_ms();
         drbd_handler_accept_requests(&m->handler);
         refresh_device_state(d, m);
         if (m->state_valid) {

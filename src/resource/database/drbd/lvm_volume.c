@@ -40,15 +40,21 @@ bool drbd_volume_parse(const char *text, struct drbd_volume *ret_volume)
         return false;
 }
 
+static uint64_t size_for_whole_volume(const struct drbd_volume *v)
+{
+        return v->size + v->size / 64 + SNAPSHOT_OVERHEAD_BYTES;
+}
+
 uint64_t drbd_snapshot_min_size(const struct drbd_volume *v, uint64_t differs)
 {
-        return 2 * differs + v->size / 10 + SNAPSHOT_OVERHEAD_BYTES;
+        uint64_t size = 2 * differs + v->size / 10 + SNAPSHOT_OVERHEAD_BYTES;
+
+        return size < size_for_whole_volume(v) ? size : size_for_whole_volume(v);
 }
 
 uint64_t drbd_snapshot_size(const struct drbd_volume *v, uint64_t differs)
 {
-        uint64_t all = v->size + v->size / 64 + SNAPSHOT_OVERHEAD_BYTES,
-                 minimum = drbd_snapshot_min_size(v, differs);
+        uint64_t all = size_for_whole_volume(v), minimum = drbd_snapshot_min_size(v, differs);
 
         return v->group_free_bytes >= all ? all : v->group_free_bytes >= minimum ? minimum : 0;
 }

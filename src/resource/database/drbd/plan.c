@@ -113,6 +113,10 @@ static struct drbd_plan plan_for_replica(const struct drbd_state *s, const struc
              * DRBD_ACTION_DETACH. */
             DRBD_DISK_DETACHED)
                 return plan_action(DRBD_ACTION_DOWN);
+        if (w->stay_disconnected && s->connection != DRBD_STANDALONE)
+                return plan_action(DRBD_ACTION_DISCONNECT);
+        if (w->stay_disconnected)
+                return plan_wait("not connecting until the cluster has decided which data the group uses");
         if (must_delay_reconnect(s, w))
                 return plan_wait(
                         "this replica might lack recent writes; it reconnects to the primary as soon as the cluster stops counting it as synchronous");
@@ -125,9 +129,9 @@ static struct drbd_plan plan_for_replica(const struct drbd_state *s, const struc
 struct drbd_plan drbd_plan_next_action(const struct drbd_state *s, const struct drbd_desired_state *w)
 {
         if (!s->exists)
-                return plan_action(w->goal == DATA_GOAL_DOWN ? DRBD_ACTION_NONE
-                                   : w->in_sync_set          ? DRBD_ACTION_UP_STANDALONE
-                                                             : DRBD_ACTION_UP);
+                return plan_action(w->goal == DATA_GOAL_DOWN                ? DRBD_ACTION_NONE
+                                   : w->in_sync_set || w->stay_disconnected ? DRBD_ACTION_UP_STANDALONE
+                                                                            : DRBD_ACTION_UP);
         switch (w->goal) {
         case DATA_GOAL_PRIMARY: return s->primary ? plan_for_primary(s, w) : plan_promotion(s, w);
         case DATA_GOAL_REPLICA: return plan_for_replica(s, w);

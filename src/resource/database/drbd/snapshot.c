@@ -1,5 +1,5 @@
-/* Preserves the data that only this node has after a split brain. If the backing disk is a logical volume,
- * haven-data creates a snapshot before DRBD overwrites the disk. Only an operator removes the snapshot. */
+/* Preserves the data that only this node has after a split brain or an operator's choice of other data.
+ * If the backing disk is a logical volume, haven-data creates a snapshot before DRBD overwrites the disk. Only an operator removes the snapshot. */
 #include "resource/database/drbd/drbd.h"
 
 #include "base/text.h"
@@ -128,10 +128,10 @@ static enum data_step_result query_snapshot(struct data_context *d, char *lvm, c
 
 static void report_snapshot_failure(struct data_context *d, struct drbd_snapshot *k, const char *why)
 {
-        data_set_status(
-                d,
-                "split brain: this node has data that the primary lacks, and is not resynchronized because the snapshot of that data failed: %s",
-                why);
+        data_set_status(d, "%s, and is not resynchronized because the snapshot of that data failed: %s",
+                        k->whole ? "this node has data from before an operator chose the group's data"
+                                 : "split brain: this node has data that the primary lacks",
+                        why);
         if (!k->failure_logged)
                 data_log_event(d, "%s", d->observed.text);
         k->failure_logged = true;
@@ -209,10 +209,16 @@ static enum data_step_result report_snapshot_needs_lvm(struct data_context *d, s
 {
         char why[DATA_TEXT_SIZE];
 
-        text_format(
-                why, sizeof(why),
-                "%s is not an LVM volume. Back up any data that you need from this node, then run 'drbdadm invalidate %s' here to overwrite the disk with the primary's data",
-                d->settings.disk, d->settings.resource);
+        if (k->never_synced)
+                text_format(
+                        why, sizeof(why),
+                        "%s is not an LVM volume. Back up any data that you need from this node, then set 'keep = no' in haven.conf to overwrite the disk with the primary's data",
+                        d->settings.disk);
+        else
+                text_format(
+                        why, sizeof(why),
+                        "%s is not an LVM volume. Back up any data that you need from this node, then run 'drbdadm invalidate %s' here to overwrite the disk with the primary's data",
+                        d->settings.disk, d->settings.resource);
         report_snapshot_failure(d, k, why);
         return DATA_STEP_FAILED;
 }
@@ -251,6 +257,8 @@ static void handle_volume_query_result(struct data_context *d, struct drbd_snaps
                                 : "the LVM command 'lvs' does not list the DRBD backing disk as a logical volume");
                 return;
         }
+        if (k->whole)
+                differs = k->volume.size;
         k->size = k->volume.pool[0] ? 1 : drbd_snapshot_size(&k->volume, differs);
         if (k->size != 0)
                 return;

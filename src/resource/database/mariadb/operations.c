@@ -8,6 +8,7 @@
 #include "base/file.h"
 #include "base/text.h"
 #include "resource/database/error_text.h"
+#include "resource/database/keep_data.h"
 
 #include <errno.h>
 #include <string.h>
@@ -195,12 +196,18 @@ static bool is_restored_data_usable(struct data_context *d)
 static enum data_step_result adopt_restored_data(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
+        char path[MARIA_PATH_SIZE];
 
         if (data_job_is_running(d))
                 return d->engine->step_to_shutdown(d);
-        if (!is_restored_data_usable(d) || !maria_invalidate_data(d))
+        if (!is_restored_data_usable(d))
                 return DATA_STEP_FAILED;
-        int r = maria_clear_saved_position(d);
+        int r = data_keep_restored(d);
+        /* The data joins the group only by its promotion. As a replica, this node takes a new copy. */
+        if (r == 0 && unlink(maria_private_path(&d->settings, "group", path)) == -1 && errno != ENOENT)
+                r = -errno;
+        if (r == 0)
+                r = maria_clear_saved_position(d);
         if (r == 0)
                 r = maria_mark_restored(&d->settings);
         if (r != 0) {
@@ -211,7 +218,17 @@ static enum data_step_result adopt_restored_data(struct data_context *d)
         maria_clone_remove_metadata(&d->settings);
         m->on_disk_read = m->damaged = false;
         m->failed_starts = 0;
+        m->transition_start = 0;
         return DATA_STEP_DONE;
+}
+
+static enum data_step_result adopt_try_start(struct data_context *d)
+{
+        const struct maria_engine *m = maria_get_engine(d);
+
+        if (m->state.pid <= 0)
+                return maria_start_server(d, true);
+        return m->state.responsive ? DATA_STEP_DONE : maria_wait_for_server(d);
 }
 
 const struct data_operations maria_operations = {.get_server_pid = get_server_pid,
@@ -223,4 +240,5 @@ const struct data_operations maria_operations = {.get_server_pid = get_server_pi
                                                  .rebuild_prepare = rebuild_prepare,
                                                  .rebuild_is_done = rebuild_is_done,
                                                  .rebuild_cancel = rebuild_cancel,
-                                                 .adopt = adopt_restored_data};
+                                                 .adopt = adopt_restored_data,
+                                                 .adopt_try_start = adopt_try_start};

@@ -1,15 +1,17 @@
 /* Implements `haven database adopt` for PostgreSQL: prepares a restored data directory to become the
  * primary's.
  *
- * haven starts every server as a standby, which would replay past a recovery target. If the restore has
- * requested recovery with recovery.signal, that recovery therefore runs first, in single-user mode, where no
- * client can connect. */
+ * A base backup is first verified against its manifest, and then recovered in single-user mode, where no
+ * client can connect. haven otherwise starts every server as a standby, which would replay past a recovery
+ * target, and would wait forever for WAL that the backup lacks. */
 #include "resource/database/postgresql/operations.h"
 #include "resource/database/postgresql/postgresql_internal.h"
 
 #include "base/file.h"
 #include "base/text.h"
 #include "resource/database/error_text.h"
+#include "resource/database/keep_data.h"
+#include "resource/database/postgresql/storage/backup_manifest.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -20,6 +22,9 @@
 #define RECOVERY_JOB         "recover"
 #define RECOVERY_SIGNAL_FILE "recovery.signal"
 #define FILE_SIZE_MAX        (1024 * 1024)
+
+/* The administrator has created recovery.signal for the running recovery. Otherwise haven has created it. */
+static bool recovery_was_requested;
 
 static bool data_file_exists(const struct data_context *d, const char *file)
 {
@@ -73,35 +78,59 @@ static bool forget_previous_data(struct data_context *d)
 
         pg->replacing = pg->needs_clone = pg->diverged = pg->redundant = pg->installing_copy =
                 pg->verified_before_rewind = false;
-        pg->control.valid = false;
+        pg->control.valid = pg->rewound = false;
+        pg->starts_failed = 0;
         pg->position = pg->position_next = pg->last_position = 0;
         pg_save_engine_state(d);
         int r = pg_create_marker(d, PG_MARKER_UNREPLICATED_DATA);
         if (r == 0)
-                r = data_invalidate_replica(d);
+                r = data_keep_restored(d);
         if (r != 0)
                 data_set_status(d, "cannot write to %s or %s: %s", d->settings.data, d->settings.memory,
                                 data_error_text(-r));
         return r == 0;
 }
 
+/* Returns true unless the data is a copy of a stopped server that has the WAL of its last checkpoint. Such a
+ * copy is not recovered, because a recovery empties the UNLOGGED tables. */
+static bool needs_recovery(const struct data_context *d)
+{
+        uint64_t checkpoint;
+        uint32_t state;
+
+        return data_file_exists(d, RECOVERY_SIGNAL_FILE) || data_file_exists(d, "backup_label") ||
+               pg_read_cluster_state(d, &state, &checkpoint) != 0 || !pg_can_save_diverged_wal(d, checkpoint);
+}
+
 static enum data_step_result start_recovery(struct data_context *d)
 {
-        char program[PG_PATH_SIZE], config[PG_PATH_SIZE], path[PG_PATH_SIZE];
+        char program[PG_PATH_SIZE], config[PG_PATH_SIZE], path[PG_PATH_SIZE], command[PG_PATH_SIZE];
+        /* PostgreSQL requires a restore_command, even if all WAL is in pg_wal. */
+        bool lacks_command = pg_read_startup_parameter(d, "restore_command", command, sizeof(command)) &&
+                             command[0] == '\0';
         char *argv[] = {program, (char[]){"--single"}, (char[]){"-D"}, d->settings.data, config,
                         (char[]){"--recovery_target_action=promote"},
                         /* With hot standby, max_connections would have to be as high as on the server that
                          * was backed up. */
                         (char[]){"--hot_standby=off"}, (char[]){"--synchronous_standby_names="},
                         (char[]){"--log_destination=stderr"}, (char[]){"--log_min_messages=log"},
-                        (char[]){"--lc_messages=C"}, (char[]){"template1"}, NULL};
+                        (char[]){"--lc_messages=C"}, (char[]){"template1"}, NULL, NULL};
 
+        if (lacks_command) {
+                static char option[] = "--restore_command=false";
+
+                argv[ARRAY_SIZE(argv) - 2] = argv[ARRAY_SIZE(argv) - 3];
+                argv[ARRAY_SIZE(argv) - 3] = option;
+        }
         text_format(program, sizeof(program), "%s/postgres", pg_get_engine(d)->install.bin_dir);
         text_format(config, sizeof(config), "--config_file=%s", pg_get_engine(d)->install.config);
         /* Remove standby.signal, which takes precedence over recovery.signal. A backup of a server under
          * haven always contains that file. */
         (void)unlink(pg_data_path(d, "standby.signal", path));
-        int r = data_job_start(d, RECOVERY_JOB, argv, NULL);
+        recovery_was_requested = data_file_exists(d, RECOVERY_SIGNAL_FILE);
+        int r = recovery_was_requested ? 0 : pg_touch_file(pg_data_path(d, RECOVERY_SIGNAL_FILE, path));
+        if (r == 0)
+                r = data_job_start(d, RECOVERY_JOB, argv, NULL);
         if (r != 0) {
                 data_set_status(d, "cannot run %s: %s", program, data_error_text(-r));
                 return DATA_STEP_FAILED;
@@ -156,13 +185,16 @@ static bool disable_recovery_settings(struct data_context *d)
 
 static enum data_step_result finish_recovery(struct data_context *d)
 {
-        char why[DATA_TEXT_SIZE];
+        char why[DATA_TEXT_SIZE], path[PG_PATH_SIZE];
         bool complete = d->job.status == 0 && !data_file_exists(d, RECOVERY_SIGNAL_FILE);
 
         if (!complete && find_last_log_message(d, "FATAL:  ", why)[0] == '\0' &&
             find_last_log_message(d, "PANIC:  ", why)[0] == '\0')
                 text_copy(why, sizeof(why), "the server exited without an error message");
         data_job_clear(d);
+        pg_get_engine(d)->control.valid = false;
+        if (!recovery_was_requested)
+                (void)unlink(pg_data_path(d, RECOVERY_SIGNAL_FILE, path));
         if (!complete) {
                 data_set_status(
                         d,
@@ -170,9 +202,10 @@ static enum data_step_result finish_recovery(struct data_context *d)
                         why);
                 return DATA_STEP_FAILED;
         }
+        if (!recovery_was_requested)
+                return DATA_STEP_DONE;
         if (!disable_recovery_settings(d))
                 return DATA_STEP_FAILED;
-        pg_get_engine(d)->control.valid = false;
         data_log_event(
                 d,
                 "completed the recovery of the restored backup, and disabled restore_command and the recovery target in postgresql.auto.conf");
@@ -193,7 +226,26 @@ enum data_step_result pg_adopt_restored_data(struct data_context *d)
                 return DATA_STEP_PENDING;
         if (data_job_has_exited(d, RECOVERY_JOB))
                 return finish_recovery(d);
-        if (!is_restored_data_usable(d) || !forget_previous_data(d))
+        if (data_job_has_exited(d, PG_VERIFY_JOB)) {
+                if (!pg_manifest_finish_verification(d))
+                        return DATA_STEP_FAILED;
+        } else if (!is_restored_data_usable(d) || !forget_previous_data(d)) {
                 return DATA_STEP_FAILED;
-        return data_file_exists(d, RECOVERY_SIGNAL_FILE) ? start_recovery(d) : DATA_STEP_DONE;
+        } else if (pg_manifest_is_current(d)) {
+                return pg_manifest_start_verification(d) ? DATA_STEP_PENDING : DATA_STEP_FAILED;
+        }
+        return needs_recovery(d) ? start_recovery(d) : DATA_STEP_DONE;
+}
+
+enum data_step_result pg_adopt_try_start(struct data_context *d)
+{
+        enum data_step_result step = pg_start_standby(d);
+
+        /* With a recorded WAL position, the state of a stopped server's data is unknown, and the cluster would
+         * not choose that data. */
+        if (step == DATA_STEP_DONE) {
+                pg_get_engine(d)->position = 0;
+                pg_save_engine_state(d);
+        }
+        return step;
 }

@@ -116,4 +116,5 @@ const struct data_operations pg_operations = {.get_server_pid = get_server_pid,
                                               .rebuild_prepare = pg_rebuild_prepare,
                                               .rebuild_is_done = pg_rebuild_is_done,
                                               .rebuild_cancel = pg_rebuild_cancel,
-                                              .adopt = pg_adopt_restored_data};
+                                              .adopt = pg_adopt_restored_data,
+                                              .adopt_try_start = pg_adopt_try_start};

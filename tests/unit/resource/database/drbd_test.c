@@ -166,6 +166,9 @@ static const struct {
         {{0}, {FOLLOWS}, DRBD_ACTION_UP},
         {{0}, {.goal = DATA_GOAL_DOWN}, DRBD_ACTION_NONE},
         /* K2: who was away comes back when that is noted, for DRBD would let the owner go on at once */
+        {{0}, {FOLLOWS, .stay_disconnected = true}, DRBD_ACTION_UP_STANDALONE},
+        {{GOOD, .connection = DRBD_CONNECTING}, {FOLLOWS, .stay_disconnected = true}, DRBD_ACTION_DISCONNECT},
+        {{GOOD, .connection = DRBD_STANDALONE}, {FOLLOWS, .stay_disconnected = true}, DRBD_ACTION_WAIT},
         {{0}, {FOLLOWS, .in_sync_set = true}, DRBD_ACTION_UP_STANDALONE},
         {{ON, .disk = DRBD_DISK_CONSISTENT}, {FOLLOWS, .in_sync_set = true}, DRBD_ACTION_WAIT},
         {{ON, .disk = DRBD_DISK_OUTDATED}, {FOLLOWS, .in_sync_set = true}, DRBD_ACTION_WAIT},

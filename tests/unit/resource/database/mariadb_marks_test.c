@@ -143,11 +143,33 @@ static void test_redundant_marker(void **state)
         assert_int_equal(access(".haven/before", F_OK), -1);
 }
 
+static void test_redundant_marker_expires_with_a_choice(void **state)
+{
+        char text[128] = "";
+
+        assert_int_equal(mkdir(".haven/before", 0700), 0);
+        assert_int_equal(mkdir(".haven/before/shop", 0700), 0);
+        d.desired.choice = (struct epoch){5, 64};
+        text_copy(d.settings.memory, sizeof(d.settings.memory), "./memory");
+        assert_int_equal(data_state_save(&d.settings, &(struct data_persistent_state){.choice = {5, 64}}), 0);
+        maria_mark_old_data_redundant(&d.settings);
+        assert_true(file_read(".haven/before/haven.redundant", text, sizeof(text) - 1) > 0);
+        assert_string_equal(
+                text,
+                "The primary had all transactions in this directory. The next full copy deletes it.\nchoice 5.64\n");
+        assert_true(maria_preserve_old_data(&d));
+        assert_int_equal(access(".haven/before", F_OK), 0); /* it was left for the copy to delete */
+        d.desired.choice = (struct epoch){5, 128};
+        assert_true(maria_preserve_old_data(&d));
+        assert_int_equal(access(".haven/before", F_OK), -1);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {cmocka_unit_test(test_crash_markers),
                                            cmocka_unit_test(test_restored_marker),
-                                           cmocka_unit_test(test_redundant_marker)};
+                                           cmocka_unit_test(test_redundant_marker),
+                                           cmocka_unit_test(test_redundant_marker_expires_with_a_choice)};
 
         return cmocka_run_group_tests(tests, enter_directory, remove_directory);
 }

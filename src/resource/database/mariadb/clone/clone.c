@@ -18,6 +18,7 @@
 #include "base/file.h"
 #include "base/text.h"
 #include "resource/database/error_text.h"
+#include "resource/database/keep_data.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -164,6 +165,8 @@ void maria_clone_remove_metadata(const struct data_settings *s)
 
 /* The replica's side. */
 
+static struct epoch copied_choice; /* d->desired.choice when the last copy began. */
+
 struct transfer_tools {
         char program[DATA_PATH_SIZE], mbstream[DATA_PATH_SIZE], mariabackup[DATA_PATH_SIZE], secret[64];
 };
@@ -203,6 +206,7 @@ static int start_clone_receiver(struct data_context *d)
 
         if (!find_transfer_tools(d, &h) || !maria_preserve_old_data(d))
                 return -ENOENT;
+        copied_choice = d->desired.choice;
         m->clone_end = (typeof(m->clone_end)){.owner = d->desired.owner};
         text_format(port, sizeof(port), "%u", number != 0 ? number : m->config.port);
         int r = data_job_start(d, "clone", argv, environment);
@@ -370,6 +374,8 @@ static enum data_step_result finish_clone(struct data_context *d)
                                 describe_job_failure(d->job.output_tail, line));
         if (WIFEXITED(d->job.status) && WEXITSTATUS(d->job.status) == TRANSFER_EXIT_VERSION_TOO_NEW)
                 record_version_mismatch(d);
+        if (WIFEXITED(d->job.status) && WEXITSTATUS(d->job.status) == TRANSFER_EXIT_OLD_DATA_IN_THE_WAY)
+                data_keep_offer_deletion(d);
         if (good && !ensure_position_file(&d->settings)) {
                 data_set_status(
                         d,
@@ -393,6 +399,7 @@ static enum data_step_result finish_clone(struct data_context *d)
                 text_format(name, sizeof(name), "found-%llu", (unsigned long long)time(NULL));
         if (maria_install_new_data(d, name) != 0)
                 return DATA_STEP_FAILED;
+        data_keep_release(d, copied_choice);
         if (m->old_data_redundant && !empty)
                 maria_mark_old_data_redundant(&d->settings);
         m->needs_clone = m->damaged = m->keep_unacked = m->divergence_saved = m->recovery_id_differs =
@@ -491,6 +498,8 @@ enum data_step_result maria_clone_from_primary(struct data_context *d, const cha
                 return DATA_STEP_FAILED;
         if (!m->peer[d->desired.owner].is_primary)
                 return maria_wait_for_promotion(d);
+        if (data_keep_is_undecided(d))
+                return DATA_STEP_PENDING;
         m->old_data_redundant = maria_data_is_redundant(d);
         return start_clone_receiver(d) == 0 ? DATA_STEP_PENDING : DATA_STEP_FAILED;
 }

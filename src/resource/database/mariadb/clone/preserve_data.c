@@ -1,8 +1,9 @@
 /* Preserves MariaDB data that may exist on no other node.
  *
  * A full copy moves the previous data to DATA/.haven/before. The next copy deletes that directory only if it
- * contains the file haven.redundant, which records that the primary had all of its transactions. Otherwise
- * the directory is renamed and left to the operator. */
+ * contains the file haven.redundant, which records that the primary had all of its transactions. That record
+ * expires when an operator chooses other data (keep_data.h). Otherwise the directory is renamed and left to
+ * the operator. */
 #include "resource/database/mariadb/directory.h"
 #include "resource/database/mariadb/mariadb.h"
 #include "resource/database/mariadb/replication/binlog.h"
@@ -10,6 +11,7 @@
 #include "base/file.h"
 #include "base/text.h"
 #include "resource/database/error_text.h"
+#include "resource/database/keep_data.h"
 
 #include <ctype.h>
 #include <dirent.h>
@@ -61,9 +63,9 @@ bool maria_preserve_diverged_binlog(struct data_context *d)
         int r = find_divergence(d, log, &surplus);
         if (r == -ENOENT || (r == 0 && surplus.first_offset == 0 && !surplus.in_earlier_files))
                 return true;
-        /* The primary also lacks transactions in earlier log files. Let crash recovery roll nothing back,
-         * because the whole data directory will be preserved. */
-        if (r == 0 && surplus.in_earlier_files) {
+        /* Let crash recovery roll nothing back if the whole data directory will be preserved, as it is when
+         * the primary also lacks transactions in earlier log files. */
+        if (r == 0 && (surplus.in_earlier_files || (data_must_be_kept(d) && !d->desired.stale))) {
                 m->keep_unacked = true;
                 return true;
         }
@@ -96,21 +98,43 @@ bool maria_data_is_redundant(struct data_context *d)
 
         /* If the primary has recovered from a crash, its tables may be damaged while those on this node are
          * intact. The data is then not redundant. */
-        if (!maria_data_belongs_to_group(&d->settings) || m->recovery_id_differs || m->tables_differ ||
-            find_divergence(d, log, &surplus) != 0 || surplus.in_earlier_files)
+        if (data_must_be_kept(d) || !maria_data_belongs_to_group(&d->settings) || m->recovery_id_differs ||
+            m->tables_differ || find_divergence(d, log, &surplus) != 0 || surplus.in_earlier_files)
                 return false;
         return !surplus.changes_data || (m->divergence_saved && maria_has_crashed_tables(&d->settings));
 }
 
+static void format_redundancy_record(struct epoch choice, char to[static DATA_TEXT_SIZE])
+{
+        char number[DATA_EPOCH_TEXT_SIZE];
+        size_t n = text_format(
+                to, DATA_TEXT_SIZE,
+                "The primary had all transactions in this directory. The next full copy deletes it.\n");
+
+        if (!epoch_is_none(choice))
+                text_format(to + n, DATA_TEXT_SIZE - n, "choice %s\n", data_epoch_format(choice, number));
+}
+
 void maria_mark_old_data_redundant(const struct data_settings *s)
 {
-        static const char text[] =
-                "The primary had all transactions in this directory. The next full copy deletes it.\n";
-        char path[MARIA_PATH_SIZE];
+        char path[MARIA_PATH_SIZE], text[DATA_TEXT_SIZE];
+        struct data_persistent_state state;
 
+        /* The record is valid for the choice from which the new data derives. */
+        (void)data_state_load(s, &state);
+        format_redundancy_record(state.choice, text);
         /* Ignore errors: without the marker file, the old data is kept instead of deleted. */
-        (void)file_replace(maria_private_path(s, OLD_DATA_REDUNDANT_FILE, path), text, sizeof(text) - 1,
-                           0600);
+        (void)file_replace(maria_private_path(s, OLD_DATA_REDUNDANT_FILE, path), text, strlen(text), 0600);
+}
+
+static bool is_old_data_redundant(const struct data_context *d)
+{
+        char path[MARIA_PATH_SIZE], valid[DATA_TEXT_SIZE], found[DATA_TEXT_SIZE] = "";
+
+        format_redundancy_record(d->desired.choice, valid);
+        return file_read(maria_private_path(&d->settings, OLD_DATA_REDUNDANT_FILE, path), found,
+                         sizeof(found) - 1) > 0 &&
+               strcmp(found, valid) == 0;
 }
 
 static void remove_old_external_binlogs(const struct data_settings *s)
@@ -127,10 +151,11 @@ bool maria_preserve_old_data(struct data_context *d)
 {
         char before[MARIA_PATH_SIZE], prefix[MARIA_PATH_SIZE], path[MARIA_PATH_SIZE];
 
-        if (access(maria_private_path(&d->settings, OLD_DATA_REDUNDANT_FILE, path), F_OK) == 0) {
+        if (is_old_data_redundant(d)) {
                 remove_old_external_binlogs(&d->settings);
                 return true;
         }
+        (void)unlink(maria_private_path(&d->settings, OLD_DATA_REDUNDANT_FILE, path));
         if (rmdir(maria_private_path(&d->settings, "before", before)) == 0 || errno == ENOENT)
                 return true;
         if (rename(before, make_unique_path(maria_private_path(&d->settings, "kept", prefix), path)) == -1) {

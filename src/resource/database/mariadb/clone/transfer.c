@@ -350,13 +350,16 @@ static void ensure_free_space(const struct clone_paths *p, uint64_t size, bool m
         if (get_free_space(p->data) >= size + RESERVED_FREE_BYTES)
                 return;
         old = maria_dir_size(p->data, PRIVATE_DIR);
-        if (!may_remove || get_free_space(p->data) + old < size + RESERVED_FREE_BYTES)
-                exit_with_error("not enough space in %s: the primary's data needs %llu MB, but only %llu MB "
-                                "are free (the old data occupies %llu MB); free some space, for example by "
-                                "moving saved data out of the subdirectory .haven",
-                                p->data, (unsigned long long)(size + RESERVED_FREE_BYTES) / BYTES_PER_MB,
-                                (unsigned long long)get_free_space(p->data) / BYTES_PER_MB,
-                                (unsigned long long)old / BYTES_PER_MB);
+        bool would_fit = get_free_space(p->data) + old >= size + RESERVED_FREE_BYTES;
+        if (!may_remove || !would_fit) {
+                print_status("not enough space in %s: the primary's data needs %llu MB, but only %llu MB "
+                             "are free (the old data occupies %llu MB); free some space, for example by "
+                             "moving saved data out of the subdirectory .haven",
+                             p->data, (unsigned long long)(size + RESERVED_FREE_BYTES) / BYTES_PER_MB,
+                             (unsigned long long)get_free_space(p->data) / BYTES_PER_MB,
+                             (unsigned long long)old / BYTES_PER_MB);
+                exit(would_fit ? TRANSFER_EXIT_OLD_DATA_IN_THE_WAY : EXIT_FAILURE);
+        }
         print_status("deleting the old data on this replica to make room for a new copy");
         remove_old_data(p->data);
 }

@@ -6,6 +6,7 @@
 
 #include "base/text.h"
 #include "resource/database/error_text.h"
+#include "resource/database/keep_data.h"
 
 #include <ftw.h>
 #include <glob.h>
@@ -26,18 +27,6 @@ static struct {
 static const char *primary_name(const struct data_context *d)
 {
         return d->settings.node[d->desired.owner].name;
-}
-
-/* Returns true if the primary is known to have all of the local data. Also returns true after an interrupted
- * rewind or deletion (pg->replacing), because those begin only after the same check, or after an operator has
- * accepted the loss. */
-static bool primary_has_all_data(const struct data_context *d)
-{
-        const struct pg_engine *pg = pg_get_engine(d);
-
-        return pg->replacing ? !pg_has_run_unmanaged(d)
-                             : pg->redundant && pg->compared_primary == d->desired.owner &&
-                                       !pg_may_have_unreplicated_data(d);
 }
 
 bool pg_rebuild_begin(struct data_context *d, bool accept_loss)
@@ -146,7 +135,7 @@ static enum data_step_result start_deletion(struct data_context *d)
 static enum data_step_result prepare_data_deletion(struct data_context *d)
 {
         struct pg_engine *pg = pg_get_engine(d);
-        bool proven = primary_has_all_data(d);
+        bool proven = pg_primary_has_all_data(d, d->desired.owner);
 
         if (pg->replacing && proven)
                 return DATA_STEP_DONE;
@@ -168,6 +157,7 @@ static enum data_step_result prepare_data_deletion(struct data_context *d)
          * haven's control, and haven would keep them. */
         (void)pg_create_standby_signal(d);
         pg_remove_marker(d, PG_MARKER_RAN_UNMANAGED);
+        data_keep_release(d, d->desired.choice);
         data_log_event(
                 d, "deleting this replica's data, because the disk has no room for a second copy; %s",
                 proven ? "the primary has all acknowledged writes"
@@ -189,9 +179,11 @@ enum data_step_result pg_rebuild_prepare(struct data_context *d)
                                 primary_name(d));
                 return DATA_STEP_PENDING;
         }
+        if (data_keep_is_undecided(d))
+                return DATA_STEP_PENDING;
         if (!deletion_frees_enough_space(d))
                 return DATA_STEP_DONE;
-        if (!rebuild_state.accept_loss && !primary_has_all_data(d)) {
+        if (!rebuild_state.accept_loss && !pg_primary_has_all_data(d, d->desired.owner)) {
                 data_set_status(d,
                                 "the disk has no room for a second copy, and the old data might contain "
                                 "changes that %s lacks; free at least %llu MB. To delete the old data "

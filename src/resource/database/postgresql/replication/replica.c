@@ -3,6 +3,7 @@
 #include "resource/database/postgresql/postgresql_internal.h"
 
 #include "base/text.h"
+#include "resource/database/keep_data.h"
 #include "resource/database/postgresql/replication/apply_delay.h"
 #include "resource/database/postgresql/replication/history_check.h"
 
@@ -155,12 +156,20 @@ static enum data_step_result resync_if_needed(struct data_context *d, bool no_pr
         struct pg_engine *pg = pg_get_engine(d);
         bool none = d->empty;
 
+        /* The cluster has not chosen the restored data, which may lack files that replication would not
+         * bring back. */
+        pg->needs_clone |= d->persistent.restored && !no_primary;
         if (!none && !pg->needs_clone && !pg->diverged && !pg->installing_copy)
                 return DATA_STEP_DONE;
         if (no_primary || (d->desired.alone && !data_job_is_running(d)))
                 return pg_clone_cancel(d) ? DATA_STEP_DONE : DATA_STEP_PENDING;
         if (!stop_replication(d))
                 return DATA_STEP_PENDING;
+        if (!data_job_is_running(d) && !data_job_has_exited(d, "rewind")) {
+                if (!none && data_keep_is_undecided(d))
+                        return DATA_STEP_PENDING;
+                pg->needs_clone |= data_must_be_kept(d); /* A rewind would change the data in place. */
+        }
         if (none || pg->needs_clone || pg->installing_copy)
                 return pg_clone_from_primary(d) == DATA_STEP_FAILED ? DATA_STEP_FAILED : DATA_STEP_PENDING;
         enum data_step_result step = data_job_is_running(d) || data_job_has_exited(d, "rewind")
@@ -234,6 +243,11 @@ enum data_step_result pg_step_as_replica(struct data_context *d)
                         pg->replacing
                                 ? "pg_rewind was interrupted, so the data is incomplete; waiting for a primary to copy the data from"
                                 : "this node has no data yet; waiting for a primary to copy the data from");
+                return DATA_STEP_DONE;
+        }
+        /* A server that cannot finish its start would leave the state of the data unknown to the cluster. */
+        if (no_primary && d->persistent.restored && pg->postmaster.pid == 0 && pg_clone_cancel(d)) {
+                data_set_status(d, "the restored data has not been adopted; waiting for a primary");
                 return DATA_STEP_DONE;
         }
         step = resync_if_needed(d, no_primary);

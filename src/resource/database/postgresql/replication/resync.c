@@ -2,10 +2,12 @@
  * with a new copy from pg_basebackup. The copy is made next to the old data directory and replaces it once it
  * is complete. The old directory is deleted only if storage/preserve_data.c finds that it contains nothing
  * that exists only on this node. */
+#include "resource/database/postgresql/operations.h"
 #include "resource/database/postgresql/storage/layout.h"
 
 #include "base/text.h"
 #include "resource/database/error_text.h"
+#include "resource/database/keep_data.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -19,6 +21,8 @@
 /* Suffix of the replaced directory while it is being removed. */
 #define DISCARDED_SUFFIX         "haven-discarded"
 #define LEFTOVER_DIRECTORIES_MAX 32 /* Maximum number of paths for one run of rm. */
+
+static struct epoch copied_choice; /* d->desired.choice when the last copy began. */
 
 static bool is_directory_empty(const char *path)
 {
@@ -116,6 +120,7 @@ static enum data_step_result run_basebackup(struct data_context *d, struct pg_cl
         pg_conninfo_add(from, sizeof(from), "application_name", "haven-copy");
         pg_slot_name(d, d->settings.self, slot, sizeof(slot));
         pg_get_engine(d)->copied_from = d->desired.owner;
+        copied_choice = d->desired.choice;
         data_set_status(d, "copying the data from %s", primary_name(d));
         enum data_step_result step = start_job(d, "copy", argv);
         free(argv);
@@ -142,8 +147,11 @@ static enum data_step_result start_clone(struct data_context *d)
                 return step;
         struct pg_clone_destination *places =
                 pg_passfile_write(d) ? pg_prepare_clone_destinations(d, &count) : NULL;
-        if (places == NULL)
+        if (places == NULL) {
+                if (pg->space_shortage_count > 0 && !d->empty && !pg->replacing)
+                        data_keep_offer_deletion(d);
                 return DATA_STEP_FAILED;
+        }
         step = run_basebackup(d, places, count);
         free(places);
         return step;
@@ -206,15 +214,16 @@ static int swap_data_directories(const char *data, const char *made, const char 
         return r;
 }
 
-/* Returns true if the old data may be deleted, because the primary is known to have all of it. Data that an
- * interrupted rewind has left behind may be deleted too: it is unusable, and the rewind began only after the
- * same check. */
-static bool can_discard_old_data(const struct data_context *d)
+/* Data that an interrupted rewind or deletion has left behind (pg->replacing) is unusable, and those begin
+ * only after the same check, or after an operator has accepted the loss. */
+bool pg_primary_has_all_data(const struct data_context *d, uint8_t primary)
 {
         const struct pg_engine *pg = pg_get_engine(d);
 
+        if (data_must_be_kept(d))
+                return false;
         return pg->replacing ? !pg_has_run_unmanaged(d)
-                             : pg->redundant && pg->compared_primary == pg->copied_from &&
+                             : pg->redundant && pg->compared_primary == primary &&
                                        !pg_may_have_unreplicated_data(d);
 }
 
@@ -224,6 +233,8 @@ static const char *reason_to_keep_old_data(const struct data_context *d)
                        ? "that directory might contain changes that were made while haven was not managing PostgreSQL"
                : pg_may_have_unreplicated_data(d)
                        ? "that directory might contain data that no other node has (from before haven managed the database, from a restored backup, or from unreplicated commits)"
+               : data_must_be_kept(d)
+                       ? DATA_KEEP_REASON
                        : "that directory has diverged from the primary and cannot be rewound with pg_rewind";
 }
 
@@ -232,7 +243,8 @@ static enum data_step_result install_new_data(struct data_context *d)
         struct pg_engine *pg = pg_get_engine(d);
         const char *from = d->settings.node[pg->copied_from].name, *reason = reason_to_keep_old_data(d);
         char data[PG_PATH_SIZE], made[PG_PATH_SIZE], old[PG_PATH_SIZE];
-        bool had = !is_directory_empty(d->settings.data), keeps = had && !can_discard_old_data(d),
+        bool had = !is_directory_empty(d->settings.data),
+             keeps = had && !pg_primary_has_all_data(d, pg->copied_from),
              saves = had && !keeps && !pg->replacing;
         enum data_step_result step =
                 pg_layout_move_into_place(d) ? pg_archive_move_spool_out_of_datadir(d) : DATA_STEP_FAILED;
@@ -262,6 +274,7 @@ static enum data_step_result install_new_data(struct data_context *d)
                 return DATA_STEP_FAILED;
         }
         remove_markers_copied_from_primary(d);
+        data_keep_release(d, copied_choice);
         if (keeps)
                 data_log_event(
                         d, "copied the data from %s; the previous data directory is kept as %s, because %s",
