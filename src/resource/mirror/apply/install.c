@@ -145,6 +145,17 @@ static bool may_be_corrupted_content(const struct item *old, const struct item *
                (old->mode != new->mode || old->uid != new->uid || old->gid != new->gid);
 }
 
+/* Returns true if a replaced file that the manifest does not describe has the content of its replacement. */
+static bool has_new_content(struct applier *c, int at, const char *file, const struct stat *st,
+                            const struct item *new)
+{
+        if (!new || new->type != ITEM_FILE || !S_ISREG(st->st_mode) || (uint64_t)st->st_size != new->size ||
+            c->expected || has_writer(at, file))
+                return false;
+        return content_starts_with(&(struct scan){.tree = c->tree, .hash = c->hash, .stop = c->stop}, at,
+                                   file, new);
+}
+
 /* Disposes of an entry that has been replaced or deleted: discards it, keeps it temporarily, or quarantines
  * it (mirror rule M13). The entry was at `path`, and is now named `file` in WORK_DIR_SWAP. `new` is the entry
  * that replaced it, or NULL after a deletion. */
@@ -173,6 +184,8 @@ static void dispose_old_entry(struct applier *c, const char *file, uint64_t numb
                 r.missing_on_primary =
                         is_missing_on_primary(c, path, old) || may_be_corrupted_content(&old->item, new);
                 r.stamp = old->stamp;
+        } else if (has_new_content(c, at, file, &after, new)) {
+                r.matches_manifest = r.same_content = true;
         }
         switch (apply_choose_old_file_disposal(&c->primary_history, c->timeline, &r)) {
         case DISPOSAL_DISCARD:

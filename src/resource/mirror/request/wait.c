@@ -12,6 +12,8 @@
 
 #define POLL_US            10000
 #define OFFLINE_TIMEOUT_MS 10000 /* how long to wait for a replica that is disconnected */
+#define PUBLISH_TIMEOUT_MS 5000
+#define ATTEMPT_TIMEOUT_MS 30000
 
 struct wait_progress {
         int64_t connected_ms; /* when the replica was last seen connected */
@@ -166,4 +168,38 @@ void request_handle_wait(struct mirror_request *r)
         primary_request_publish(r->mirror, &publication);
         await_replicas(&w, &publication, json_integer_value(json_object_get(r->arguments, "timeout_ms")));
         primary_request_end(&publication);
+}
+
+/* Returns a connected node that has not tried to apply the changes up to `version`, or NULL. */
+static const char *find_node_behind(const struct wait_context *w, uint64_t version)
+{
+        for (const struct configured_replica *r = w->replica; r < w->replica + w->count; r++)
+                if (r->connected && !r->state.is_external && r->state.attempted_version < version)
+                        return r->name;
+        return NULL;
+}
+
+void request_await_attempts(struct mirror_request *r)
+{
+        struct wait_context w = {.request = r};
+        struct publish_request publication;
+        int64_t began = mirror_now_ms();
+        const char *behind;
+
+        /* A busy or unreadable file can delay the result forever, but does not delay the other changes. */
+        primary_request_publish(r->mirror, &publication);
+        while (!(w.target = primary_request_result(&publication, w.unpublished_reason)).timeline &&
+               mirror_now_ms() - began < PUBLISH_TIMEOUT_MS)
+                usleep(POLL_US);
+        primary_request_end(&publication);
+        pthread_mutex_lock(&r->mirror->lock);
+        uint64_t version = w.target.timeline ? w.target.version : r->mirror->status.position.version;
+        pthread_mutex_unlock(&r->mirror->lock);
+        do {
+                usleep(POLL_US);
+                w.count = request_list_replicas(r, w.replica);
+                behind = find_node_behind(&w, version);
+        } while (behind && mirror_now_ms() - began < ATTEMPT_TIMEOUT_MS && !request_is_cancelled(r));
+        if (behind)
+                request_fail(r, "node %s has not received all changes yet; run the command again", behind);
 }

@@ -8,3 +8,6 @@
 #include "resource/mirror/request/request.h"
 
 void request_handle_wait(struct mirror_request *r);
+/* On the primary, waits until each connected node has tried to apply the changes made so far. Sets the request's
+ * error if a node takes too long. */
+void request_await_attempts(struct mirror_request *r);

@@ -16,7 +16,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#define HELD_FILES_WAIT_MS 3000
+#define HELD_FILES_WAIT_MS 10000
 #define POLL_US            50000
 #define SEND_BLOCK_SIZE    32768
 
@@ -25,20 +25,23 @@ static int is_held_file(const struct dirent *e)
         return e->d_name[0] != '.';
 }
 
-/* Waits briefly until the work area's directory WORK_DIR_HELD is empty. A file that was deleted a moment ago
- * waits there in case it was only renamed (mirror rule M14), and is not in the trash yet. */
-static void await_held_files(const struct mirror_tree *tree)
+/* Waits briefly for the files that are now in the work area's directory WORK_DIR_HELD, and returns false if
+ * one stays. A file that was deleted a moment ago waits there in case it was only renamed (mirror rule M14),
+ * and is not in the trash yet. */
+static bool await_held_files(const struct mirror_tree *tree)
 {
-        for (int64_t until = mirror_now_ms() + HELD_FILES_WAIT_MS; mirror_now_ms() < until; usleep(POLL_US)) {
-                struct dirent **names = NULL;
-                int count = scandirat(tree->work_fd[WORK_DIR_HELD], ".", &names, is_held_file, NULL);
+        int at = tree->work_fd[WORK_DIR_HELD];
+        struct dirent **names = NULL;
+        int64_t until = mirror_now_ms() + HELD_FILES_WAIT_MS;
+        bool gone = true;
 
-                for (int i = 0; i < count; i++)
-                        free(names[i]);
-                free(names);
-                if (count <= 0)
-                        return;
-        }
+        for (int i = scandirat(at, ".", &names, is_held_file, NULL); i-- > 0; free(names[i]))
+                while (gone && faccessat(at, names[i]->d_name, F_OK, AT_SYMLINK_NOFOLLOW) == 0) {
+                        gone = mirror_now_ms() < until;
+                        usleep(POLL_US);
+                }
+        free(names);
+        return gone;
 }
 
 struct list_filter {
@@ -94,7 +97,8 @@ static bool send_dropped_file_row(void *user, const struct trash_entry *e)
 
 static int list_trash(struct list_filter *s, bool with_dropped)
 {
-        await_held_files(&s->tree);
+        if (!await_held_files(&s->tree) && s->for_restore)
+                request_fail(s->request, "the node is still processing deletions; run the command again");
         int trash = trash_open(&s->tree, false);
 
         if (trash < 0)

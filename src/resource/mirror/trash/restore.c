@@ -8,6 +8,7 @@
 #include "base/json.h"
 #include "base/log.h"
 #include "base/text.h"
+#include "resource/mirror/request/wait.h"
 #include "resource/mirror/trash/restore_entry.h"
 #include "resource/mirror/trash/trash.h"
 
@@ -482,6 +483,8 @@ void trash_handle_restore_request(struct mirror_request *r)
         if (!request_open_tree(r, &s.tree))
                 return;
         s.dropped = json_array();
+        if (!s.only_quarantined) /* A deletion may still be on its way to the trash. */
+                request_await_attempts(r);
         for (size_t node = 0; node < json_array_size(s.nodes); node++)
                 fetch_node_candidates(&s, node);
         choose_versions(&s);

@@ -158,6 +158,17 @@ def test_partial_restore_names_the_missing_files_and_fails(cluster):
     s.mirror("alpha", "restore", WWW + "/other")
 
 
+def test_restore_waits_for_deletions_that_are_on_their_way(cluster):
+    s = Site(cluster, settings="rate = 1M  loss = 10m")
+    s.sh("alpha", "mkdir up; for i in 1 2 3; do echo $i >up/$i; done")
+    s.mirror("alpha", "wait")
+    s.sh("alpha", "rm up/1")
+    assert deleted(s) == ["up/1"]
+    s.sh("alpha", "head -c 8M /dev/urandom >../video; mv ../video .; rm -r up")
+    s.mirror("alpha", "restore", WWW + "/up")
+    assert s.sh("alpha", "cat up/*") == "1\n2\n3\n"
+
+
 def test_attribute_that_does_not_fit_leaves_the_kept_files_alone(cluster):
     s = Site(cluster, fs=("xfs", "ext4"))
     s.mirror("alpha", "wait")

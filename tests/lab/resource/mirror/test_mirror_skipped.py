@@ -54,6 +54,13 @@ def test_mount_on_the_primary_is_a_problem_until_it_is_excluded(cluster):
     assert s.sh("beta", "cat uploads/old") == "old\n"
     s.mirror("alpha", "wait", WWW + "/index.html")
 
+    # The covered files come back, and the replica's identical ones are not quarantined.
+    s.sh("alpha", "umount uploads")
+    s.mirror("alpha", "wait")
+    assert not s.quarantined("beta")
+    s.sh("alpha", MOUNTS["directory"][1])
+    health.wait_problem(s.c, "mirror-path-skipped", node="alpha")
+
     for node in s.names:
         with open(s.c.config_path(node), "r+", encoding="utf-8") as f:
             text = f.read().replace("loss = 10m", 'loss = 10m  exclude = "/uploads/*"')
