@@ -16,7 +16,6 @@
 #define ERROR_ACCOUNT_LOCKED         4151
 #define ERROR_GTID_NOT_IN_BINLOG     1236 /* The primary never had the requested GTID, or has purged it. */
 #define ERROR_SAME_SERVER_ID         1593
-#define ERROR_GTID_OUT_OF_ORDER      1950 /* A different local transaction has the same sequence number. */
 #define SQL_THREAD_RESTARTS_MAX      3
 #define FAILED_STARTS_BEFORE_CLONE   2 /* Failed starts after which corrupt data is replaced. */
 #define RETRY_DELAY_MS               2000
@@ -146,13 +145,12 @@ static enum data_step_result restart_sql_thread(struct data_context *d)
         }
         if (data_now_ms() > m->sql_restarted_at + SQL_THREAD_RESTART_WINDOW_MS)
                 m->sql_restarts = 0;
-        if (m->sql_restarts >= (s->sql_error == ERROR_GTID_OUT_OF_ORDER ? 1 : SQL_THREAD_RESTARTS_MAX) &&
-            s->sql_error != 1021 && s->sql_error != 1114) {
+        if (m->sql_restarts >= SQL_THREAD_RESTARTS_MAX && s->sql_error != 1021 && s->sql_error != 1114) {
                 text_format(
                         why, sizeof(why),
                         "a transaction from %s conflicts with the data on this replica (check both nodes for writes made with sql_log_bin = 0): %s",
                         d->settings.node[d->desired.owner].name, s->sql_error_text);
-                m->tables_differ = s->sql_error != ERROR_GTID_OUT_OF_ORDER;
+                m->tables_differ = true;
                 return maria_clone_from_primary(d, why);
         }
         if (data_now_ms() >= m->sql_restarted_at + RETRY_DELAY_MS) {
