@@ -455,6 +455,36 @@ static void protect_data_of_unknown_origin(struct data_context *d)
                 (void)pg_create_marker(d, PG_MARKER_UNREPLICATED_DATA);
 }
 
+/* Returns true if the data was last used by a primary that haven did not promote. pg_control shows that even
+ * if standby.signal has been created again. */
+static bool was_promoted_outside_haven(const struct data_context *d)
+{
+        char path[PG_PATH_SIZE];
+        uint64_t checkpoint;
+        uint32_t state;
+
+        if (pg_has_marker(d, PG_MARKER_PROMOTED) || pg_read_cluster_state(d, &state, &checkpoint) != 0)
+                return false;
+        return pg_has_run_unmanaged(d) || ((state == PG_STATE_SHUT_DOWN || state == PG_STATE_IN_PRODUCTION) &&
+                                           pg_is_file_absent(pg_data_path(d, "backup_label", path)));
+}
+
+/* A replica that has accepted writes may have lost acknowledged rows (replication rule K7). Its comparison
+ * with the primary comes too late if the primary has failed in the meantime. */
+static void invalidate_if_promoted_outside_haven(struct data_context *d)
+{
+        const struct data_persistent_state *p = &d->persistent;
+
+        if (p->unproven || epoch_compare(p->led, p->epoch) >= 0 || d->desired.begin != DATA_START_VERIFIED ||
+            !was_promoted_outside_haven(d))
+                return;
+        data_log_event(d,
+                       "this replica has run as a primary outside haven, so it cannot be promoted until it "
+                       "has copied the data again");
+        (void)pg_create_marker(d, PG_MARKER_RAN_UNMANAGED);
+        (void)data_invalidate_replica(d);
+}
+
 static void engine_inspect(struct data_context *d)
 {
         pg_limits_before_inspect(d);
@@ -462,6 +492,7 @@ static void engine_inspect(struct data_context *d)
                 inspect_server(d);
         pg_limits_after_inspect(d);
         protect_data_of_unknown_origin(d);
+        invalidate_if_promoted_outside_haven(d);
         pg_warnings_report(d);
 }
 

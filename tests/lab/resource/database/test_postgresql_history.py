@@ -10,6 +10,7 @@ import data_nodes
 import test_data_postgresql
 from data_nodes import WAIT, Writer, groups
 from lab import wait_for
+from test_data_postgresql import as_postgres, by_hand
 from test_postgresql_keep import configure, promote, stop
 
 pytestmark = test_data_postgresql.pytestmark
@@ -118,3 +119,41 @@ def test_a_replica_that_lacks_wal_gets_it_before_the_comparison(group):
     wait_table(beta, "later")
     [(segment,)] = alpha.ask("select pg_walfile_name(pg_current_wal_lsn())")
     restart_replica(g, beta, lambda: os.unlink(os.path.join(beta.data, "pg_wal", segment)))
+
+
+@pytest.mark.parametrize("left", ["running", "stopped", "as a standby"])
+def test_a_replica_that_was_promoted_by_hand_does_not_take_over(group, left):
+    """The primary has failed in the meantime, so the replica is still recorded as synchronous."""
+    g = group("alpha", "beta")
+    alpha, beta = g.first("alpha")
+    alpha.connect().cursor().execute("create table orders as select 1 as id")
+    alpha.kill()
+    beta.close()
+    by_hand(beta, "promote")
+    beta.ask("delete from orders")
+    if left != "running":
+        by_hand(beta, "stop")
+    if left == "as a standby":
+        as_postgres("touch", beta.data + "/standby.signal")
+    beta.start()
+    g.give(beta)
+    wait_for(lambda: g.epoch in (beta.seen.get("left"), beta.seen.get("epoch")), WAIT, beta.story)
+    assert (beta.seen["left"], beta.seen["data"]) == (g.epoch, "stale")
+    g.decide(["alpha", "beta"])
+    alpha.start()
+    promote(g, alpha)
+    g.join(beta)
+    assert beta.ask("select id from orders") == [(1,)]
+    assert os.path.isdir(beta.data + ".haven-old")
+
+
+def test_a_replica_that_was_started_by_hand_as_a_standby_takes_over(group):
+    g = group("alpha", "beta")
+    alpha, beta = g.first("alpha")
+    alpha.kill()
+    stop(beta)
+    beta.close()
+    by_hand(beta, "start")
+    by_hand(beta, "stop")
+    beta.start()
+    promote(g, beta)
