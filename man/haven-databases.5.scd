@@ -544,11 +544,14 @@ promote that replica until it has caught up with the primary again. This restric
 the replica sync each transaction to disk before acknowledging it. A replica whose relay log cannot be read must also catch up before it can
 be promoted.
 
-A replica copies all data from the primary again (a full copy) if it cannot apply a transaction. A replica also makes a full copy if a
-client connects to the replica and runs a statement that MariaDB writes to the binary log. Even *FLUSH PRIVILEGES* and *ANALYZE TABLE* are
-written to the binary log. On a replica, use *FLUSH LOCAL* and *ANALYZE LOCAL* instead. haven limits how often a replica copies all data
-from the primary. If a replica has made three full copies less than 30 minutes apart, the next copy must wait until 30 minutes after the
-third. The replica does not replicate during that wait.
+A replica can be promoted only while its GTID history (*gtid_binlog_state*) is contained in the primary's. haven compares the histories
+twice a second, and checks before a promotion that each GTID domain ends with a replicated transaction. A replica that has a transaction of
+its own, or that cannot apply a transaction, copies all data from the primary again (a full copy). Even *FLUSH PRIVILEGES* and *ANALYZE
+TABLE* are such transactions; on a replica, use *FLUSH LOCAL* and *ANALYZE LOCAL* instead. A change made with *sql_log_bin* = 0 has no GTID,
+and is not detected. After three full copies less than 30 minutes apart, a replica stops replicating until 30 minutes after the third.
+
+A server that was started outside haven can have changed the data without a trace. A replica then cannot be promoted until it has taken a
+full copy. The last primary can be promoted again, in which case the replicas take a full copy. The replaced data is preserved.
 
 A MariaDB primary completes a commit as soon as any semi-synchronous replica acknowledges it, including a replica outside the cluster. A
 completed commit might then be missing on all of the cluster's own replicas. While an external replica with *rpl_semi_sync_slave_enabled* is
@@ -590,7 +593,7 @@ missing marker files alone do not cause a new copy of the database from the prim
 
 ## MariaDB marker files
 
-These files are in the subdirectory _.haven_ of the data directory. _running-BOOT_, _stopped_ and _crashed_ are empty files.
+These files are in the subdirectory _.haven_ of the data directory. _running-BOOT_, _stopped_, _crashed_ and _outside_ are empty files.
 
 _running-BOOT_
 	The server was started, and its files have not been synced to disk since that start. _BOOT_ is the first 8 characters of the kernel's
@@ -601,6 +604,15 @@ _stopped_
 
 _crashed_
 	The server crashed while it had non-transactional tables.
+
+_outside_
+	A server that haven did not start has used the data.
+
+_last-run_
+	The state in which haven's own server left the files. haven detects a run outside haven by comparing the files with this record.
+
+_history_
+	The result of the last comparison of the GTID history with the primary's.
 
 _restored_
 	An operator has run *haven database adopt* to start the group from this data directory. When this server becomes the primary, every

@@ -244,7 +244,7 @@ ignore it.
 
 _haven.foreign_
 	The server ran as a primary outside haven's control. While this file exists, haven never rewinds or deletes the data directory on its
-	own.
+	own. A replica that has run as a primary cannot be promoted until it has copied the data again.
 
 _haven.unique_
 	This data directory might hold the only copy of some data. haven creates _haven.unique_ in three cases: haven found data in the
