@@ -215,10 +215,10 @@ def test_restart_of_a_resource(cluster, tmp_path):
     c.wait_group("fragile", "beta")
 
 
-@pytest.mark.skipif("HAVEN_EARLIER_BUILD" not in os.environ, reason="HAVEN_EARLIER_BUILD does not name the build of an earlier release")
+@pytest.mark.skipif("HAVEN_OLDER_BUILD" not in os.environ, reason="HAVEN_OLDER_BUILD does not name the build of release 780f060")
 def test_maintenance_is_refused_beside_an_earlier_release(cluster):
     c = cluster(nodes=2, timing=CALM, service=None, groups=[group("app", ["first"])])
-    c["beta"].program = os.path.join(os.environ["HAVEN_EARLIER_BUILD"], "src/main/havend")
+    c["beta"].program = os.path.join(os.environ["HAVEN_OLDER_BUILD"], "src/main/havend")
     c.start()
     assert "run a release that supports it" in refusal(c, "maintenance", "group", "app", "on")
     c.haven("move", "app", "beta", node="alpha")

@@ -103,10 +103,10 @@ def expect_no_limit(c):
     wait_for(is_over, 10, "the reports have been exchanged")
 
 
-@pytest.mark.skipif("HAVEN_EARLIER_BUILD" not in os.environ, reason="HAVEN_EARLIER_BUILD does not name the build of an earlier release")
+@pytest.mark.skipif("HAVEN_OLDER_BUILD" not in os.environ, reason="HAVEN_OLDER_BUILD does not name the build of release 780f060")
 def test_an_earlier_release_keeps_the_timeout_short(lab, cluster):
     c = make(lab, cluster, startup="4s")
-    c["beta"].program = os.path.join(os.environ["HAVEN_EARLIER_BUILD"], "src/main/havend")
+    c["beta"].program = os.path.join(os.environ["HAVEN_OLDER_BUILD"], "src/main/havend")
     c.start()
     assert wait_freezing(c, False, ["alpha"])["freeze_text"].startswith("beta runs an earlier release")
     expect_no_limit(c)

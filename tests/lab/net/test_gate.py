@@ -380,12 +380,12 @@ def test_excluded_interfaces_get_no_filter(cluster):
 @pytest.mark.parametrize("earlier", ["clsact", "release"])
 def test_the_filter_blocks_after_it_has_moved_from_clsact_to_tcx(cluster, lab, earlier):
     """The earlier havend is killed, and leaves its filter in clsact."""
-    if earlier == "release" and "HAVEN_EARLIER_BUILD" not in os.environ:
-        pytest.skip("HAVEN_EARLIER_BUILD does not name the build of an earlier release")
+    if earlier == "release" and "HAVEN_OLDER_BUILD" not in os.environ:
+        pytest.skip("HAVEN_OLDER_BUILD does not name the build of release 780f060")
     c = cluster(arbiter="none", groups=both_families(), timing=DEAD)
     alpha = c["alpha"]
     if earlier == "release":
-        alpha.program = os.path.join(os.environ["HAVEN_EARLIER_BUILD"], "src/main/havend")
+        alpha.program = os.path.join(os.environ["HAVEN_OLDER_BUILD"], "src/main/havend")
     else:
         alpha.wrap = CLSACT_ONLY
     c.start()
@@ -408,13 +408,13 @@ def test_the_filter_blocks_after_it_has_moved_from_clsact_to_tcx(cluster, lab, e
 
 
 @needs_tcx
-@pytest.mark.skipif("HAVEN_EARLIER_BUILD" not in os.environ, reason="HAVEN_EARLIER_BUILD does not name the build of an earlier release")
+@pytest.mark.skipif("HAVEN_OLDER_BUILD" not in os.environ, reason="HAVEN_OLDER_BUILD does not name the build of release 780f060")
 def test_an_upgrade_in_place_loses_no_packet_and_keeps_the_filter(cluster, lab):
     c = cluster(arbiter="none", groups=both_families(), timing=DEAD)
     alpha = c["alpha"]
     alpha.program = os.path.join(alpha.machine.directory, "bin", "havend")
     os.makedirs(os.path.dirname(alpha.program))
-    earlier = os.path.join(os.environ["HAVEN_EARLIER_BUILD"], "src/main")
+    earlier = os.path.join(os.environ["HAVEN_OLDER_BUILD"], "src/main")
     names = [name for name in programs() if os.path.exists(os.path.join(earlier, name))]
     for name in names:
         install(alpha, name, os.path.join(earlier, name))

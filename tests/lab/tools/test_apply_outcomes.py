@@ -112,10 +112,10 @@ def test_a_node_is_removed_by_one_command(site):
     assert c.app() == before
 
 
-@pytest.mark.skipif("HAVEN_EARLIER_BUILD" not in os.environ, reason="HAVEN_EARLIER_BUILD does not name the build of an earlier release")
+@pytest.mark.skipif("HAVEN_OLDER_BUILD" not in os.environ, reason="HAVEN_OLDER_BUILD does not name the build of release 780f060")
 def test_a_node_of_an_earlier_release_prevents_a_change(site):
     c = site()
-    c["beta"].program = os.path.join(os.environ["HAVEN_EARLIER_BUILD"], "src/main/havend")
+    c["beta"].program = os.path.join(os.environ["HAVEN_OLDER_BUILD"], "src/main/havend")
     c.start()
     before, key = c.app(), c.read("alpha", KEY)
     for done in c.apply("alpha", c.marked(1), check=False), c.run("alpha", "rotate-key", check=False):

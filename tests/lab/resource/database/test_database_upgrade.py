@@ -7,27 +7,29 @@ import pytest
 from databases_haven import ENGINES, GROUP, DatabaseStorm, missing
 from test_upgrade import epochs, install, programs, release, restart
 
-EARLIER = os.environ.get("HAVEN_EARLIER_BUILD")
-pytestmark = [pytest.mark.memory,
-              pytest.mark.skipif(not EARLIER, reason="HAVEN_EARLIER_BUILD does not name the build of an earlier release")]
+RELEASES = {"HAVEN_EARLIER_BUILD": "bin", "HAVEN_OLDER_BUILD": "src/*"}  # where each build has its programs
+pytestmark = pytest.mark.memory
 
 
-def install_earlier_release(node):
+def install_earlier_release(node, variable):
     node.program = os.path.join(node.machine.directory, "bin", "havend")
     os.makedirs(os.path.dirname(node.program))
     for name in programs():
-        for path in glob.glob(os.path.join(EARLIER, "src", "*", name)):
+        for path in glob.glob(os.path.join(os.environ[variable], RELEASES[variable], name)):
             install(node, name, path)
 
 
+@pytest.mark.parametrize("variable", list(RELEASES))
 @pytest.mark.parametrize("engine", list(ENGINES))
-def test_a_rolling_upgrade_keeps_the_primary_and_every_write(lab, engine):
+def test_a_rolling_upgrade_keeps_the_primary_and_every_write(lab, engine, variable):
+    if variable not in os.environ:
+        pytest.skip(variable + " does not name the build of an earlier release")
     if missing(engine):
         pytest.skip(missing(engine))
     site = DatabaseStorm(lab, engine, seed=1)
     c = site.cluster
     for node in c.nodes.values():
-        install_earlier_release(node)
+        install_earlier_release(node, variable)
     try:
         site.start()
         site.wait_whole()

@@ -293,12 +293,12 @@ def test_mysql_is_refused(group, version, product):
     assert "OCF agent heartbeat:mysql" in alpha.seen["text"] and glob.glob(alpha.data + "/*") == before
 
 
-@pytest.mark.skipif("HAVEN_EARLIER_BUILD" not in os.environ, reason="HAVEN_EARLIER_BUILD does not name the build of an earlier release")
+@pytest.mark.skipif("HAVEN_OLDER_BUILD" not in os.environ, reason="HAVEN_OLDER_BUILD does not name the build of release 780f060")
 @pytest.mark.parametrize("old", NODES)
 def test_replication_with_an_earlier_release(lab, cluster, old):
     """beta gets its data, and with it the accounts, from a node of the other release."""
     d = Installation(lab, cluster, "skip-name-resolve\n")
-    d.c[old].program = os.path.join(os.environ["HAVEN_EARLIER_BUILD"], "src/main/havend")
+    d.c[old].program = os.path.join(os.environ["HAVEN_OLDER_BUILD"], "src/main/havend")
     lab.machines["beta"].run("install", "-d", "-o", "mysql", "/srv/data")
     orders = []
 

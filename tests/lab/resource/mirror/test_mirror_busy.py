@@ -111,9 +111,9 @@ def test_a_file_that_cannot_be_copied_is_named(cluster):
     wait_healthy(s.c)
 
 
-@pytest.mark.skipif("HAVEN_EARLIER_BUILD" not in os.environ, reason="HAVEN_EARLIER_BUILD does not name the build of an earlier release")
+@pytest.mark.skipif("HAVEN_OLDER_BUILD" not in os.environ, reason="HAVEN_OLDER_BUILD does not name the build of release 780f060")
 def test_busy_files_during_a_rolling_upgrade(cluster):
-    s = Site(cluster, settings="loss = 5m", programs={"beta": os.path.join(os.environ["HAVEN_EARLIER_BUILD"], "src/main/havend")})
+    s = Site(cluster, settings="loss = 5m", programs={"beta": os.path.join(os.environ["HAVEN_OLDER_BUILD"], "src/main/havend")})
 
     def write_on(node, until):
         writer = write(s, node, 0.03)

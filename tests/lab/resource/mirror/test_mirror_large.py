@@ -42,9 +42,9 @@ def test_a_file_that_is_sent_while_it_is_open_arrives_intact(cluster, fs):
     assert not s.quarantined("beta")
 
 
-@pytest.mark.skipif("HAVEN_EARLIER_BUILD" not in os.environ, reason="HAVEN_EARLIER_BUILD does not name the build of an earlier release")
+@pytest.mark.skipif("HAVEN_OLDER_BUILD" not in os.environ, reason="HAVEN_OLDER_BUILD does not name the build of release 780f060")
 def test_large_files_during_a_rolling_upgrade(cluster):
-    s = Site(cluster, settings="loss = 5m", programs={"beta": os.path.join(os.environ["HAVEN_EARLIER_BUILD"], "src/main/havend")})
+    s = Site(cluster, settings="loss = 5m", programs={"beta": os.path.join(os.environ["HAVEN_OLDER_BUILD"], "src/main/havend")})
     for primary in ("alpha", "beta"):
         if primary != "alpha":
             s.c.move_when_fit("site", primary)
