@@ -19,6 +19,8 @@
 /* A haven-cloud process of this age is restarted before a periodic check. The process reads the credentials
  * file only once, and the check should test the current contents. */
 #define HELPER_MAX_AGE span_s(600)
+/* How long the first attempt to assign an address waits for a read that is already running. */
+#define READ_PREEMPTION_DELAY span_s(1)
 
 struct cloud_account {
         struct cloud_account **list, *next;
@@ -27,6 +29,7 @@ struct cloud_account {
         struct cloud_address *first;
         size_t count;
         struct cloud_budget budget;
+        struct cloud_session session;
         /* While `busy`, fires when the reply is overdue. Otherwise fires when the next request is due. */
         uv_timer_t timer;
         /* The haven-cloud process. It needs no restart backoff, because it is started only when there is a
@@ -36,7 +39,9 @@ struct cloud_account {
         /* The address for which the current request runs, or NULL if that address has been unregistered. */
         struct cloud_address *requester;
         struct reconcile_step step;
+        uint32_t companions; /* The bits of the other addresses that the current request includes. */
         instant sent;
+        bool preempting; /* The timer will cancel the current request, because an assignment is waiting. */
 };
 
 static void on_timer(uv_timer_t *timer);
@@ -54,8 +59,16 @@ static void stop_helper(struct cloud_account *c)
 
 /* --- Replies --- */
 
+static void deliver_reply(const struct cloud_account *c, struct cloud_address *a,
+                          const struct cloud_reply *reply)
+{
+        reconcile_handle_reply(&a->state, c->step.operation, c->sent, instant_now(), reply);
+        a->on_reply(a->user, c->step.operation, c->sent, reply);
+}
+
 static void finish_request(struct cloud_account *c, const struct cloud_reply *reply)
 {
+        enum cloud_call_class calls = c->step.operation == CLOUD_ASSIGN ? CLOUD_WRITES : CLOUD_READS;
         struct cloud_address *a = c->requester;
         instant now = instant_now();
 
@@ -63,18 +76,24 @@ static void finish_request(struct cloud_account *c, const struct cloud_reply *re
         c->requester = NULL;
         cloud_budget_spend(&c->budget, now, c->step.urgent, reply->calls);
         if (reply->result == CLOUD_THROTTLED)
-                cloud_budget_pause_after_throttle(&c->budget, now, span_s(reply->retry_after_s));
+                cloud_budget_pause_after_throttle(&c->budget, calls, now, span_s(reply->retry_after_s));
         else
-                c->budget.throttles = 0;
-        /* Stop haven-cloud if it asks for that or the provider refused the request. The next process reads
-         * the credentials again and has no cached IDs. */
+                c->budget.pause[calls].throttles = 0;
+        /* Stop haven-cloud if it asks for that or the provider refused the request. The next process tries
+         * to renew the credentials and the IDs. */
         if (reply->restart || reply->result == CLOUD_REFUSED)
                 stop_helper(c);
         set_timer(c, SPAN_ZERO);
         if (!a)
                 return;
-        reconcile_handle_reply(&a->state, c->step.operation, c->sent, now, reply);
-        a->on_reply(a->user, c->step.operation, c->sent, reply);
+        for (struct cloud_address *o = c->first; o; o = o->next) {
+                if (!(o->companion_bit & reply->companions))
+                        continue;
+                memcpy(o->ids.action, a->ids.action, sizeof(o->ids.action));
+                o->ids.action_began = a->ids.action_began;
+                deliver_reply(c, o, reply);
+        }
+        deliver_reply(c, a, reply);
 }
 
 /* Ends the helper process, and fails the running request if there is one. */
@@ -99,7 +118,12 @@ static void send_message(struct cloud_account *c, const void *message, size_t si
 static void answer_permission_request(struct cloud_account *c)
 {
         const struct cloud_address *a = c->requester;
-        bool permitted = a && c->step.operation == CLOUD_ASSIGN && a->state.wanted && !a->state.passive;
+        uint32_t wanted = 0;
+
+        for (const struct cloud_address *o = c->first; o; o = o->next)
+                wanted |= o->state.wanted && !o->state.passive ? o->companion_bit : 0;
+        bool permitted = a && c->step.operation == CLOUD_ASSIGN && a->state.wanted && !a->state.passive &&
+                         wanted == c->companions;
         struct cloud_permission permission = {permitted ? a->permitted_until(a->user) : INSTANT_LONG_AGO};
 
         send_message(c, &permission, sizeof(permission));
@@ -118,17 +142,23 @@ static bool sanitize_reply(struct cloud_reply *reply)
 static void on_helper_readable(void *user, int events)
 {
         struct cloud_account *c = user;
-        struct cloud_reply reply;
-        size_t n = supervised_receive(&c->helper, &reply, sizeof(reply), MSG_TRUNC);
+        struct cloud_reply_message m;
+        size_t n = supervised_receive(&c->helper, &m, sizeof(m), MSG_TRUNC);
 
         if (n == 0)
                 return;
-        if (n != sizeof(reply) || !c->busy || !sanitize_reply(&reply))
+        bool asks = n == sizeof(m.reply) && m.reply.result == CLOUD_NEEDS_PERMISSION;
+        bool ends = n == sizeof(m) && m.reply.result != CLOUD_NEEDS_PERMISSION;
+        if ((!asks && !ends) || !c->busy || !sanitize_reply(&m.reply)) {
                 handle_helper_failure(c, "sent an invalid reply; after an upgrade, run 'haven restart'", "");
-        else if (reply.result == CLOUD_NEEDS_PERMISSION)
+        } else if (asks) {
                 answer_permission_request(c);
-        else
-                finish_request(c, &reply);
+        } else {
+                c->session = m.session;
+                if (c->requester)
+                        c->requester->ids = m.ids;
+                finish_request(c, &m.reply);
+        }
 }
 
 static void on_helper_exit(void *user, int status)
@@ -147,7 +177,31 @@ static int start_helper(struct cloud_account *c)
         struct child_setup setup = {.argv = argv, .environment = environment, .stdin_fd = -1};
 
         stop_helper(c);
+        for (struct cloud_address *a = c->first; a; a = a->next)
+                a->ids.stale = true;
         return c->program[0] ? supervised_start(&c->helper, &setup) : -ENOENT;
+}
+
+/* Adds the other addresses that the same API call can assign. */
+static void add_companions(struct cloud_account *c, struct cloud_request_message *m)
+{
+        const struct cloud_address *a = c->requester;
+        const struct cloud_vip *s = &a->request.vip;
+        bool shares = (s->type == PROVIDER_HETZNER_ALIAS || s->type == PROVIDER_AWS_PRIVATE) &&
+                      c->step.operation == CLOUD_ASSIGN && reconcile_can_share_assignment(&a->state);
+
+        c->companions = 0;
+        for (struct cloud_address *o = c->first; o; o = o->next) {
+                const struct cloud_vip *other = &o->request.vip;
+                o->companion_bit = 0;
+                if (!shares || o == a || m->companion_count == CLOUD_COMPANIONS_MAX ||
+                    other->type != s->type || strcmp(other->device, s->device) != 0 ||
+                    !reconcile_can_share_assignment(&o->state))
+                        continue;
+                o->companion_bit = 1U << m->companion_count;
+                c->companions |= o->companion_bit;
+                m->companion[m->companion_count++] = other->ip;
+        }
 }
 
 static void send_request(struct cloud_account *c, struct cloud_address *a, struct reconcile_step step)
@@ -156,6 +210,7 @@ static void send_request(struct cloud_account *c, struct cloud_address *a, struc
         bool is_long = s->type == PROVIDER_SCRIPT && step.operation == CLOUD_ASSIGN;
 
         c->busy = true;
+        c->preempting = false;
         c->requester = a;
         c->step = step;
         c->sent = instant_now();
@@ -164,10 +219,13 @@ static void send_request(struct cloud_account *c, struct cloud_address *a, struc
         bool is_old = step.operation == CLOUD_CHECK_ASSIGNABLE && !step.urgent &&
                       instant_reached(c->sent, instant_add(c->helper.started, HELPER_MAX_AGE));
         int error = c->helper.socket >= 0 && !is_old ? 0 : start_helper(c);
-        if (error)
+        if (error) {
                 handle_helper_failure(c, "cannot be started: ", strerror(-error));
-        else
-                send_message(c, &a->request, sizeof(a->request));
+                return;
+        }
+        struct cloud_request_message m = {.request = a->request, .ids = a->ids, .session = c->session};
+        add_companions(c, &m);
+        send_message(c, &m, sizeof(m));
 }
 
 /* Moves the address to the end of the list, so that addresses with equally urgent requests take turns. */
@@ -192,10 +250,10 @@ static void send_next_request(struct cloud_account *c)
         struct reconcile_step best_step = {0};
 
         for (struct cloud_address *a = c->first; a; a = a->next) {
-                struct reconcile_step step = reconcile_next_step(&a->state);
-                instant due = instant_max(step.due, cloud_budget_next_allowed(&c->budget, step.urgent));
-                next = instant_min(next, due);
-                if (instant_reached(now, due) && (!best || step.urgent > best_step.urgent)) {
+                struct reconcile_step step = reconcile_next_step(&a->state, &c->budget, now);
+                next = instant_min(next, step.due);
+                if (instant_reached(now, step.due) &&
+                    (!best || step.urgent + step.first > best_step.urgent + best_step.first)) {
                         best = a;
                         best_step = step;
                 }
@@ -212,6 +270,12 @@ static void on_timer(uv_timer_t *timer)
 {
         struct cloud_account *c = timer->data;
 
+        if (c->busy && c->preempting) { /* The canceled request remains due. */
+                stop_helper(c);
+                cloud_budget_spend(&c->budget, instant_now(), c->step.urgent, 1);
+                c->busy = false;
+                c->requester = NULL;
+        }
         if (c->busy)
                 handle_helper_failure(c, "does not respond", "");
         else
@@ -255,6 +319,8 @@ int cloud_address_register(struct cloud_address *a, const struct cloud_setup *se
         if (a->account != c) {
                 cloud_address_unregister(a);
                 a->account = c;
+                a->ids = (struct cloud_id_cache){0};
+                a->companion_bit = 0;
                 move_address_to_list_end(c, a);
                 c->count++;
         }
@@ -276,6 +342,7 @@ static void free_account(struct cloud_account *c)
                 at = &(*at)->next;
         *at = c->next;
         stop_helper(c);
+        explicit_bzero(&c->session, sizeof(c->session));
         supervised_destroy(&c->helper);
         uv_close((uv_handle_t *)&c->timer, loop_free_handle_data);
 }
@@ -299,8 +366,20 @@ void cloud_address_unregister(struct cloud_address *a)
 
 void cloud_address_reschedule(struct cloud_address *a)
 {
-        if (!a->account->busy)
-                set_timer(a->account, SPAN_ZERO);
+        struct cloud_account *c = a->account;
+        instant now = instant_now();
+
+        if (!c->busy) {
+                set_timer(c, SPAN_ZERO);
+                return;
+        }
+        /* An urgent read is not canceled, because it can make the assignment unnecessary. */
+        if (c->preempting || c->step.urgent)
+                return;
+        struct reconcile_step step = reconcile_next_step(&a->state, &c->budget, now);
+        c->preempting = step.first && instant_reached(now, step.due);
+        if (c->preempting)
+                set_timer(c, span_between(now, instant_add(c->sent, READ_PREEMPTION_DELAY)));
 }
 
 span cloud_address_poll_interval(const struct cloud_address *a, span wanted)

@@ -25,6 +25,8 @@ struct cloud_address {
 
         struct cloud_account *account;
         struct cloud_address *next;
+        struct cloud_id_cache ids;
+        uint32_t companion_bit; /* The address's bit in the current request for another address, or 0. */
 };
 
 struct cloud_setup {

@@ -3,7 +3,9 @@
 
 #define THROTTLE_BACKOFF_MIN span_s(1)
 #define THROTTLE_BACKOFF_MAX span_s(16)
-#define RETRY_AFTER_MAX      span_s(300)
+/* A script cannot pass on Retry-After, and its API might allow only 50 calls per hour. */
+#define SCRIPT_THROTTLE_BACKOFF_MAX span_s(120)
+#define RETRY_AFTER_MAX             span_s(300)
 /* The average number of API calls per address and polling interval. The assignment is read in every interval,
  * and a CLOUD_CHECK_ASSIGNABLE runs in every second one. */
 #define API_CALLS_PER_POLL_INTERVAL 2
@@ -25,16 +27,17 @@ void cloud_budget_set_limits(struct cloud_budget *b, enum provider_type kind, si
 {
         span refill = span_ms(rate_limits[kind].refill_ms);
 
+        b->pause_max = kind == PROVIDER_SCRIPT ? SCRIPT_THROTTLE_BACKOFF_MAX : THROTTLE_BACKOFF_MAX;
         b->urgent.refill = span_multiply(refill, 2);
         b->periodic.refill = span_multiply(refill, 2 * (int64_t)nodes);
         b->urgent.fill_time = b->periodic.fill_time = span_multiply(refill, rate_limits[kind].burst);
 }
 
-instant cloud_budget_next_allowed(const struct cloud_budget *b, bool urgent)
+instant cloud_budget_next_allowed(const struct cloud_budget *b, enum cloud_call_class calls, bool urgent)
 {
         const struct cloud_token_bucket *bucket = urgent ? &b->urgent : &b->periodic;
 
-        return instant_max(b->paused_until,
+        return instant_max(b->pause[calls].until,
                            instant_sub(instant_add(bucket->full_at, bucket->refill), bucket->fill_time));
 }
 
@@ -46,11 +49,12 @@ void cloud_budget_spend(struct cloud_budget *b, instant now, bool urgent, unsign
                 instant_add(instant_max(bucket->full_at, now), span_multiply(bucket->refill, calls));
 }
 
-void cloud_budget_pause_after_throttle(struct cloud_budget *b, instant now, span retry_after)
+void cloud_budget_pause_after_throttle(struct cloud_budget *b, enum cloud_call_class calls, instant now,
+                                       span retry_after)
 {
-        span pause = cloud_backoff(++b->throttles, THROTTLE_BACKOFF_MIN, THROTTLE_BACKOFF_MAX);
+        span pause = cloud_backoff(++b->pause[calls].throttles, THROTTLE_BACKOFF_MIN, b->pause_max);
 
-        b->paused_until = instant_add(now, span_max(pause, span_min(retry_after, RETRY_AFTER_MAX)));
+        b->pause[calls].until = instant_add(now, span_max(pause, span_min(retry_after, RETRY_AFTER_MAX)));
 }
 
 span cloud_budget_min_poll_interval(const struct cloud_budget *b, size_t addresses)

@@ -14,20 +14,27 @@ struct cloud_token_bucket {
         instant full_at; /* When the bucket is full again. */
 };
 
+/* Some providers limit reads and writes separately. */
+enum cloud_call_class { CLOUD_READS, CLOUD_WRITES };
+
 struct cloud_budget {
         struct cloud_token_bucket urgent, periodic;
-        instant paused_until; /* Set after the provider has throttled a call. */
-        unsigned throttles;   /* The number of consecutive throttled requests. */
+        span pause_max;
+        struct {
+                instant until;
+                unsigned throttles; /* The number of consecutive throttled requests. */
+        } pause[2];                 /* For each enum cloud_call_class. */
 };
 
 /* Sets this node's share of the provider's rate limit, in a cluster of `nodes` nodes. Calls that were already
  * made stay counted. */
 void cloud_budget_set_limits(struct cloud_budget *b, enum provider_type kind, size_t nodes);
 /* Returns the earliest time for the next request. */
-instant cloud_budget_next_allowed(const struct cloud_budget *b, bool urgent);
+instant cloud_budget_next_allowed(const struct cloud_budget *b, enum cloud_call_class calls, bool urgent);
 void cloud_budget_spend(struct cloud_budget *b, instant now, bool urgent, unsigned calls);
-/* Pauses all requests after a throttled one: for `retry_after`, or longer if the throttling persists. */
-void cloud_budget_pause_after_throttle(struct cloud_budget *b, instant now, span retry_after);
+/* Pauses the requests of one class after a throttled one: for `retry_after`, or longer if the throttling persists. */
+void cloud_budget_pause_after_throttle(struct cloud_budget *b, enum cloud_call_class calls, instant now,
+                                       span retry_after);
 /* Returns the shortest polling interval that keeps the periodic API calls for `addresses` virtual IPs within
  * the rate limit. */
 span cloud_budget_min_poll_interval(const struct cloud_budget *b, size_t addresses);

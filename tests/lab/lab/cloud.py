@@ -9,12 +9,15 @@ routes: its client reaches a virtual IP only through the gateway, and only on th
 
 Faults, as attributes: `latency` and `move_time` in seconds; `lag`, the age of the state that reads show; `failing`, a status
 with which every API request is answered (429 or 5xx); `unreachable`, the names of machines whose API requests get no answer;
-`read_only`, the names of machines whose writes are forbidden. hold() keeps a write back, to complete it later."""
+`read_only`, the names of machines whose writes are forbidden; `failing_actions`, which maps a regular expression for the method,
+path and body of a request to a status, or to HANG; `metadata_failing`, the status of every response of the metadata service.
+hold() keeps a write back, to complete it later."""
 import collections
 import contextlib
 import http.server
 import json
 import os
+import re
 import socket
 import ssl
 import threading
@@ -26,6 +29,7 @@ from .rtnl import socket_in
 from .tools import run
 
 RETRY_AFTER = 2
+HANG = "hang"
 
 Call = collections.namedtuple("Call", "at machine what status assigns")
 
@@ -40,6 +44,9 @@ class Request:
         self.method, self.path, self.headers, self.machine = handler.command, url.path, handler.headers, machine
         self.query = dict(urllib.parse.parse_qsl(url.query))
         self.body = handler.rfile.read(int(handler.headers.get("Content-Length", 0)))
+
+    def __str__(self):
+        return "%s %s %s" % (self.method, self.path, self.body.decode())
 
     def json(self):
         return json.loads(self.body)
@@ -89,6 +96,21 @@ class Held:
             wait_for(self.done.is_set, 30, "the held write is carried out")
 
 
+class Bucket:
+    """A rate limit: `size` requests, refilled at `rate` per second."""
+
+    def __init__(self, size, rate):
+        self.size, self.rate, self.tokens, self.fewest, self.filled_at = size, rate, size, size, now()
+
+    def take(self):
+        self.tokens, self.filled_at = min(self.size, self.tokens + (now() - self.filled_at) * self.rate), now()
+        self.fewest = min(self.fewest, self.tokens - 1)
+        if self.tokens < 1:
+            return False
+        self.tokens -= 1
+        return True
+
+
 class Cloud:
     """A subclass sets `provider`, and implements options(), metadata(), api(), assigns() and error()."""
 
@@ -96,6 +118,7 @@ class Cloud:
     address, prefix = "203.0.113.10", 32
     translates = False  # the address is translated to the machine's own
     limit = (50, 5.0)  # the token bucket of the API: its size, and tokens per second
+    action_limits = {}  # further buckets, each for the requests that match a regular expression
 
     def __init__(self, lab):
         self.lab, self.lock, self.closed = lab, threading.RLock(), threading.Event()
@@ -104,7 +127,9 @@ class Cloud:
         self.holds, self.every_hold, self.calls, self.crashes = {}, [], [], []
         self.history = [(0, {})]  # (since, {address: name of the machine})
         self.routed, self.macs = {}, {}
-        self.tokens, self.fewest_tokens, self.filled_at = self.limit[0], self.limit[0], now()
+        self.failing_actions, self.metadata_failing = {}, None
+        self.bucket = Bucket(*self.limit)
+        self.action_buckets = {pattern: Bucket(*limit) for pattern, limit in self.action_limits.items()}
         self.credentials = os.path.join(lab.directory, self.provider + ".credentials")
         self.client = lab.add_client("client%d" % len(lab.clients))
         self.client_address, self.table = "198.51.100.%d" % self.client.number, "cloud%d" % self.client.number
@@ -235,19 +260,21 @@ class Cloud:
         self.every_hold.append(self.holds[name])
         return self.holds[name]
 
-    def take_token(self):
-        size, rate = self.limit
-        self.tokens, self.filled_at = min(size, self.tokens + (now() - self.filled_at) * rate), now()
-        self.fewest_tokens = min(self.fewest_tokens, self.tokens - 1)
-        if self.tokens < 1:
-            return False
-        self.tokens -= 1
-        return True
+    @property
+    def fewest_tokens(self):
+        return min(bucket.fewest for bucket in [self.bucket, *self.action_buckets.values()])
+
+    def take_token(self, request):
+        return self.bucket.take() and all(b.take() for pattern, b in self.action_buckets.items() if re.search(pattern, str(request)))
+
+    def injected(self, request):
+        return next((status for pattern, status in list(self.failing_actions.items()) if re.search(pattern, str(request))), self.failing)
 
     def answer(self, request, allowed):
         try:
-            if self.failing or not allowed:
-                raise Refusal(self.failing or 429, None, "injected" if allowed else "the rate limit is exceeded")
+            failing = self.injected(request)
+            if failing or not allowed:
+                raise Refusal(failing or 429, None, "injected" if allowed else "the rate limit is exceeded")
             return self.api(request)
         except Refusal as refusal:
             status, body = self.error(*refusal.args)
@@ -258,13 +285,18 @@ class Cloud:
 
     def serve(self, request):
         if request.path.startswith("/metadata/"):
+            if self.metadata_failing:
+                return self.metadata_failing, "", {}
             with self.lock:
                 return (*self.metadata(request, request.path.removeprefix("/metadata/")), {})
         name, at, assigns = request.machine.name, now(), self.assigns(request)
         with self.lock:
-            allowed = self.take_token()
+            allowed = self.take_token(request)
             held = self.holds.pop(name, None) if assigns else None
-        if name in self.unreachable:
+        if self.injected(request) == HANG:
+            self.calls.append(Call(at, name, str(request), 0, assigns))
+            self.closed.wait()
+        if name in self.unreachable or self.closed.is_set():
             raise ConnectionError("the connection is closed without an answer")
         if held:
             held.arrived.set()
@@ -272,7 +304,7 @@ class Cloud:
         time.sleep(self.latency)
         with self.lock:
             status, body, headers = self.answer(request, allowed)
-            self.calls.append(Call(at, name, "%s %s %s" % (request.method, request.path, request.body.decode()), status, assigns))
+            self.calls.append(Call(at, name, str(request), status, assigns))
         if held:
             held.done.set()
         return status, body, headers

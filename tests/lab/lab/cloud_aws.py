@@ -13,6 +13,7 @@ from .cloud import Cloud, Refusal
 REGION, VPC, ROLE, ALLOCATION = "eu-central-1", "vpc-0a1b2c3d", "haven-node", "eipalloc-0a1b2c3d"
 TABLES = ("rtb-0000000a", "rtb-0000000b")  # the client's subnet uses the last one
 METADATA_TOKEN = "AQAEAtokenOfTheMetadata=="
+READS = ("DescribeNetworkInterfaces", "DescribeAddresses", "DescribeRouteTables")
 WRITES = ("AssignPrivateIpAddresses", "AssociateAddress", "ReplaceRoute")
 
 
@@ -33,10 +34,13 @@ def values(form, prefix):
 
 
 class Aws(Cloud):
+    action_limits = {**{"Action=%s&" % action: (100, 20.0) for action in READS}, **{"Action=%s&" % action: (50, 5.0) for action in WRITES}}
+    address_limit = 10  # private IPv4 addresses for each interface, including the primary one
+
     def __init__(self, lab):
         self.key = {"AccessKeyId": "ASIALABROLE1", "SecretAccessKey": "secret/of+the/role1", "Token": "session/token+of/the/role1=="}
         self.has_role, self.source_check, self.other_elastic = True, set(), set()
-        self.tables = list(TABLES)
+        self.tables, self.deleted_tables = list(TABLES), set()  # `tables` have the route
         super().__init__(lab)
 
     def options(self):
@@ -119,6 +123,9 @@ class Aws(Cloud):
 
     def AssignPrivateIpAddresses(self, form):
         name = self.interface_named(form["NetworkInterfaceId"])
+        own = {a for a, holder in self.state().items() if holder == name and self.is_private(a)}
+        if len(own | set(values(form, "PrivateIpAddress"))) >= self.address_limit:
+            raise Refusal(400, "PrivateIpAddressLimitExceeded", "Number of private addresses will exceed limit.")
         for address in values(form, "PrivateIpAddress"):
             if self.state().get(address) not in (None, name) and form.get("AllowReassignment") != "true":
                 raise Refusal(400, "InvalidParameterValue", "%s is assigned, but move is not allowed" % address)
@@ -145,10 +152,18 @@ class Aws(Cloud):
             own = {"destinationCidrBlock": self.address + "/32", "networkInterfaceId": self.interface_id(name) or "eni-deleted",
                    "state": "active" if name else "blackhole"}
             return [{"destinationCidrBlock": "10.77.0.0/16", "gatewayId": "local", "state": "active"}] + [own] * (table in self.tables)
-        return {"routeTableSet": [{"routeTableId": t, "vpcId": VPC, "routeSet": routes(t)} for t in values(form, "RouteTableId")]}
+        self.require_tables(values(form, "RouteTableId"))
+        filtered = values(form, "Filter.1.Value") if form.get("Filter.1.Name") == "route-table-id" else []
+        found = values(form, "RouteTableId") + [t for t in filtered if t not in self.deleted_tables]
+        return {"routeTableSet": [{"routeTableId": t, "vpcId": VPC, "routeSet": routes(t)} for t in found]}
+
+    def require_tables(self, tables):
+        for table in self.deleted_tables.intersection(tables):
+            raise Refusal(400, "InvalidRouteTableID.NotFound", "The routeTable ID '%s' does not exist" % table)
 
     def ReplaceRoute(self, form):
         table = form["RouteTableId"]
+        self.require_tables([table])
         if table not in self.tables or form["DestinationCidrBlock"] != self.address + "/32":
             raise Refusal(400, "InvalidParameterValue", "There is no route defined for the destination in the route table.")
         self.reassign((table, self.address), self.interface_named(form["NetworkInterfaceId"]), table == TABLES[-1] and self.address)

@@ -12,11 +12,12 @@ NETWORK = 4711
 CREATED = "2024-01-01T00:00:00+00:00"
 LOCATION = {"id": 1, "name": "fsn1", "description": "", "country": "DE", "city": "", "latitude": 0, "longitude": 0,
             "network_zone": "eu-central"}
-CODES = {429: "rate_limit_exceeded", 502: "bad_gateway", 503: "maintenance"}
+CODES = {401: "unauthorized", 403: "forbidden", 404: "not_found", 429: "rate_limit_exceeded", 502: "bad_gateway", 503: "maintenance"}
 
 
 class Hetzner(Cloud):
     limit = (3600, 1.0)
+    alias_limit = 5  # for each server and network
     page_size = 2  # fewer entries than a client asks for, so that it must follow the pages
 
     def __init__(self, lab):
@@ -102,6 +103,8 @@ class Hetzner(Cloud):
         name = self.server_named(number)
         if body["network"] != NETWORK:
             raise Refusal(422, "server_not_attached_to_network", "the server is not attached to the network")
+        if len(body["alias_ips"]) > self.alias_limit:
+            raise Refusal(422, "invalid_input", "too many alias IPs")
 
         def check():
             if any(self.state().get(address) not in (None, name) for address in body["alias_ips"]):
@@ -137,7 +140,7 @@ class Hetzner(Cloud):
             "/networks/ID": lambda: {"network": self.network()},
             "/actions": lambda: {"actions": [dict(self.actions[int(request.query["id"]) - 1])]},
             "/actions/ID": lambda: {"action": dict(self.actions[number - 1])},
-        }[what[1]](), {"RateLimit-Limit": self.limit[0], "RateLimit-Remaining": int(self.tokens)}
+        }[what[1]](), {"RateLimit-Limit": self.limit[0], "RateLimit-Remaining": int(self.bucket.tokens)}
 
 
 class HetznerFloating(Hetzner):
@@ -156,6 +159,7 @@ class HetznerAlias(Hetzner):
 class Robot(Cloud):
     """The API that the example of a provider script uses."""
     provider = "script"
+    action_limits = {"^GET ": (100, 100 / 3600), "^POST ": (50, 50 / 3600)}
 
     def __init__(self, lab):
         super().__init__(lab)

@@ -210,13 +210,14 @@ def test_a_switchover_is_canceled_before_the_stop_if_the_target_cannot_assign(la
     s.wait_served("beta")
 
 
-def test_a_refused_assignment_fails_the_start(lab, cluster):
+def test_a_refused_assignment_makes_the_group_prefer_another_node(lab, cluster):
     s = Site(lab, cluster, "aws-private").start()
     s.cloud.read_only.add("beta")
     s.c.haven("move", "web", "beta", check=False)
     s.wait_event("beta", "UnauthorizedOperation")
     s.wait_served("alpha")
-    wait_problem(s.c, "failure-recorded", node="beta")
+    wait_problem(s.c, "provider-refused", node="beta")
+    assert_no_failure(s)
 
 
 def test_no_failback_interrupts_an_assignment(lab, cluster):
@@ -340,6 +341,7 @@ def test_the_certificate_of_the_api_is_verified(lab, cluster):
 
 def test_several_alias_ips_share_a_helper_and_keep_the_aliases_of_others(lab, cluster):
     cloud = HetznerAlias(lab)
+    cloud.alias_limit = 6
     more = ["10.77.0.%d" % number for number in range(112, 116)]
     for address in more + ["10.77.0.50"]:
         cloud.add_address(address)

@@ -55,13 +55,14 @@ static json_t *describe_own_interface(struct cloud_job *j)
 /* --- Secondary private addresses --- */
 
 /* Reports the address as assigned to this node if the instance metadata lists it, and as pending otherwise.
- * AWS assigns addresses asynchronously, and only the metadata shows that it has finished. */
+ * AWS assigns addresses asynchronously, and only the metadata shows that it has finished. If the metadata
+ * service fails, the word of the API counts. */
 static bool confirm_assignment_in_metadata(struct cloud_job *j)
 {
         char list[4096], *rest = NULL;
 
         if (!aws_interface_metadata(j, "local-ipv4s", list, sizeof(list)))
-                return false;
+                return cloud_job_tolerate_failure(j) && cloud_job_set_assigned_machine(j, j->cache->own_id);
         for (const char *line = strtok_r(list, "\r\n", &rest); line; line = strtok_r(NULL, "\r\n", &rest))
                 if (cloud_job_matches_address(j, line))
                         return cloud_job_set_location(j, CLOUD_ASSIGNED_HERE, j->cache->own_id);
@@ -97,11 +98,12 @@ static bool private_ip_read_assignment(struct cloud_job *j)
  * AssignPrivateIpAddresses cannot be tested, because that action has no dry run. */
 static bool private_ip_check_assignable(struct cloud_job *j)
 {
-        char subnet[PROVIDER_ID_SIZE];
+        char *subnet = j->cache->subnet;
         struct ip ip;
         uint8_t bits;
 
-        if (!aws_interface_metadata(j, "subnet-ipv4-cidr-block", subnet, sizeof(subnet)))
+        if (!aws_interface_metadata(j, "subnet-ipv4-cidr-block", subnet, PROVIDER_ID_SIZE) &&
+            !(subnet[0] && cloud_job_tolerate_failure(j)))
                 return false;
         return (ip_parse_prefix(subnet, &ip, &bits) == 0 && ip_same_network(&ip, &j->vip->ip, bits)) ||
                cloud_job_fail(j, CLOUD_REFUSED,
@@ -111,14 +113,19 @@ static bool private_ip_check_assignable(struct cloud_job *j)
 
 static bool private_ip_assign(struct cloud_job *j)
 {
-        char query[QUERY_SIZE];
+        char query[QUERY_SIZE], ip[IP_TEXT_SIZE];
 
         if (!find_own_interface(j))
                 return false;
-        text_format(query, sizeof(query),
-                    "&NetworkInterfaceId=%s&PrivateIpAddress.1=%s&AllowReassignment=true", j->cache->own_id,
-                    j->ip);
-        return call_ec2_action(j, AWS_WRITE, "AssignPrivateIpAddresses", query);
+        size_t used = text_format(query, sizeof(query),
+                                  "&NetworkInterfaceId=%s&AllowReassignment=true&PrivateIpAddress.1=%s",
+                                  j->cache->own_id, j->ip);
+        for (uint32_t i = 0; i < j->companion_count; i++)
+                used += text_format(query + used, sizeof(query) - used, "&PrivateIpAddress.%u=%s", i + 2,
+                                    ip_format(&j->companion[i], ip));
+        j->reply.accepted = call_ec2_action(j, AWS_WRITE, "AssignPrivateIpAddresses", query);
+        j->reply.companions = j->reply.accepted ? (1U << j->companion_count) - 1 : 0;
+        return j->reply.accepted;
 }
 
 const struct cloud_provider_ops aws_private_ip_ops = {private_ip_read_assignment, private_ip_check_assignable,
@@ -145,18 +152,20 @@ static bool elastic_ip_read_assignment(struct cloud_job *j)
 }
 
 /* Fails the job if the interface's primary address already has a different Elastic IP. Associating the
- * virtual IP would displace that one. */
+ * virtual IP would displace that one. If the interface cannot be read, an assignment uses the last result. */
 static bool has_no_other_elastic_ip(struct cloud_job *j)
 {
         json_t *list = describe_own_interface(j);
         const json_t *association = json_object_get(json_array_get(list, 0), "association");
         const char *other = json_get_string(association, "publicIp");
-        bool ok = list != NULL;
 
-        if (json_get_string(association, "allocationId")[0] && !cloud_job_matches_address(j, other))
-                ok = cloud_job_fail(j, CLOUD_REFUSED,
-                                    "%s already has the Elastic IP %s, and can have only one", j->vip->device,
-                                    other);
+        if (!list)
+                return j->operation == CLOUD_ASSIGN && j->cache->is_vacant && cloud_job_tolerate_failure(j);
+        j->cache->is_vacant =
+                !json_get_string(association, "allocationId")[0] || cloud_job_matches_address(j, other);
+        bool ok = j->cache->is_vacant ||
+                  cloud_job_fail(j, CLOUD_REFUSED, "%s already has the Elastic IP %s, and can have only one",
+                                 j->vip->device, other);
         json_decref(list);
         return ok;
 }
@@ -177,7 +186,9 @@ static bool elastic_ip_check_assignable(struct cloud_job *j)
 
 static bool elastic_ip_assign(struct cloud_job *j)
 {
-        return (j->cache->address_id[0] || elastic_ip_read_assignment(j)) && associate_address(j, AWS_WRITE);
+        j->reply.accepted =
+                (j->cache->address_id[0] || elastic_ip_read_assignment(j)) && associate_address(j, AWS_WRITE);
+        return j->reply.accepted;
 }
 
 const struct cloud_provider_ops aws_elastic_ip_ops = {elastic_ip_read_assignment, elastic_ip_check_assignable,
@@ -208,45 +219,45 @@ static const json_t *find_route(const struct cloud_job *j, const json_t *tables,
         return NULL;
 }
 
-/* For each configured VPC route table, stores the ID of the network interface to which it routes the address,
- * or "" if the route is not active. */
-static bool get_route_targets(struct cloud_job *j, char target[static PROVIDER_TABLES_MAX][PROVIDER_ID_SIZE])
+/* Returns the configured route tables, or NULL. `parameter` is the name under which their IDs are sent. */
+static json_t *describe_route_tables(struct cloud_job *j, const char *prefix, const char *parameter)
 {
-        const struct cloud_vip *s = j->vip;
         char query[QUERY_SIZE];
-        size_t used = 0;
+        size_t used = text_format(query, sizeof(query), "%s", prefix);
 
-        for (uint32_t i = 0; i < s->route_table_count; i++)
-                used += text_format(query + used, sizeof(query) - used, "&RouteTableId.%u=%s", i + 1,
-                                    s->route_table[i]);
-        json_t *tables = used && find_own_interface(j)
-                                 ? call_describe_action(j, "DescribeRouteTables", query, "routeTableSet")
-                                 : NULL;
-        bool ok = tables != NULL;
-        for (uint32_t i = 0; ok && i < s->route_table_count; i++) {
-                const json_t *route = find_route(j, tables, s->route_table[i]);
-                bool active = strcmp(json_get_string(route, "state"), "active") == 0;
-                text_copy(target[i], PROVIDER_ID_SIZE,
-                          active ? json_get_string(route, "networkInterfaceId") : "");
-                if (!route)
-                        ok = cloud_job_fail(j, CLOUD_REFUSED,
-                                            "the route table %s has no route for %s/%zu; create the route",
-                                            s->route_table[i], j->ip, 8 * ip_size(&s->ip));
-        }
-        json_decref(tables);
-        return ok;
+        for (uint32_t i = 0; i < j->vip->route_table_count; i++)
+                used += text_format(query + used, sizeof(query) - used, "&%s.%u=%s", parameter, i + 1,
+                                    j->vip->route_table[i]);
+        return call_describe_action(j, "DescribeRouteTables", query, "routeTableSet");
 }
 
+/* The address is here if all of its routes lead here. A table that lacks the route or has been deleted cannot
+ * be changed, so it only fails the check. */
 static bool route_read_assignment(struct cloud_job *j)
 {
-        char target[PROVIDER_TABLES_MAX][PROVIDER_ID_SIZE];
+        const struct cloud_vip *s = j->vip;
+        const char *holder = NULL;
 
-        if (!get_route_targets(j, target))
+        if (!find_own_interface(j))
                 return false;
-        for (uint32_t i = 0; i < j->vip->route_table_count; i++)
-                if (strcmp(target[i], j->cache->own_id) != 0)
-                        return cloud_job_set_assigned_machine(j, target[i]);
-        return cloud_job_set_assigned_machine(j, j->cache->own_id);
+        json_t *tables = describe_route_tables(j, "", "RouteTableId");
+        /* AWS refuses the whole request if one ID does not exist. A filter skips such an ID. */
+        if (!tables && j->reply.calls > 0 && j->reply.result == CLOUD_REFUSED &&
+            cloud_job_tolerate_failure(j))
+                tables = describe_route_tables(j, "&Filter.1.Name=route-table-id", "Filter.1.Value");
+        for (uint32_t i = 0; tables && i < s->route_table_count; i++) {
+                const json_t *route = find_route(j, tables, s->route_table[i]);
+                bool active = strcmp(json_get_string(route, "state"), "active") == 0;
+                if (!route)
+                        cloud_job_fail(j, CLOUD_REFUSED,
+                                       "the route table %s has no route for %s/%zu; create the route",
+                                       s->route_table[i], j->ip, 8 * ip_size(&s->ip));
+                else if (!holder || strcmp(holder, j->cache->own_id) == 0)
+                        holder = active ? json_get_string(route, "networkInterfaceId") : "";
+        }
+        bool ok = holder && cloud_job_tolerate_failure(j) && cloud_job_set_assigned_machine(j, holder);
+        json_decref(tables);
+        return ok;
 }
 
 static bool replace_route(struct cloud_job *j, enum aws_mode mode, const char *table)
@@ -275,15 +286,17 @@ static bool route_check_assignable(struct cloud_job *j)
         return ok;
 }
 
+/* Changes every table that can be changed. The job fails with the first error. */
 static bool route_assign(struct cloud_job *j)
 {
-        char target[PROVIDER_TABLES_MAX][PROVIDER_ID_SIZE];
-        bool ok = get_route_targets(j, target);
-
-        for (uint32_t i = 0; ok && i < j->vip->route_table_count; i++)
-                if (strcmp(target[i], j->cache->own_id) != 0)
-                        ok = replace_route(j, AWS_WRITE, j->vip->route_table[i]);
-        return ok;
+        if (!find_own_interface(j))
+                return false;
+        for (uint32_t i = 0; i < j->vip->route_table_count; i++) {
+                j->reply.accepted |= replace_route(j, AWS_WRITE, j->vip->route_table[i]);
+                if (j->reply.result == CLOUD_THROTTLED || j->reply.calls == 0)
+                        break; /* The cause is not in the table. */
+        }
+        return j->reply.result == CLOUD_OK;
 }
 
 const struct cloud_provider_ops aws_route_ops = {route_read_assignment, route_check_assignable, route_assign};

@@ -10,12 +10,11 @@
 /* How often the IAM role's credentials are fetched again. This is always in time, because AWS publishes new
  * credentials at least five minutes before the current ones expire. */
 #define CREDENTIALS_REFRESH_INTERVAL span_s(120)
+#define CREDENTIALS_RETRY_INTERVAL   span_s(30)
 
 static struct {
         char metadata_token[512];
         instant metadata_token_due;
-        char region[PROVIDER_ID_SIZE];
-        char key_id[CREDENTIAL_VALUE_SIZE], key[CREDENTIAL_VALUE_SIZE], session[CREDENTIAL_VALUE_SIZE];
         instant key_due;
 } aws_session;
 
@@ -57,10 +56,10 @@ static bool find_region(struct cloud_job *j)
         char region[PROVIDER_ID_SIZE];
 
         if (j->account->region[0])
-                text_copy(aws_session.region, sizeof(aws_session.region), j->account->region);
-        return aws_session.region[0] ||
+                text_copy(j->session->region, sizeof(j->session->region), j->account->region);
+        return j->session->region[0] ||
                (get_metadata(j, "placement/region", "the region", region, sizeof(region)) &&
-                cloud_job_store_id(j, aws_session.region, region, "region"));
+                cloud_job_store_id(j, j->session->region, region, "region"));
 }
 
 static bool fetch_role_credentials(struct cloud_job *j)
@@ -74,26 +73,46 @@ static bool fetch_role_credentials(struct cloud_job *j)
         if (!get_metadata(j, path, "the credentials of the IAM role", text, sizeof(text)))
                 return false;
         json_t *json = json_loads(text, 0, NULL);
-        text_copy(aws_session.key_id, sizeof(aws_session.key_id), json_get_string(json, "AccessKeyId"));
-        text_copy(aws_session.key, sizeof(aws_session.key), json_get_string(json, "SecretAccessKey"));
-        text_copy(aws_session.session, sizeof(aws_session.session), json_get_string(json, "Token"));
+        const char *key_id = json_get_string(json, "AccessKeyId"),
+                   *key = json_get_string(json, "SecretAccessKey");
+        bool complete = key_id[0] && key[0];
+        if (complete) {
+                text_copy(j->session->key_id, sizeof(j->session->key_id), key_id);
+                text_copy(j->session->key, sizeof(j->session->key), key);
+                text_copy(j->session->token, sizeof(j->session->token), json_get_string(json, "Token"));
+        }
         json_decref(json);
-        if (!aws_session.key_id[0] || !aws_session.key[0])
+        if (!complete)
                 return cloud_job_fail(j, CLOUD_REFUSED,
                                       "the metadata service has no credentials for the IAM role %s", role);
-        redact_add_secret(aws_session.key, strlen(aws_session.key));
-        redact_add_secret(aws_session.session, strlen(aws_session.session));
+        redact_add_secret(j->session->key, strlen(j->session->key));
+        redact_add_secret(j->session->token, strlen(j->session->token));
         aws_session.key_due = instant_add(instant_now(), CREDENTIALS_REFRESH_INTERVAL);
         return true;
+}
+
+/* A key is kept until there is a new one, because it is valid for hours. An assignment does not wait for the
+ * metadata service. If the key has expired, the read that follows the refusal renews it. */
+static bool find_role_key(struct cloud_job *j)
+{
+        if (!j->session->key[0])
+                return fetch_role_credentials(j);
+        if (j->operation == CLOUD_ASSIGN || j->refusal[0] ||
+            instant_before(instant_now(), aws_session.key_due) || fetch_role_credentials(j))
+                return true;
+        if (j->reply.result != CLOUD_REFUSED)
+                aws_session.key_due = instant_add(instant_now(), CREDENTIALS_RETRY_INTERVAL);
+        return cloud_job_tolerate_failure(j);
 }
 
 static bool find_access_key(struct cloud_job *j)
 {
         if (!j->account->credentials[0])
-                return instant_before(instant_now(), aws_session.key_due) || fetch_role_credentials(j);
-        credentials_find(j->credentials, "AWS_SESSION_TOKEN", aws_session.session);
-        return (credentials_find(j->credentials, "AWS_ACCESS_KEY_ID", aws_session.key_id) &&
-                credentials_find(j->credentials, "AWS_SECRET_ACCESS_KEY", aws_session.key)) ||
+                return find_role_key(j);
+        if (!credentials_find(j->credentials, "AWS_SESSION_TOKEN", j->session->token))
+                j->session->token[0] = '\0';
+        return (credentials_find(j->credentials, "AWS_ACCESS_KEY_ID", j->session->key_id) &&
+                credentials_find(j->credentials, "AWS_SECRET_ACCESS_KEY", j->session->key)) ||
                cloud_job_fail(j, CLOUD_REFUSED,
                               "the credentials file %s must set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY",
                               j->account->credentials);
@@ -137,19 +156,19 @@ json_t *aws_call(struct cloud_job *j, enum aws_mode mode, const char *action, co
         if (j->account->url[0])
                 text_format(url, sizeof(url), "%s/", j->account->url);
         else
-                text_format(url, sizeof(url), "https://ec2.%s.amazonaws.com%s/", aws_session.region,
-                            strncmp(aws_session.region, "cn-", 3) == 0 ? ".cn" : "");
+                text_format(url, sizeof(url), "https://ec2.%s.amazonaws.com%s/", j->session->region,
+                            strncmp(j->session->region, "cn-", 3) == 0 ? ".cn" : "");
         text_format(body, sizeof(body), "Action=%s&Version=" API_VERSION "%s%s", action, parameters,
                     mode == AWS_DRY_RUN ? "&DryRun=true" : "");
-        text_format(signature, sizeof(signature), "aws:amz:%s:ec2", aws_session.region);
+        text_format(signature, sizeof(signature), "aws:amz:%s:ec2", j->session->region);
         struct http_request request = {.url = url,
                                        .body = body,
                                        .content_type = "application/x-www-form-urlencoded",
                                        .header = "X-Amz-Security-Token",
-                                       .header_value = aws_session.session[0] ? aws_session.session : NULL,
+                                       .header_value = j->session->token[0] ? j->session->token : NULL,
                                        .signature = signature,
-                                       .key_id = aws_session.key_id,
-                                       .key = aws_session.key,
+                                       .key_id = j->session->key_id,
+                                       .key = j->session->key,
                                        .assigns = mode == AWS_WRITE};
         return cloud_http_call(j, &request, &response) ? parse_response(j, mode, action, &response) : NULL;
 }

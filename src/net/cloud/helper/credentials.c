@@ -56,13 +56,13 @@ static void load_secrets(struct credentials *c, const char *path)
                                            : file_read(path, c->text, sizeof(c->text) - 1);
 
         if (n < 0)
-                text_format(c->error, sizeof(c->error), "cannot read the credentials file %s: %s", path,
-                            n == -EINVAL ? "not a regular file" : strerror((int)-n));
+                text_format(c->file_error, sizeof(c->file_error), "cannot read the credentials file %s: %s",
+                            path, n == -EINVAL ? "not a regular file" : strerror((int)-n));
         else if (st.st_mode & (S_IRWXG | S_IRWXO))
-                text_format(c->error, sizeof(c->error),
+                text_format(c->file_error, sizeof(c->file_error),
                             "other users have access to the credentials file %s; set its mode to 0600", path);
         else if (encoding_is_utf16(c->text, (size_t)n))
-                text_format(c->error, sizeof(c->error),
+                text_format(c->file_error, sizeof(c->file_error),
                             "the credentials file %s is encoded in UTF-16; save it as UTF-8", path);
         c->size = n > 0 ? (size_t)n : 0;
         c->text[c->size] = '\0';
@@ -84,8 +84,21 @@ void credentials_load(struct credentials *c, const struct cloud_account_settings
 {
         if (account->credentials[0])
                 load_secrets(c, account->credentials);
-        if (account->ca[0] && !c->error[0])
+        if (account->ca[0])
                 load_ca(c, account->ca);
+}
+
+void credentials_save_or_restore(struct credentials *c, struct cloud_session *session)
+{
+        if (!c->file_error[0]) {
+                memcpy(session->file, c->text, sizeof(session->file));
+        } else if (session->file[0]) {
+                memcpy(c->text, session->file, sizeof(c->text));
+                c->size = strlen(c->text);
+                register_secrets_for_redaction(c);
+        } else {
+                text_copy(c->error, sizeof(c->error), c->file_error);
+        }
 }
 
 bool credentials_find(const struct credentials *c, const char *name, char value[static CREDENTIAL_VALUE_SIZE])

@@ -97,7 +97,8 @@ static bool record_api_action_status(struct cloud_job *j, json_t *json)
         const json_t *action = json_object_get(json, "action"), *error = json_object_get(action, "error");
         bool ok = json != NULL;
 
-        if (strcmp(json_get_string(action, "status"), "error") == 0)
+        j->reply.aborted = strcmp(json_get_string(action, "status"), "error") == 0;
+        if (j->reply.aborted)
                 ok = cloud_job_fail(j, CLOUD_FAILED, "the action %s failed at Hetzner Cloud: %s: %s",
                                     json_get_string(action, "command"), json_get_string(error, "code"),
                                     json_get_string(error, "message"));
@@ -237,7 +238,9 @@ static bool floating_ip_assign(struct cloud_job *j)
         if (!j->cache->address_id[0] || !find_own_server_id(j))
                 return false;
         text_format(path, sizeof(path), "/floating_ips/%s/actions/assign", j->cache->address_id);
-        return start_api_action(j, path, json_pack("{sI}", "server", parse_id(j->cache->own_id)));
+        j->reply.accepted =
+                start_api_action(j, path, json_pack("{sI}", "server", parse_id(j->cache->own_id)));
+        return j->reply.accepted;
 }
 
 const struct cloud_provider_ops hetzner_floating_ip_ops = {floating_ip_read_assignment,
@@ -345,35 +348,72 @@ static bool alias_check_assignable(struct cloud_job *j)
                                     j->ip, j->vip->device);
 }
 
-/* Removes the alias IP from the server if it has it, and otherwise adds it. The server's other alias IPs are
- * sent too, because the API replaces the whole list. */
-static bool add_or_remove_alias_ip(struct cloud_job *j, const json_t *server)
+/* Returns a bit for the alias IP if the job is to assign it, and otherwise 0. Bit 0 stands for the job's own
+ * address, and the higher bits for its companions. */
+static uint32_t alias_bit(const struct cloud_job *j, const json_t *alias)
 {
-        char path[PATH_SIZE], id[PROVIDER_ID_SIZE];
+        struct ip ip;
+
+        if (!json_is_string(alias) || ip_parse(json_string_value(alias), &ip) != 0)
+                return 0;
+        for (uint32_t i = 0; i < j->companion_count; i++)
+                if (ip_equal(&ip, &j->companion[i]))
+                        return 2U << i;
+        return ip_equal(&ip, &j->vip->ip);
+}
+
+static uint32_t wanted_aliases_of(const struct cloud_job *j, const json_t *server)
+{
+        uint32_t bits = 0;
+        json_t *alias;
+
+        for (size_t i = 0; (alias = json_array_get(get_alias_ips(j, server), i)); i++)
+                bits |= alias_bit(j, alias);
+        return bits;
+}
+
+static bool is_previous_holder(struct cloud_job *j, const json_t *server)
+{
+        char id[PROVIDER_ID_SIZE];
+
+        return strcmp(format_id_member(server, "id", id), j->cache->own_id) != 0 &&
+               wanted_aliases_of(j, server);
+}
+
+/* Removes the job's alias IPs from the server, or adds them if `add` is set. The server's other alias IPs are
+ * sent too, because the API replaces the whole list. */
+static bool change_alias_ips(struct cloud_job *j, const json_t *server, bool add)
+{
+        char path[PATH_SIZE], id[PROVIDER_ID_SIZE], ip[IP_TEXT_SIZE];
         json_t *list = json_array(), *alias;
 
         for (size_t i = 0; (alias = json_array_get(get_alias_ips(j, server), i)); i++)
-                if (!cloud_job_matches_address(j, json_string_value(alias)))
+                if (!alias_bit(j, alias))
                         json_array_append(list, alias);
-        if (!server_has_alias_ip(j, server))
-                json_array_append_new(list, json_string(j->ip));
+        for (uint32_t i = 0; add && i <= j->companion_count; i++)
+                json_array_append_new(list, json_string(i ? ip_format(&j->companion[i - 1], ip) : j->ip));
         text_format(path, sizeof(path), "/servers/%s/actions/change_alias_ips",
                     format_id_member(server, "id", id));
         return start_api_action(
                 j, path, json_pack("{sIso}", "network", parse_id(j->cache->network), "alias_ips", list));
 }
 
+/* Takes the next step: frees the alias IPs that one other server has, or adds all of them to this server. */
 static bool alias_assign(struct cloud_job *j)
 {
-        char id[PROVIDER_ID_SIZE];
-        json_t *server = get_alias_server_or_self(j);
+        uint32_t moved = (2U << j->companion_count) - 1;
+        json_t *own = get_own_server(j), *other = NULL;
+        bool ok = own != NULL;
 
-        if (!server)
-                return false;
-        bool is_here = server_has_alias_ip(j, server) &&
-                       strcmp(format_id_member(server, "id", id), j->cache->own_id) == 0;
-        bool ok = is_here || add_or_remove_alias_ip(j, server);
-        json_decref(server);
+        if (ok && wanted_aliases_of(j, own) != moved)
+                ok = search_collection(j, "servers", is_previous_holder, &other) &&
+                     change_alias_ips(j, other ? other : own, !other);
+        if (other)
+                moved = wanted_aliases_of(j, other);
+        j->reply.accepted = ok && !other;
+        j->reply.companions = ok ? moved >> 1 : 0;
+        json_decref(other);
+        json_decref(own);
         return ok;
 }
 

@@ -27,6 +27,15 @@ bool cloud_job_fail(struct cloud_job *j, enum cloud_result result, const char *f
         return false;
 }
 
+bool cloud_job_tolerate_failure(struct cloud_job *j)
+{
+        if (j->reply.result == CLOUD_REFUSED && !j->refusal[0])
+                text_copy(j->refusal, sizeof(j->refusal), j->reply.error);
+        j->reply.result = CLOUD_OK;
+        j->reply.error[0] = '\0';
+        return true;
+}
+
 bool cloud_job_set_location(struct cloud_job *j, enum cloud_location place, const char *holder)
 {
         j->reply.location = place;

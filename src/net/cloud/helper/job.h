@@ -8,24 +8,20 @@
 
 #define CLOUD_MAC_TEXT_SIZE 18
 
-/* The provider's IDs for one virtual IP, which haven-cloud caches between requests. */
-struct cloud_id_cache {
-        char own_id[PROVIDER_ID_SIZE]; /* The provider's ID of this machine or of its interface. */
-        /* The ID of the interface's network. For OpenStack, the port's fixed IP address instead. */
-        char network[PROVIDER_ID_SIZE];
-        char address_id[PROVIDER_ID_SIZE]; /* The provider's ID of the floating or Elastic IP. */
-        char action[PROVIDER_ID_SIZE];     /* The ID of an assignment that has not finished. */
-        instant action_began;
-};
-
 struct cloud_job {
+        enum cloud_operation operation;
         const struct cloud_account_settings *account;
         const struct credentials *credentials;
         const struct cloud_vip *vip;
         char ip[IP_TEXT_SIZE];
+        const struct ip *companion; /* See struct cloud_request_message. */
+        uint32_t companion_count;
         struct cloud_id_cache *cache;
+        struct cloud_session *session;
         instant deadline;
         struct cloud_reply reply;
+        char refusal
+                [CLOUD_ERROR_SIZE]; /* A refusal that cloud_job_tolerate_failure() has set aside, or "". */
 };
 
 /* The operations that each cloud provider implements. None of the operations waits for an assignment to take
@@ -36,7 +32,8 @@ struct cloud_provider_ops {
         /* Called after read(). Tests as far as possible that assign() would work, without changing
          * anything. */
         bool (*check)(struct cloud_job *j);
-        /* Asks the provider to move the address to this node, wherever it is currently assigned. */
+        /* Asks the provider to move the address to this node, wherever it is currently assigned, and sets
+         * `reply.accepted`. Depends on a read only where the API leaves no choice. */
         bool (*assign)(struct cloud_job *j);
 };
 
@@ -47,6 +44,9 @@ extern const struct cloud_provider_ops hetzner_floating_ip_ops, hetzner_alias_ip
  * returns false. */
 bool cloud_job_fail(struct cloud_job *j, enum cloud_result result, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
+/* Clears the job's failure, because the job can go on with what was last known. A refusal needs an operator,
+ * so CLOUD_CHECK_ASSIGNABLE still fails with it in the end. Always returns true. */
+bool cloud_job_tolerate_failure(struct cloud_job *j);
 /* Stores in the job's reply where the address is assigned. `holder` names the machine that has it, and may be
  * "". Always returns true. */
 bool cloud_job_set_location(struct cloud_job *j, enum cloud_location place, const char *holder);

@@ -7,11 +7,10 @@
 
 #define PATH_SIZE 192
 
-static struct {
-        char token[HTTP_TOKEN_SIZE]; /* "" before the login, and after the token has expired. */
-        char network_url[HTTP_URL_SIZE / 2];
-        bool is_read_only;
-} session;
+#define LOGIN_RETRY_INTERVAL span_s(30)
+
+/* When to log in although there is a token. Each process does so once, to test the current credentials. */
+static instant login_due;
 
 /* Returns `json` if the response reports a success. Otherwise frees it and returns NULL. */
 static json_t *check_response(struct cloud_job *j, const char *what, long status, json_t *json)
@@ -67,7 +66,7 @@ static bool find_network_service(struct cloud_job *j, const json_t *catalog)
                 return cloud_job_fail(
                         j, CLOUD_REFUSED,
                         "the network service %s does not use https, so the token is not sent to it", url);
-        copy_versioned_url(session.network_url, sizeof(session.network_url), url, "/v2.0");
+        copy_versioned_url(j->session->network_url, sizeof(j->session->network_url), url, "/v2.0");
         return true;
 }
 
@@ -101,12 +100,29 @@ static bool log_in(struct cloud_job *j)
         json = check_response(j, "the login", response.status, json);
         const json_t *token = json_object_get(json, "token");
         bool ok = json && find_network_service(j, json_object_get(token, "catalog"));
-        session.is_read_only = has_only_reader_role(json_object_get(token, "roles"));
+        ok = ok && (response.subject_token[0] ||
+                    cloud_job_fail(j, CLOUD_FAILED, "OpenStack answered the login without a token"));
+        if (ok) {
+                j->session->is_read_only = has_only_reader_role(json_object_get(token, "roles"));
+                text_copy(j->session->token, sizeof(j->session->token), response.subject_token);
+                redact_add_secret(j->session->token, strlen(j->session->token));
+                login_due = INSTANT_NEVER;
+        }
         json_decref(json);
-        text_copy(session.token, sizeof(session.token), ok ? response.subject_token : "");
-        redact_add_secret(session.token, strlen(session.token));
-        return session.token[0] ||
-               cloud_job_fail(j, CLOUD_FAILED, "OpenStack answered the login without a token");
+        return ok;
+}
+
+/* A token is kept until there is a new one. An assignment does not wait for the identity service. */
+static bool find_token(struct cloud_job *j)
+{
+        if (!j->session->token[0])
+                return log_in(j);
+        if (j->operation == CLOUD_ASSIGN || j->refusal[0] || instant_before(instant_now(), login_due) ||
+            log_in(j))
+                return true;
+        if (j->reply.result != CLOUD_REFUSED)
+                login_due = instant_add(instant_now(), LOGIN_RETRY_INTERVAL);
+        return cloud_job_tolerate_failure(j);
 }
 
 /* Calls the network service, and returns the response or NULL. `body` is NULL for a read. */
@@ -116,23 +132,23 @@ static json_t *call_network_api(struct cloud_job *j, const char *path, json_t *b
         struct http_request request = {.method = body ? "PUT" : NULL,
                                        .url = url,
                                        .header = "X-Auth-Token",
-                                       .header_value = session.token,
+                                       .header_value = j->session->token,
                                        .assigns = body != NULL};
         struct http_response response;
         json_t *json;
 
         text_format(what, sizeof(what), "%s %.*s", body ? "PUT" : "GET", (int)strcspn(path, "?"), path);
-        for (;;) {
-                bool is_new = !session.token[0];
-                if (is_new && !log_in(j))
-                        return NULL;
-                text_format(url, sizeof(url), "%s%s", session.network_url, path);
+        if (!find_token(j))
+                return NULL;
+        for (bool renewed = false;; renewed = true) {
+                text_format(url, sizeof(url), "%s%s", j->session->network_url, path);
                 if (!cloud_http_call_json(j, &request, json_incref(body), &response, &json))
                         return NULL;
-                if (response.status != 401 || is_new)
+                if (response.status != 401 || renewed)
                         return check_response(j, what, response.status, json);
                 json_decref(json);
-                session.token[0] = '\0';
+                if (!log_in(j))
+                        return NULL;
         }
 }
 
@@ -217,7 +233,7 @@ static bool floating_ip_check_assignable(struct cloud_job *j)
                                        "%s already has the floating IP %s, and can have only one",
                                        j->vip->device, json_get_string(entry, "floating_ip_address"));
         json_decref(entries);
-        if (session.is_read_only)
+        if (j->session->is_read_only)
                 cloud_job_fail(
                         j, CLOUD_REFUSED,
                         "the application credential has only the role reader, and needs the role member");
@@ -235,6 +251,7 @@ static bool floating_ip_assign(struct cloud_job *j)
                                  j->cache->network);
         json_t *json = body ? call_network_api(j, path, body) : NULL;
         bool ok = json || cloud_job_fail(j, CLOUD_FAILED, "out of memory");
+        j->reply.accepted = ok;
         json_decref(json);
         json_decref(body);
         return ok;

@@ -162,7 +162,8 @@ static bool script_assign(struct cloud_job *j)
         char output[OUTPUT_SIZE];
 
         j->deadline = instant_add(instant_now(), j->vip->timeout);
-        return run_script_action(j, "assign", output);
+        j->reply.accepted = run_script_action(j, "assign", output);
+        return j->reply.accepted;
 }
 
 const struct cloud_provider_ops script_provider_ops = {script_read_assignment, script_check_assignable,

@@ -1,9 +1,11 @@
 /* Connects an `address` resource to its cloud provider: reports the result of the start, the machine to which
  * the provider routes the address, and the problems.
  *
- * An API that does not answer is never a failure of the resource, because a restart would not help. If the
- * address is not obtained in time, this node merely becomes less preferred. Only a refusal fails the
- * resource. */
+ * An error of the API is never a failure of the resource, because a restart would not help. If the address is
+ * not obtained, this node merely becomes less preferred, and keeps trying as long as it has the group.
+ *
+ * The last known holder of the address is kept in a note that is replicated to all nodes. That node can start
+ * the address while the API is down, and placement prefers it among degraded nodes. */
 #include "resource/types/address/address_provider.h"
 
 #include "base/duration.h"
@@ -16,10 +18,14 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#define ASSIGNMENT_TEXT_SIZE 128
+#define ASSIGNMENT_TEXT_SIZE  128
+#define HOLDER_NOTE_NAME_SIZE (IP_TEXT_SIZE + 16)
+/* How long a start tries in vain to take the address from a node that is online, before that node is
+ * preferred. */
+#define GIVE_WAY_DELAY span_s(10)
 /* If the cloud provider does not assign the address to this node in time, other nodes are preferred for this
- * many times `provider-timeout`. A successful API check does not end this period early, because it does not
- * prove that the next assignment would work. */
+ * many times `provider-timeout`. A successful API check ends this period early only if the previous one has
+ * failed. Otherwise the check cannot detect the cause. */
 #define NODE_AVOIDANCE_TIMEOUT_FACTOR 5
 #define SWITCHOVER_API_CHECK_TRIES    2
 /* Time limit for testing the provider's API before a switchover to this node. */
@@ -38,15 +44,15 @@ struct address_provider {
         struct readiness_check check;
         struct loop_timer *timer; /* Calls on_report_timer(). */
         instant started_at;
-        /* The provider has confirmed, during the group's epoch `confirmed_epoch`, that it routes the address
-         * to this node. */
-        bool was_confirmed;
-        struct engine_epoch confirmed_epoch;
+        /* The start has succeeded in the group's epoch `started_epoch`. */
+        bool was_started;
+        struct engine_epoch started_epoch;
         bool loss_reported;
 
         /* Other nodes should be preferred for the group, because an assignment or an API test has failed
          * here. */
         bool avoided;
+        const struct problem_type *avoid_problem;
         instant avoided_until;
         char avoid_reason[CLOUD_ERROR_SIZE + 128];
         uint32_t recheck;
@@ -96,7 +102,12 @@ static bool is_assignment_missing(const struct address_provider *p)
 static const char *describe_assignment(const struct reconcile_state *s,
                                        char text[static ASSIGNMENT_TEXT_SIZE])
 {
-        if (s->location == CLOUD_ASSIGNED_HERE)
+        if (s->accepted && instant_before(s->read_at, s->written_at))
+                text_copy(text, ASSIGNMENT_TEXT_SIZE,
+                          "the provider has accepted the assignment, but has not confirmed it");
+        else if (s->presumed && s->location != CLOUD_ASSIGNED_HERE)
+                text_copy(text, ASSIGNMENT_TEXT_SIZE, "the provider last routed it to this node");
+        else if (s->location == CLOUD_ASSIGNED_HERE)
                 text_format(text, ASSIGNMENT_TEXT_SIZE, "the provider routes it to this node%s%s%s",
                             s->holder[0] ? " (" : "", s->holder, s->holder[0] ? ")" : "");
         else if (s->location == CLOUD_ASSIGNED_ELSEWHERE)
@@ -132,9 +143,67 @@ static void refresh_cloud_request(struct address_provider *p)
         if (p->cloud.state.passive && !p->r->maintenance)
                 reconcile_force_recheck(&p->cloud.state, instant_now());
         p->cloud.state.passive = p->r->maintenance && p->r->state == RESOURCE_STARTED;
+        p->cloud.state.slow_api = s->type == PROVIDER_SCRIPT;
         p->cloud.state.interval = p->check.retry_interval = interval;
         p->check.interval = span_multiply(interval, 2);
         cloud_address_reschedule(&p->cloud);
+}
+
+/* --- The last known holder --- */
+
+static const char *format_holder_note_name(const struct ip *ip, char name[static HOLDER_NOTE_NAME_SIZE])
+{
+        char text[IP_TEXT_SIZE];
+
+        text_format(name, HOLDER_NOTE_NAME_SIZE, "provider/%s", ip_format(ip, text));
+        return name;
+}
+
+int address_provider_find_holder(const struct engine_note_store *notes, void *user,
+                                 const struct config *config, const struct ip *ip)
+{
+        char name[HOLDER_NOTE_NAME_SIZE];
+        const char *node = notes ? notes->get(user, format_holder_note_name(ip, name)) : NULL;
+
+        return node ? config_find_node(config, node) : -1;
+}
+
+static int find_holder(const struct address_provider *p)
+{
+        const struct engine_setup *s = &p->r->context->setup;
+
+        return address_provider_find_holder(s->notes, s->user, s->config, &p->cloud.request.vip.ip);
+}
+
+static bool is_holder(const struct address_provider *p)
+{
+        return find_holder(p) == p->r->context->setup.self;
+}
+
+/* Records that the holder is this node, or that it is unknown. If that fails, the next reply repeats it. */
+static void record_holder(const struct address_provider *p, bool self)
+{
+        const struct engine_setup *s = &p->r->context->setup;
+        char name[HOLDER_NOTE_NAME_SIZE];
+
+        if (s->notes && find_holder(p) != (self ? s->self : -1))
+                (void)s->notes->put(s->user, format_holder_note_name(&p->cloud.request.vip.ip, name),
+                                    self ? s->config->node[s->self].name : NULL);
+}
+
+static void update_holder(const struct address_provider *p, enum cloud_operation operation,
+                          const struct cloud_reply *reply)
+{
+        const struct reconcile_state *s = &p->cloud.state;
+        bool absent = reply->location == CLOUD_ASSIGNED_ELSEWHERE || reply->location == CLOUD_UNASSIGNED;
+
+        if (operation == CLOUD_ASSIGN && (reply->accepted || reply->result == CLOUD_OK))
+                record_holder(p, reply->accepted);
+        /* A standby's read can be older than another node's assignment, so it does not replace a holder. */
+        else if (reply->location == CLOUD_ASSIGNED_HERE && (s->confirmed || find_holder(p) < 0))
+                record_holder(p, true);
+        else if (absent && !s->accepted && is_holder(p))
+                record_holder(p, false);
 }
 
 /* --- Events for the group --- */
@@ -151,31 +220,52 @@ static instant assignment_deadline(const struct address_provider *p)
                            p->cloud.request.vip.timeout);
 }
 
-static void deprioritize_node(struct address_provider *p, instant until, const char *what, const char *cause)
+/* Returns the time at which a start whose requests fail gives way to the node that still gets the traffic, or
+ * INSTANT_NEVER. */
+static instant give_way_deadline(const struct address_provider *p)
+{
+        const struct engine_setup *s = &p->r->context->setup;
+        int holder = find_holder(p);
+
+        if (!address_provider_is_starting(p) || p->avoided || p->cloud.state.writing.count == 0 ||
+            holder < 0 || holder == s->self || !s->is_offline || s->is_offline(s->user, holder))
+                return INSTANT_NEVER;
+        return instant_add(p->started_at, GIVE_WAY_DELAY);
+}
+
+static void deprioritize_node(struct address_provider *p, instant until, const struct problem_type *problem,
+                              const char *what, const char *cause)
 {
         p->avoided = true;
         p->avoided_until = until;
+        p->avoid_problem = problem;
         text_format(p->avoid_reason, sizeof(p->avoid_reason), "%s: %s", what, cause);
+}
+
+static void deprioritize_node_if_stuck(struct address_provider *p, instant now)
+{
+        instant until =
+                instant_add(now, span_multiply(p->cloud.request.vip.timeout, NODE_AVOIDANCE_TIMEOUT_FACTOR));
+        char view[ASSIGNMENT_TEXT_SIZE];
+        const char *cause = unconfirmed_reason(p, view);
+        instant deadline = assignment_deadline(p);
+
+        if (deadline.us != INSTANT_NEVER.us && reconcile_has_too_many_refusals(&p->cloud.state))
+                deprioritize_node(p, until, &provider_refused, "cannot be assigned to this node", cause);
+        else if (instant_reached(now, deadline))
+                deprioritize_node(p, until, &provider_unreachable,
+                                  "was not assigned to this node within 'provider-timeout'", cause);
+        else if (instant_reached(now, give_way_deadline(p)))
+                deprioritize_node(p, until, &provider_unreachable,
+                                  "cannot be moved here from the node that still gets its traffic", cause);
 }
 
 static void report_started(struct address_provider *p)
 {
-        p->was_confirmed = true;
-        p->confirmed_epoch = p->r->epoch;
+        p->was_started = true;
+        p->started_epoch = p->r->epoch;
         resource_set_seen_running(p->r, true);
         resource_report(p->r, RESOURCE_EV_STARTED, "%s", "");
-}
-
-static void report_assignment_refused(struct address_provider *p)
-{
-        char error[CLOUD_ERROR_SIZE];
-        bool starting = p->r->state == RESOURCE_STARTING;
-
-        text_copy(error, sizeof(error), reconcile_error(&p->cloud.state));
-        p->was_confirmed = false;
-        address_provider_stop(p);
-        resource_report(p->r, starting ? RESOURCE_EV_START_REFUSED : RESOURCE_EV_FAILED,
-                        "the provider does not assign the address to this node: %s", error);
 }
 
 static void report_assignment_change(struct address_provider *p)
@@ -196,7 +286,8 @@ static void decline_switchover(struct address_provider *p, const char *cause)
 {
         p->switchover.stage = SWITCHOVER_DECLINING;
         p->switchover.deadline = instant_now();
-        deprioritize_node(p, p->switchover.deadline, "cannot be assigned to this node", cause);
+        deprioritize_node(p, p->switchover.deadline, &provider_unreachable, "cannot be assigned to this node",
+                          cause);
 }
 
 /* Moves the API test that precedes a switchover to its next stage. Called when `p->switchover.deadline` is
@@ -227,6 +318,9 @@ static void set_report_timer(struct address_provider *p, instant now)
         instant next = instant_min(assignment_deadline(p),
                                    p->switchover.stage ? p->switchover.deadline : INSTANT_NEVER);
 
+        if (address_provider_is_starting(p))
+                next = instant_min(next,
+                                   instant_min(reconcile_usable_at(&p->cloud.state), give_way_deadline(p)));
         if (next.us == INSTANT_NEVER.us)
                 loop_timer_cancel(p->timer);
         else
@@ -241,24 +335,16 @@ static void on_report_timer(void *user)
         const struct reconcile_state *s = &p->cloud.state;
         bool starting = address_provider_is_starting(p);
         instant now = instant_now();
-        char view[ASSIGNMENT_TEXT_SIZE];
 
-        if (instant_reached(now, assignment_deadline(p)))
-                deprioritize_node(p,
-                                  instant_add(now, span_multiply(p->cloud.request.vip.timeout,
-                                                                 NODE_AVOIDANCE_TIMEOUT_FACTOR)),
-                                  "was not assigned to this node within 'provider-timeout'",
-                                  unconfirmed_reason(p, view));
+        deprioritize_node_if_stuck(p, now);
         p->avoided &= !s->confirmed;
         loop_timer_set_soon(p->timer);
         if (p->avoided != p->r->less_preferred)
                 resource_report(p->r,
                                 p->avoided ? RESOURCE_EV_PREFERENCE_LOWERED : RESOURCE_EV_PREFERENCE_RESTORED,
                                 "%s", p->avoided ? p->avoid_reason : "can be assigned to this node again");
-        else if (starting && s->confirmed)
+        else if (starting && instant_reached(now, reconcile_usable_at(s)))
                 report_started(p);
-        else if (reconcile_has_too_many_refusals(s) && !s->passive && (starting || is_assignment_missing(p)))
-                report_assignment_refused(p);
         else if (s->wanted && !starting && (p->loss_reported ? s->confirmed : is_assignment_missing(p)))
                 report_assignment_change(p);
         else if (p->switchover.stage && instant_reached(now, p->switchover.deadline))
@@ -293,6 +379,8 @@ static void on_check_reply(struct address_provider *p, instant sent, const struc
         instant now = instant_now();
 
         if (reply->result == CLOUD_OK) {
+                if (p->check.failures > 0)
+                        p->avoided_until = now;
                 readiness_record_success(&p->check, now);
                 p->avoided &= p->cloud.state.wanted || !instant_reached(now, p->avoided_until);
         } else {
@@ -310,6 +398,7 @@ static void on_provider_reply(void *user, enum cloud_operation operation, instan
 {
         struct address_provider *p = user;
 
+        update_holder(p, operation, reply);
         if (operation == CLOUD_CHECK_ASSIGNABLE)
                 on_check_reply(p, sent, reply);
         refresh_cloud_request(p);
@@ -381,25 +470,33 @@ void address_provider_free(struct address_provider *p)
         free(p);
 }
 
-static void request_assignment(struct address_provider *p)
+static void request_assignment(struct address_provider *p, enum reconcile_start start)
 {
         p->started_at = instant_now();
         p->loss_reported = false;
         if (p->switchover.stage != SWITCHOVER_DECLINING)
                 p->switchover.stage = SWITCHOVER_NONE;
-        reconcile_acquire(&p->cloud.state, p->started_at);
+        reconcile_acquire(&p->cloud.state, p->started_at, start);
         refresh_cloud_request(p);
         loop_timer_set_soon(p->timer);
 }
 
 void address_provider_start(struct address_provider *p)
 {
-        request_assignment(p);
-        /* If the provider has already confirmed the address in this epoch, the group is only resuming after a
-         * freeze, and the address is probably still routed here. Report success at once. Waiting for a new
-         * confirmation would keep the services frozen during an outage of the API. */
-        if (p->was_confirmed && is_same_epoch(p->confirmed_epoch, p->r->epoch))
+        enum cloud_location known = p->cloud.state.location;
+
+        /* If the address has already been started in this epoch, the group is only resuming after a freeze,
+         * and the address is probably still routed here. Report success at once. */
+        if (p->was_started && is_same_epoch(p->started_epoch, p->r->epoch)) {
+                request_assignment(p, find_holder(p) < 0 || is_holder(p) ? RECONCILE_CONTINUE
+                                                                         : RECONCILE_TAKE_OVER);
                 report_started(p);
+        } else if (is_holder(p)) {
+                request_assignment(p, RECONCILE_RETURN);
+        } else {
+                bool elsewhere = find_holder(p) >= 0 || known != CLOUD_LOCATION_UNKNOWN;
+                request_assignment(p, elsewhere ? RECONCILE_TAKE_OVER : RECONCILE_DISCOVER);
+        }
 }
 
 bool address_provider_is_starting(const struct address_provider *p)
@@ -411,9 +508,9 @@ bool address_provider_adopt(struct address_provider *p)
 {
         if (!resource_was_seen_running(p->r))
                 return false;
-        p->was_confirmed = true;
-        p->confirmed_epoch = p->r->epoch;
-        request_assignment(p);
+        p->was_started = true;
+        p->started_epoch = p->r->epoch;
+        request_assignment(p, RECONCILE_CONTINUE);
         return true;
 }
 
@@ -432,8 +529,9 @@ void address_provider_verify(struct address_provider *p)
 bool address_provider_delays_switchover(struct address_provider *p, struct engine_epoch epoch)
 {
         /* Test the API only once per switchover. Also skip the test if this node has already asked that
-         * others be preferred: it was chosen anyway, so no other node can run the group. */
-        if (p->avoided || is_same_epoch(p->switchover.epoch, epoch))
+         * others be preferred: it was chosen anyway, so no other node can run the group. The last known
+         * holder does not need the API. */
+        if (p->avoided || is_holder(p) || is_same_epoch(p->switchover.epoch, epoch))
                 return p->switchover.stage != SWITCHOVER_NONE;
         p->switchover.epoch = epoch;
         p->switchover.stage = SWITCHOVER_CHECKING;
@@ -462,11 +560,11 @@ void address_provider_report_problems(struct address_provider *p, const struct p
                 p->cloud.state.check_requested = true;
         refresh_cloud_request(p);
         readiness_report(&p->check, to);
-        if (is_assignment_missing(p))
+        if (is_assignment_missing(p) || address_provider_is_starting(p))
                 problem_raise(to, &provider_unassigned, "the address is not assigned to the active node: %s",
                               unconfirmed_reason(p, view));
         else if (p->avoided && !p->cloud.state.wanted && p->check.failures == 0)
-                problem_raise(to, &provider_unreachable, "the address %s", p->avoid_reason);
+                problem_raise(to, p->avoid_problem, "the address %s", p->avoid_reason);
 }
 
 const char *address_provider_status_text(struct address_provider *p)
@@ -476,12 +574,13 @@ const char *address_provider_status_text(struct address_provider *p)
         const char *error = s->wanted ? reconcile_error(s) : p->check.failures > 0 ? p->check.cause : "";
         char view[ASSIGNMENT_TEXT_SIZE], age[SPAN_TEXT_SIZE + 16] = "", time[SPAN_TEXT_SIZE];
         int64_t seconds = span_between(s->read_at, instant_now()).us / 1000000;
+        bool was_read = s->location != CLOUD_LOCATION_UNKNOWN && !instant_before(s->read_at, s->written_at);
 
         if (address_state(a) == ADDRESS_WAITING)
                 return address_status_text(a);
-        if (s->location != CLOUD_LOCATION_UNKNOWN && seconds < 120)
+        if (was_read && seconds < 120)
                 text_format(age, sizeof(age), ", read %d s ago", (int)seconds);
-        else if (s->location != CLOUD_LOCATION_UNKNOWN)
+        else if (was_read)
                 text_format(age, sizeof(age), ", read %s ago", duration_format(span_s(seconds), time));
         text_format(p->text, sizeof(p->text), "%s%s%s%s", describe_assignment(s, view), age,
                     error[0] ? "; " : "", error);

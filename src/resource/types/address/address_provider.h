@@ -34,6 +34,11 @@ bool address_provider_delays_switchover(struct address_provider *p, struct engin
  * provider's API has failed. */
 bool address_provider_declines_switchover(const struct address_provider *p);
 
+/* Returns the index of the node to which the provider was last known to route `ip`, or -1. `user` is passed
+ * to `notes`, which may be NULL. */
+int address_provider_find_holder(const struct engine_note_store *notes, void *user,
+                                 const struct config *config, const struct ip *ip);
+
 void address_provider_report_problems(struct address_provider *p, const struct problem_sink *to);
 /* Returns the status text, which says where the cloud provider last reported the address to be, and how long
  * ago. The string is valid until the next call. */
