@@ -49,8 +49,8 @@ User and group IDs must be the same on all nodes, unless you set *owners = name*
 
 *loss* = _TIME_
 	The maximum replication lag at which a replica is allowed to take over automatically. The lag is the time between two moments: when the
-	replica last had all of the primary's changes, and when it last had contact with the primary. If the lag exceeds this limit, the group
-	does not start on the replica, and *haven status* shows what the group is waiting for.
+	replica last had all of the primary's changes, and the primary's last heartbeat or the stop of its services. If the lag exceeds this
+	limit, the group does not start on the replica, and *haven status* shows what the group is waiting for.
 
 	If haven cannot read a changed file on the primary, it cannot send the change, and the lag of all replicas grows. For example, haven
 	cannot read a complete file while a program keeps rewriting it faster than haven reads. After a read error on the primary, haven might
@@ -70,8 +70,8 @@ User and group IDs must be the same on all nodes, unless you set *owners = name*
 	Range: 0s to 720h. Default: 5s.
 
 *port* = _NUMBER_
-	The TCP port to which replicas connect on the primary. Replicas connect to the first address that is listed in the primary's *node*
-	section. All mirrors can share one port.
+	The TCP port to which replicas connect on the primary. Replicas use the first heartbeat link on which the primary answers, and change
+	to another link when that one fails. All mirrors can share one port.
 	Range: 1 to 65535. Default: 6694.
 
 *rate* = _NUMBER_
@@ -134,6 +134,10 @@ User and group IDs must be the same on all nodes, unless you set *owners = name*
 	shows up to 1000 of the files that have such attributes. File capabilities are always replicated. _security.ima_, _security.evm_ and the
 	attributes of symbolic links are never replicated. Default: report.
 
+*start-wait* = _TIME_
+	With *arbiter ping* or *arbiter none*, the time for which a former primary that boots alone waits for the other nodes, which might have
+	newer files. The node then starts the group with its own files (see *Diverged files*). Range: 0s to 1h. Default: 45s.
+
 *start-timeout* = _TIME_
 	Time allowed for a node to become the primary. A start that takes longer is treated as failed. In a switchover, haven waits for the
 	target node to catch up for this long or for one minute, whichever is shorter (see *SWITCHOVER*).
@@ -144,7 +148,7 @@ User and group IDs must be the same on all nodes, unless you set *owners = name*
 	primary waits for all connected replicas to receive its last changes. This wait is limited to one third of *stop-timeout* (10 seconds by
 	default), after which the mirror stops even if a replica has not caught up. In a switchover, there is no fixed limit for sending the
 	last changes to the node that will take over. The primary gives up on that node only if the transfer stalls for one third of
-	*stop-timeout*. Range: 1s to 1h. Default: 30s.
+	*stop-timeout*. Once that node has all changes, the primary waits at most one second for the others. Range: 1s to 1h. Default: 30s.
 
 ## check mirror
 
@@ -499,8 +503,10 @@ the files of the node on which you ran the command.
 
 ## Starting after all nodes were down
 
-A node that starts alone cannot know whether another node has been the primary in the meantime. After all nodes have been down, either start
-all of them, or first start the node that ran the group last.
+With *arbiter ping* or *arbiter none*, a node that starts alone cannot know whether another node has been the primary in the meantime. A
+former primary therefore waits for *start-wait*. A former replica waits for the former primary or for *haven files --accept-loss*.
+
+If no online node has the newest files of all mirrors of the group, the nodes first fetch the missing files from each other.
 
 A power failure can destroy files that the primary had not yet synced to disk, even though a replica has them. After a reboot, the node that
 was last the primary therefore verifies that its most recent changes are on its disk. If files are missing or incomplete, that node does not
@@ -508,6 +514,22 @@ start the group until the other nodes are online. The node with the newest files
 changes that the new primary lacks, those changes are quarantined on the node that has them. If the former primary starts while the other
 nodes are still down, it might not notice that the power failure destroyed some files. This risk applies to files that were written in the
 last second before the power failure.
+
+## Diverged files
+
+A returning node does not give up the changes that it made as the primary if the present primary started without knowing of them. If the
+present primary has not changed any file since, the group moves to the returning node. Otherwise both nodes keep their files, replication
+between them pauses, and *haven health* reports *mirror-diverged*.
+
+Run *haven files --accept-loss* _DIRECTORY_ on the node whose files you want to keep. The group continues there, and the other node
+quarantines its changes. *haven files --force* _DIRECTORY_ on the node that does not replicate gives up that node's changes in the same way.
+
+If either node runs a release without this comparison, the group does not move by itself. The problem's remedy names the commands.
+
+## Failed file system
+
+If the file system of the directory returns I/O errors or becomes read-only, the mirror fails on that node, and the group fails over.
+Replication resumes when you have repaired and mounted the file system.
 
 # VIRTUAL MACHINES
 

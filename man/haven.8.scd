@@ -179,7 +179,7 @@ takes two to four bytes).
 
 	*--accept-loss* lets the group run with this node's copy of _DIRECTORY_, even though that copy is outdated. Newer changes that exist
 	only on other nodes are lost. Use *--force* after you have replaced the disk that holds _DIRECTORY_: haven then copies all files from
-	the active node again.
+	the active node again. Both options also resolve diverged files; see *haven-mirror*(5).
 
 *files* *--receiver* _NAME_
 	Prints a configuration file for the server _NAME_, which is outside the cluster and receives copies of mirrored directories. See

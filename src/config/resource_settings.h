@@ -147,6 +147,7 @@ struct config_filesystem_resource {
 /* A replicated directory. The resource's name is the directory. */
 struct config_mirror_resource {
         span loss;        /* A replica that lags by more than this time may not take over. */
+        span start_wait;  /* How long a former primary that boots alone waits for the other nodes. */
         int64_t rate;     /* Bytes per second to each server; 0 for no limit. */
         int port;         /* The primary's port. */
         char **receivers; /* Servers that get the files but are not nodes. */

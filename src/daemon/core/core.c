@@ -256,6 +256,27 @@ static bool is_heartbeat_overdue(void *user, int node)
                late.us;
 }
 
+static instant last_heard(void *user, int node)
+{
+        const struct core *core = user;
+
+        return cluster_get_peer_liveness(core->cluster, (uint8_t)node).heard;
+}
+
+/* A link that has missed two heartbeats that arrived on another link is given up before the failure timeout,
+ * which can be long. */
+static bool answers_on_link(void *user, int node, int link)
+{
+        const struct core *core = user;
+        struct timing t = cluster_timing(core->cluster);
+        instant now = instant_now();
+        span silent;
+        enum link_state state = cluster_link_state(core->cluster, (uint8_t)node, (uint8_t)link, now, &silent);
+
+        return (state == LINK_UP || state == LINK_LATE) &&
+               span_between(instant_sub(now, silent), last_heard(user, node)).us < t.peer_interval.us * 5 / 2;
+}
+
 /* Returns another node that might still run the group, or -1. `epoch` is the assignment under which this node
  * runs the group. There are two cases:
  *
@@ -296,6 +317,8 @@ static int open_modules(struct core *core)
                 .on_report = core_on_engine_report,
                 .is_offline = is_node_offline,
                 .is_heartbeat_overdue = is_heartbeat_overdue,
+                .last_heard = last_heard,
+                .answers_on_link = answers_on_link,
                 .get_check_result = core_get_group_check_result,
                 .find_previous_owner = find_other_possible_owner,
                 .notes = &core_attribute_ops,

@@ -129,6 +129,10 @@ struct engine_setup {
         /* Returns true if the node has missed more than one heartbeat, and might soon be offline. NULL if
          * this information is unavailable. */
         bool (*is_heartbeat_overdue)(void *user, int node);
+        /* Returns when the node's last heartbeat arrived, or INSTANT_LONG_AGO. May be NULL. */
+        instant (*last_heard)(void *user, int node);
+        /* Returns true if the node answers on the link, an index into config.link. May be NULL. */
+        bool (*answers_on_link)(void *user, int node, int link);
         /* Returns a node that owned the group in an epoch before `epoch` and might still be running it, or -1
          * if there is none. This callback is NULL if the information is unavailable. */
         int (*find_previous_owner)(void *user, const char *group, struct engine_epoch epoch);

@@ -7,9 +7,9 @@ resource_lib = static_library(
   'group/dispatch.c', 'group/freeze.c', 'group/group.c', 'group/lifecycle.c', 'group/live_migration.c', 'group/maintenance.c',
   'group/problems.c', 'group/reload.c', 'group/resource_events.c', 'group/runs_in.c', 'group/stray_resources.c',
   include_directories: inc,
-  dependencies: [uv, agent, base, bgp_report, child, cloud, data_configure, director, mirror_ipc, sodium, systemd_headers],
+  dependencies: [uv, agent, base, bgp_report, child, cloud, cluster, data_configure, director, mirror_ipc, sodium, systemd_headers],
   c_args: '-DHAVEN_VERSION="@0@"'.format(meson.project_version()))
-resource = declare_dependency(link_with: resource_lib, include_directories: inc, dependencies: [uv, agent, base, bgp_report, child, cloud, data_configure, director, mirror_ipc, problem, sodium])
+resource = declare_dependency(link_with: resource_lib, include_directories: inc, dependencies: [uv, agent, base, bgp_report, child, cloud, cluster, data_configure, director, mirror_ipc, problem, sodium])
 
 # The init process in the PID namespace of a `process` resource.
 helpers += {'haven-guard': {

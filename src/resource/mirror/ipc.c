@@ -21,22 +21,25 @@ void mirror_format_name(const char *cluster, const char *group, const char *path
 size_t mirror_settings_encode(const struct mirror_settings *s, char *text, size_t size)
 {
         return json_encode_and_release(
-                json_pack("{s:{s:s, s:s, s:s, s:s, s:s, s:s, s:i, s:s, s:s, s:s, s:s, s:o}}", "settings",
+                json_pack("{s:{s:s, s:s, s:s, s:s, s:s, s:s, s:i, s:s, s:s, s:s, s:s, s:s, s:o}}", "settings",
                           "cluster", s->cluster, "node", s->node, "path", s->path, "name", s->name,
                           "manifest", s->manifest, "address", s->address, "port", (int)s->port, "secret",
                           s->secret, "receivers", s->receivers, "owners", s->owners, "run_dir", s->run_dir,
-                          "options", mirror_options_to_json(&s->options)),
+                          "more_addresses", s->more_addresses, "options",
+                          mirror_options_to_json(&s->options)),
                 text, size);
 }
 
 size_t mirror_desired_state_encode(const struct mirror_desired_state *w, char *text, size_t size)
 {
         return json_encode_and_release(
-                json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:b, s:I, s:I, s:I, s:I}", "want",
-                          goal_names[w->goal], "heir", w->successor, "others", w->others, "peers", w->peers,
-                          "epoch", w->epoch, "owner", w->owner, "begin", (int)w->begin, "settle_ms",
+                json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:b, s:I, s:I, s:I, s:I, s:s, s:b, s:I, s:b}",
+                          "want", goal_names[w->goal], "heir", w->successor, "others", w->others, "peers",
+                          w->peers, "epoch", w->epoch, "owner", w->owner, "begin", (int)w->begin, "settle_ms",
                           (json_int_t)w->settle_ms, "rate", (json_int_t)w->rate, "loss_ms",
-                          (json_int_t)w->loss_ms, "order", (json_int_t)w->order),
+                          (json_int_t)w->loss_ms, "order", (json_int_t)w->order, "more_owners",
+                          w->more_owners, "keep_fork", (int)w->keep_fork, "timeline_floor",
+                          (json_int_t)w->timeline_floor, "alone", (int)w->alone),
                 text, size);
 }
 
@@ -70,6 +73,10 @@ size_t mirror_status_encode(const struct mirror_status *s, char *text, size_t si
         json_object_set_new(json, "last_version", json_integer((json_int_t)s->handover.version));
         json_object_set_new(json, "heir_has_last", json_boolean(s->handover.successor));
         json_object_set_new(json, "all_have_last", json_boolean(s->handover.all));
+        json_object_set_new(json, "fork_line", json_integer((json_int_t)s->fork.timeline));
+        json_object_set_new(json, "base_line", json_integer((json_int_t)s->fork.base_line));
+        json_object_set_new(json, "base_version", json_integer((json_int_t)s->fork.base_version));
+        json_object_set_new(json, "changed_line", json_integer((json_int_t)s->fork.changed_line));
         json_object_set_new(json, "connected", json_boolean(s->connected));
         json_object_set_new(json, "sent_ms", json_integer(s->sent_ms));
         json_object_set_new(json, "received_ms", json_integer(s->received_ms));
@@ -97,6 +104,8 @@ bool mirror_settings_decode(const char *text, size_t n, struct mirror_settings *
 
         if (!json_copy_string(s, "run_dir", ret->run_dir, sizeof(ret->run_dir)))
                 ret->run_dir[0] = '\0';
+        if (!json_copy_string(s, "more_addresses", ret->more_addresses, sizeof(ret->more_addresses)))
+                ret->more_addresses[0] = '\0';
         ret->port = (uint16_t)json_get_integer(s, "port");
         json_decref(json);
         return good;
@@ -117,6 +126,11 @@ bool mirror_desired_state_decode(const char *text, size_t n, struct mirror_desir
                 ret->peers[0] = '\0';
         if (!json_copy_string(json, "heir", ret->successor, sizeof(ret->successor)))
                 ret->successor[0] = '\0';
+        if (!json_copy_string(json, "more_owners", ret->more_owners, sizeof(ret->more_owners)))
+                ret->more_owners[0] = '\0';
+        ret->keep_fork = json_is_true(json_object_get(json, "keep_fork"));
+        ret->timeline_floor = (uint64_t)json_get_integer(json, "timeline_floor");
+        ret->alone = json_is_true(json_object_get(json, "alone"));
         ret->begin = json_is_true(json_object_get(json, "begin"));
         ret->settle_ms = (uint32_t)json_get_integer(json, "settle_ms");
         ret->rate = (uint64_t)json_get_integer(json, "rate");
@@ -182,6 +196,10 @@ bool mirror_status_decode(const char *text, size_t n, struct mirror_status *ret)
                 ret->handover.version = (uint64_t)json_get_integer(json, "last_version");
                 ret->handover.successor = json_is_true(json_object_get(json, "heir_has_last"));
                 ret->handover.all = json_is_true(json_object_get(json, "all_have_last"));
+                ret->fork.timeline = (uint64_t)json_get_integer(json, "fork_line");
+                ret->fork.base_line = (uint64_t)json_get_integer(json, "base_line");
+                ret->fork.base_version = (uint64_t)json_get_integer(json, "base_version");
+                ret->fork.changed_line = (uint64_t)json_get_integer(json, "changed_line");
                 ret->connected = json_is_true(json_object_get(json, "connected"));
                 ret->sent_ms = json_get_integer(json, "sent_ms");
                 ret->received_ms = json_get_integer(json, "received_ms");

@@ -22,6 +22,7 @@
 #define MIRROR_RECEIVER_LIST_SIZE ((MIRROR_RECEIVERS_MAX)*64)
 #define MIRROR_NODE_LIST_SIZE     ((MIRROR_NODES_MAX)*64)
 #define MIRROR_NAME_SIZE          256
+#define MIRROR_LINKS_MAX          8 /* maximum number of addresses of one node */
 #define MIRROR_PROBLEMS_MAX       12
 #define MIRROR_ANY_SUCCESSOR      "*"
 /* A special version number, used when the primary has changes that it could not offer to the replicas. No
@@ -38,6 +39,8 @@ struct mirror_settings {
         char manifest[512];
         char run_dir[512];          /* directory for the socket of `haven mirror`; "" for no socket */
         char address[IP_TEXT_SIZE]; /* the address to listen on; "" to accept no connections */
+        /* the addresses of the other heartbeat links, to listen on too, each followed by a space */
+        char more_addresses[MIRROR_LINKS_MAX * IP_TEXT_SIZE];
         uint16_t port;
         char secret[65]; /* the key for replication connections in hexadecimal; the same on all nodes */
         /* names of the receivers (replicas outside the cluster, see net/keys.h) that may connect, each
@@ -56,6 +59,12 @@ struct mirror_desired_state {
         enum mirror_goal goal;
         char epoch[24];           /* the primary's epoch */
         char owner[IP_TEXT_SIZE]; /* for MIRROR_GOAL_REPLICA: the primary's address */
+        /* further addresses at which the primary answers, each followed by a space */
+        char more_owners[MIRROR_LINKS_MAX * IP_TEXT_SIZE];
+        /* for MIRROR_GOAL_REPLICA: refuse a primary that never had this node's changes (mirror rule M32) */
+        bool keep_fork;
+        uint64_t timeline_floor; /* for MIRROR_GOAL_PRIMARY: the new timeline must be higher than this */
+        bool alone; /* for MIRROR_GOAL_PRIMARY: an offline node might have been the primary in the meantime */
         /* for MIRROR_GOAL_PRIMARY: no node has a copy yet, so the local files are the initial content */
         bool begin;
         uint32_t settle_ms; /* when leaving MIRROR_GOAL_PRIMARY: how long the replicas may take to catch up */
@@ -117,6 +126,14 @@ struct mirror_reboot_check {
         bool unpublished;
 };
 
+/* What haven-core needs in order to choose between copies whose histories have forked (mirror rule M32). */
+struct mirror_fork_status {
+        uint64_t timeline; /* the timeline of the primary that this node refuses to follow, or 0 */
+        uint64_t base_line, base_version; /* the last position that both histories share */
+        /* the newest earlier timeline in which files had changed when this node last became the primary */
+        uint64_t changed_line;
+};
+
 /* A problem for `haven health` (problems.h). */
 struct mirror_problem {
         char code[48], cause[256];
@@ -135,6 +152,7 @@ struct mirror_status {
                 opened;
         struct mirror_reboot_check reboot;
         struct mirror_handover_result handover;
+        struct mirror_fork_status fork;
         bool connected;  /* on a replica: the primary has accepted the connection */
         int64_t sent_ms; /* when this message was sent, in CLOCK_BOOTTIME */
         int64_t idle_ms; /* on the primary: time since the scans last made progress */

@@ -65,10 +65,37 @@ static size_t receive_from_core(char *text, size_t size, int flags)
         return n > 0 ? (size_t)n : 0;
 }
 
+/* Copies the next word of a space-separated list of names or addresses, and returns its length. */
+static size_t next_word(const char **at, char *word, size_t size)
+{
+        size_t n = strcspn(*at, " ");
+
+        text_format(word, size, "%.*s", (int)n, *at);
+        *at += n + ((*at)[n] != '\0');
+        return n;
+}
+
+/* Appends the addresses in the space-separated `list` to `to`, which has `count` of at most `max` entries.
+ * Returns the new count. */
+static size_t parse_addresses(const char *list, struct ip *to, size_t count, size_t max)
+{
+        char address[IP_TEXT_SIZE];
+
+        while (count < max && next_word(&list, address, sizeof(address)))
+                count += ip_parse(address, &to[count]) == 0;
+        return count;
+}
+
+static size_t parse_links(const char *first, const char *more, struct ip ret[static MIRROR_LINKS_MAX])
+{
+        return parse_addresses(more, ret, parse_addresses(first, ret, 0, 1), MIRROR_LINKS_MAX);
+}
+
 static bool receive_desired_state(void)
 {
         static char text[MIRROR_IPC_MESSAGE_MAX];
         struct mirror_desired_state want;
+        struct ip links[MIRROR_LINKS_MAX];
         bool any = false;
 
         for (size_t n; (n = receive_from_core(text, sizeof(text), MSG_DONTWAIT)) > 0;) {
@@ -84,6 +111,8 @@ static bool receive_desired_state(void)
                 mirror_server_set_rate_limit(mirror_main.mirror.server, want.rate);
                 mirror_server_set_nodes(mirror_main.mirror.server, want.others);
                 mirror_server_set_successor(mirror_main.mirror.server, want.successor);
+                mirror_set_primary_links(&mirror_main.mirror, links,
+                                         parse_links(want.owner, want.more_owners, links));
                 any = true;
         }
         return any;
@@ -92,16 +121,6 @@ static bool receive_desired_state(void)
 static void on_connection(void *user, int fd)
 {
         mirror_server_handle_connection(user, fd);
-}
-
-/* Copies the next word of a space-separated list of names or addresses, and returns its length. */
-static size_t next_word(const char **at, char *word, size_t size)
-{
-        size_t n = strcspn(*at, " ");
-
-        text_format(word, size, "%.*s", (int)n, *at);
-        *at += n + ((*at)[n] != '\0');
-        return n;
 }
 
 static void load_receiver_keys(struct mirror_server_config *serve)
@@ -114,24 +133,14 @@ static void load_receiver_keys(struct mirror_server_config *serve)
                                            serve->secret[++serve->receiver_count].bytes);
 }
 
-static void parse_node_addresses(void)
-{
-        struct mirror *m = &mirror_main.mirror;
-        const char *at = mirror_main.settings.owners;
-        char address[IP_TEXT_SIZE];
-
-        while (m->node_count < MIRROR_SOURCE_NODES_MAX && next_word(&at, address, sizeof(address)))
-                if (ip_parse(address, &m->nodes[m->node_count]) == 0)
-                        m->node_count++;
-}
-
 /* Starts listening, with retries because the previous haven-mirror may still be exiting. */
-static void open_listener(const struct ip *ip, uint32_t id, mirror_connection_fn *fn, void *user)
+static void open_listener(const struct ip *ip, size_t count, uint32_t id, mirror_connection_fn *fn,
+                          void *user)
 {
         int error = -EADDRINUSE;
 
         for (int i = 0; i < 100 && error == -EADDRINUSE; i++) {
-                error = mirror_listener_open(ip, mirror_main.settings.port, id, fn, user);
+                error = mirror_listener_open(ip, count, mirror_main.settings.port, id, fn, user);
                 if (error == -EADDRINUSE)
                         usleep(50000);
         }
@@ -145,12 +154,14 @@ static void open_listener(const struct ip *ip, uint32_t id, mirror_connection_fn
 
 static void open_listeners(void)
 {
-        struct ip ip;
+        struct ip ip[MIRROR_LINKS_MAX];
+        size_t count = parse_links(mirror_main.settings.address, mirror_main.settings.more_addresses, ip);
 
-        if (ip_parse(mirror_main.settings.address, &ip) < 0)
+        if (count == 0)
                 return;
-        open_listener(&ip, mirror_main.mirror.id, on_connection, mirror_main.mirror.server);
-        open_listener(NULL, lag_directory_id(mirror_main.settings.path), lag_server_handle_connection, NULL);
+        open_listener(ip, count, mirror_main.mirror.id, on_connection, mirror_main.mirror.server);
+        open_listener(NULL, 0, lag_directory_id(mirror_main.settings.path), lag_server_handle_connection,
+                      NULL);
 }
 
 /* Creates the manifest's directory, which havend's other helpers also use. */
@@ -194,7 +205,7 @@ static void init_mirror(void)
                         "internal error: haven-mirror received an invalid replication key from the haven process that started it");
         memcpy(serve.secret[0].bytes, m->secret, sizeof(m->secret));
         load_receiver_keys(&serve);
-        parse_node_addresses();
+        m->node_count = parse_addresses(mirror_main.settings.owners, m->nodes, 0, MIRROR_SOURCE_NODES_MAX);
         make_manifest_directory();
         m->server = mirror_server_new(&serve);
         m->trash = trash_new(m->options.keep_deleted_ms, m->options.keep_deleted_size);

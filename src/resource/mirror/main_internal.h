@@ -19,6 +19,11 @@ struct mirror_main_state {
         struct tree_metadata metadata;
         bool had_files;           /* the tree was not empty when it was opened */
         int64_t authoritative_at; /* when an operator declared this node's files authoritative, or 0 */
+        bool abandons_fork; /* an operator has told this node to follow a primary that never had its changes */
+        /* The test of the file system, which runs in its own thread (reconcile.c). */
+        atomic_bool probing;
+        _Atomic int probe_error;
+        int64_t probe_at;
         char error_text[TREE_ERROR_SIZE]; /* why this node can be neither primary nor replica, or "" */
         /* whether the disk has lost files or has unannounced changes after a reboot
          * (history_verify_after_reboot()); applies to the timeline in `rebooted` */
@@ -43,7 +48,7 @@ extern struct mirror_main_state mirror_main;
  * mirrored directory as needed. Call this in every iteration of the main loop. */
 void mirror_reconcile_role(void);
 /* Returns true if the running role (primary or replica) is the one that haven-core has requested. The epoch
- * must match too, and on a replica also the address of the primary. */
+ * must match too, and on a replica also whether there is a primary. */
 bool mirror_is_in_desired_role(void);
 /* Sends the status to haven-core without blocking, and to the local server that answers queries about the
  * replication lag. A failed send is ignored. */

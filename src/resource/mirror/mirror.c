@@ -40,6 +40,30 @@ void mirror_register_replica_socket(struct mirror *m, int fd)
         pthread_mutex_unlock(&m->lock);
 }
 
+void mirror_set_primary_links(struct mirror *m, const struct ip *links, size_t count)
+{
+        pthread_mutex_lock(&m->lock);
+        bool same_first = count > 0 && m->link_count > 0 && ip_equal(&links[0], &m->links[0]), keep = false;
+        for (size_t i = 0; i < count; i++) {
+                keep |= (i == 0 || same_first) && ip_equal(&links[i], &m->link_in_use);
+                m->links[i] = links[i];
+        }
+        m->link_count = count;
+        if (!keep && count > 0 && m->replica_socket != -1)
+                shutdown(m->replica_socket, SHUT_RDWR);
+        pthread_mutex_unlock(&m->lock);
+}
+
+void mirror_set_fork(struct mirror *m, struct mirror_fork_status fork)
+{
+        pthread_mutex_lock(&m->lock);
+        bool changed = memcmp(&m->fork, &fork, sizeof(fork)) != 0;
+        m->fork = fork;
+        pthread_mutex_unlock(&m->lock);
+        if (changed)
+                mirror_wake_main_thread(m);
+}
+
 /* Waits briefly for a burst of file events to end. An immediate scan would be useless: with coarse
  * timestamps, it skips a file that has just changed, because a second change in the same clock tick could go
  * unnoticed (mirror rule M4). */

@@ -44,7 +44,7 @@ struct mirror_role_status {
 
 struct mirror {
         char node[64], epoch[24]; /* this node's name, and the primary's epoch */
-        struct ip primary_ip;     /* the primary's address; family 0 if there is none */
+        struct ip primary_ip;     /* the primary's address when the role began; family 0 if there is none */
         /* On a receiver (a replica outside the cluster), the number of addresses in `nodes`, one of which is
          * the primary's. 0 on a cluster node. */
         size_t node_count;
@@ -77,6 +77,11 @@ struct mirror {
                  * since replicated from another primary */
                 last_primary_timeline;
 
+        /* Set before the primary's thread starts; see struct mirror_desired_state. */
+        uint64_t timeline_floor;
+        bool alone;
+        atomic_bool keep_fork;
+
         atomic_bool stop;               /* the primary or replica thread must end as soon as possible */
         atomic_bool shutdown_requested; /* the primary must end once the replicas have caught up */
         _Atomic uint32_t settle_ms;     /* how long a stopping primary waits for the replicas to catch up */
@@ -91,6 +96,11 @@ struct mirror {
         pthread_mutex_t lock; /* protects the following fields */
         /* duplicate of the replica's socket, for mirror_stop_role(); -1 if there is none */
         int replica_socket;
+        /* The addresses at which the primary answers now, in order of preference, and the one in use. If
+         * there are none, the replica uses `primary_ip`. */
+        size_t link_count;
+        struct ip links[MIRROR_LINKS_MAX], link_in_use;
+        struct mirror_fork_status fork;
         struct mirror_role_status status;
         int wakeup_fd; /* an eventfd that wakes the main thread when `status` has changed */
 };
@@ -102,6 +112,10 @@ int64_t mirror_now_ms(void);
 void mirror_stop_role(struct mirror *m);
 /* Registers the replica's socket, so that mirror_stop_role() can interrupt it. -1 unregisters the socket. */
 void mirror_register_replica_socket(struct mirror *m, int fd);
+/* Sets the addresses of the primary. A replica that does not use the first one reconnects if that address is
+ * new, or if the replica's own address is no longer listed. */
+void mirror_set_primary_links(struct mirror *m, const struct ip *links, size_t count);
+void mirror_set_fork(struct mirror *m, struct mirror_fork_status fork);
 /* Waits up to `ms` milliseconds. Returns earlier if a file changes, a request for the primary arrives, or the
  * calling thread is told to stop. */
 void mirror_wait_for_event(struct mirror *m, int ms);
@@ -146,6 +160,9 @@ void history_reset_if_rebuilt(struct mirror *m, struct timelines *history);
 /* Records that this replica has compared all manifest entries with the primary's, so that
  * history_is_manifest_rebuilt() returns false again. */
 void history_clear_rebuilt_flag(struct mirror *m);
+/* Returns true if this node must not follow the primary of the timeline `line`, because the tree has changes
+ * of a timeline that the primary's history `theirs` lacks (mirror rule M32). Requires a complete scan. */
+bool history_keeps_fork(struct mirror *m, const struct timelines *theirs, uint64_t line);
 /* Begins a new timeline when this node starts as the primary. Its number, `*ret_line`, is higher than
  * `heard`, the newest timeline that another node has reported. `*ret_history` receives the tree's history. If
  * only this process has restarted within the same epoch, `*ret_before` is the timeline that the new one

@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/system/privilege.h"
 #include "base/text.h"
+#include "cluster/replication/mirror_timeline.h"
 #include "resource/mirror/backlog.h"
 #include "resource/mirror/fs/stale_mounts.h"
 #include "resource/mirror/fs/tree_metadata.h"
@@ -14,10 +15,13 @@
 #include "resource/mirror/scan/content.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <sodium.h>
 #include <string.h>
+#include <unistd.h>
 
 #define RETRY_INTERVAL_MS   1000
+#define PROBE_INTERVAL_MS   1000  /* ms between two tests of the file system */
 #define REBUILD_INTERVAL_MS 30000 /* minimum ms between two rebuilds of the manifest */
 /* ms between checks that a replica's mirrored directory is still read-only */
 #define PROTECT_CHECK_INTERVAL_MS 10000
@@ -99,7 +103,12 @@ static bool try_open_tree(void)
         mirror_main.tree_state = MIRROR_TREE_UNKNOWN;
         if (tree_open(mirror_main.settings.path, &m->tree, mirror_main.error_text) < 0)
                 return false;
-        if (!validate_tree_marker()) {
+        int error = tree_probe(m->tree.work_fd[WORK_DIR_STAGING]);
+        if (error)
+                text_format(mirror_main.error_text, sizeof(mirror_main.error_text),
+                            "the file system of %s has failed: %s; repair it and mount it again",
+                            m->tree.path, strerror(-error));
+        if (error || !validate_tree_marker()) {
                 close_tree();
                 return false;
         }
@@ -122,17 +131,18 @@ static bool try_open_tree(void)
         mirror_main.rebooted = manifest_get_number(m->manifest, "opened");
         m->status.position = history_get_position(m);
         atomic_store(&m->last_primary_timeline, mirror_main.rebooted);
+        atomic_store(&mirror_main.probe_error, 0);
         mirror_main.had_files = !tree_is_empty(&m->tree);
         mirror_main.error_text[0] = '\0';
         return true;
 }
 
-/* Cancels the operator's declaration that this node's files are authoritative, once the node has become the
- * primary or has caught up with one. The declaration applied only to the files at that time. */
+/* Cancels the operator's declaration that this node's files are authoritative, once the node has caught up with
+ * a primary. The declaration applied only to the files at that time. */
 static void expire_authoritative_flag(void)
 {
         pthread_mutex_lock(&mirror_main.mirror.lock);
-        if (mirror_main.running_role == MIRROR_GOAL_PRIMARY ||
+        if (mirror_main.running_role != MIRROR_GOAL_PRIMARY &&
             mirror_main.mirror.status.caught_up_ms > mirror_main.authoritative_at)
                 mirror_main.authoritative_at = 0;
         pthread_mutex_unlock(&mirror_main.mirror.lock);
@@ -143,11 +153,22 @@ static void execute_operator_command(void)
 {
         struct mirror *m = &mirror_main.mirror;
 
+        pthread_mutex_lock(&m->lock);
+        bool forked = m->fork.timeline != 0;
+        pthread_mutex_unlock(&m->lock);
+        mirror_main.abandons_fork &= forked;
         switch (tree_consume_operator_command(mirror_main.settings.path)) {
         case TREE_COMMAND_NONE: return;
-        case TREE_COMMAND_AUTHORITATIVE: mirror_main.authoritative_at = mirror_now_ms(); return;
+        case TREE_COMMAND_AUTHORITATIVE:
+                mirror_main.authoritative_at = mirror_now_ms();
+                mirror_main.abandons_fork = false;
+                if (mirror_main.running_role == MIRROR_GOAL_PRIMARY && mirror_is_in_desired_role())
+                        mirror_stop_role(m); /* The choice takes effect with a new timeline. */
+                return;
         case TREE_COMMAND_NEW_DISK: break;
         }
+        mirror_main.abandons_fork = forked;
+        mirror_main.authoritative_at = forked ? 0 : mirror_main.authoritative_at;
         if (mirror_main.tree_state != MIRROR_TREE_DIRECTORY_REPLACED)
                 return;
         manifest_begin(m->manifest);
@@ -199,6 +220,24 @@ static void *run_role_thread(void *user)
         return NULL;
 }
 
+/* Sets the rank of the timeline that this node is about to begin (mirror rule M32). */
+static void prepare_timeline(struct mirror *m)
+{
+        uint64_t known[] = {mirror_main.desired.timeline_floor, m->fork.timeline,
+                            manifest_get_number(m->manifest, "seen"),
+                            mirror_server_newest_timeline(m->server)},
+                 newest = 0;
+
+        for (size_t i = 0; i < ARRAY_SIZE(known); i++)
+                newest = known[i] > newest ? known[i] : newest;
+        m->timeline_floor = mirror_main.authoritative_at
+                                    ? timeline_advance(newest, TIMELINE_DECISION_SHIFT, 1)
+                                    : mirror_main.desired.timeline_floor;
+        m->alone = mirror_main.desired.alone;
+        m->handover = (struct mirror_handover_result){0};
+        mirror_main.authoritative_at = 0;
+}
+
 static void start_role_thread(enum mirror_goal goal)
 {
         struct mirror *m = &mirror_main.mirror;
@@ -224,7 +263,7 @@ static void start_role_thread(enum mirror_goal goal)
         if (ip_parse(mirror_main.desired.owner, &m->primary_ip) < 0)
                 m->primary_ip = (struct ip){0};
         if (goal == MIRROR_GOAL_PRIMARY)
-                m->handover = (struct mirror_handover_result){0};
+                prepare_timeline(m);
         atomic_store(&m->stop, false);
         atomic_store(&m->shutdown_requested, false);
         atomic_store(&mirror_main.ended, false);
@@ -272,15 +311,46 @@ static void update_write_protection(void)
 
 bool mirror_is_in_desired_role(void)
 {
-        struct ip owner = {0};
-
         if (mirror_main.running_role != mirror_main.desired.goal)
                 return false;
-        (void)ip_parse(mirror_main.desired.owner, &owner);
         return mirror_main.running_role == MIRROR_GOAL_IDLE ||
                (strcmp(mirror_main.mirror.epoch, mirror_main.desired.epoch) == 0 &&
                 (mirror_main.running_role == MIRROR_GOAL_PRIMARY ||
-                 ip_equal(&owner, &mirror_main.mirror.primary_ip)));
+                 !mirror_main.desired.owner[0] == !mirror_main.mirror.primary_ip.family));
+}
+
+static void *run_probe_thread(void *user)
+{
+        int fd = (int)(intptr_t)user, error = tree_probe(fd);
+
+        close(fd);
+        atomic_store(&mirror_main.probe_error, error);
+        atomic_store(&mirror_main.probing, false);
+        if (error)
+                mirror_wake_main_thread(&mirror_main.mirror);
+        return NULL;
+}
+
+/* Returns false if the file system has failed or has become read-only (mirror rule M35). The test runs in its
+ * own thread, because it blocks while the file system is frozen for a snapshot. */
+static bool is_file_system_working(const struct mirror_tree *t)
+{
+        pthread_t thread;
+
+        if (atomic_load(&mirror_main.probe_error))
+                return false;
+        if (mirror_now_ms() < mirror_main.probe_at || atomic_exchange(&mirror_main.probing, true))
+                return true;
+        mirror_main.probe_at = mirror_now_ms() + PROBE_INTERVAL_MS;
+        int fd = fcntl(t->work_fd[WORK_DIR_STAGING], F_DUPFD_CLOEXEC, 0);
+        if (fd != -1 && pthread_create(&thread, NULL, run_probe_thread, (void *)(intptr_t)fd) == 0) {
+                pthread_detach(thread);
+                return true;
+        }
+        if (fd != -1)
+                close(fd);
+        atomic_store(&mirror_main.probing, false);
+        return true;
 }
 
 /* Repairs the extended attribute that identifies the mirrored directory. On the primary, also repairs the
@@ -291,7 +361,7 @@ static bool repair_tree_marker_and_work_area(void)
 {
         const struct mirror_tree *t = &mirror_main.mirror.tree;
 
-        if (t->root == -1 || !tree_is_available(t))
+        if (t->root == -1 || !tree_is_available(t) || !is_file_system_working(t))
                 return false;
         tree_metadata_repair_marker(&mirror_main.metadata, t);
         if (mirror_main.running_role != MIRROR_GOAL_PRIMARY)
@@ -320,6 +390,7 @@ void mirror_reconcile_role(void)
                 mirror_main.running_role = MIRROR_GOAL_IDLE;
         }
         execute_operator_command();
+        atomic_store(&m->keep_fork, mirror_main.desired.keep_fork && !mirror_main.abandons_fork);
         expire_authoritative_flag();
         update_write_protection();
         stale_mounts_check(mirror_main.settings.path, mirror_main.running_role == MIRROR_GOAL_PRIMARY);

@@ -103,6 +103,7 @@ void mirror_send_status(void)
 
         pthread_mutex_lock(&mirror_main.mirror.lock);
         is = mirror_main.mirror.status;
+        s.fork = mirror_main.mirror.fork;
         pthread_mutex_unlock(&mirror_main.mirror.lock);
         append_skipped_count(is.skipped_text, sizeof(is.skipped_text));
         s.role = mirror_main.running_role == MIRROR_GOAL_PRIMARY   ? MIRROR_ROLE_PRIMARY

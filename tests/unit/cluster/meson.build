@@ -7,7 +7,7 @@ foreach name : ['brain', 'copies']
   test('cluster-' + name, executable('test-cluster-' + name, name + '_test.c', link_with: cluster_bench,
                                      dependencies: [base, cluster, cmocka]))
 endforeach
-foreach name : ['placement', 'timing', 'pace', 'pauses', 'speed', 'witness', 'register', 'arbiter_fence']
+foreach name : ['placement', 'mirror_placement', 'timing', 'pace', 'pauses', 'speed', 'witness', 'register', 'arbiter_fence']
   cluster_test = executable('test-cluster-' + name, name + '_test.c', dependencies: [base, cluster, cmocka])
   test('cluster-' + name, cluster_test)
   if name == 'speed'

@@ -178,6 +178,17 @@ int tree_restore_work_area(const struct mirror_tree *t)
         return error;
 }
 
+/* stat() is answered from the cache of a failed file system. Reading an attribute is not, and removing one
+ * begins a transaction even if the attribute does not exist. */
+int tree_probe(int fd)
+{
+        static const char name[] = "trusted.haven.probe";
+
+        if (fgetxattr(fd, name, NULL, 0) == -1 && errno == EIO)
+                return -EIO;
+        return fremovexattr(fd, name) == -1 && (errno == EIO || errno == EROFS) ? -errno : 0;
+}
+
 bool tree_is_available(const struct mirror_tree *t)
 {
         struct stat here, root;

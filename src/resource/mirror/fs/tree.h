@@ -47,6 +47,9 @@ void tree_close(struct mirror_tree *t);
 /* Returns true if `t->path` still leads to the directory that is open as `t->root`. That changes if the disk
  * is unmounted, or another disk is mounted over it. */
 bool tree_is_available(const struct mirror_tree *t);
+/* Tests whether the file system of the directory `fd` still reads and writes, without changing anything.
+ * Returns 0, -EIO or -EROFS. Blocks while the file system is frozen. */
+int tree_probe(int fd);
 /* Returns true if the work area (the directory .haven) still exists. Operators sometimes remove it together
  * with the quarantined files. */
 bool tree_has_work_area(const struct mirror_tree *t);

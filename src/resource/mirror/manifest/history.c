@@ -30,7 +30,9 @@
  *   boot, epoch  The machine's boot ID and the group's epoch when the timeline began.
  *   opened       The newest timeline that this node began; 0 once it has replicated another.
  *   rebuilt      1 while history_is_manifest_rebuilt() is true.
- *   seen         The newest timeline that this node has begun or replicated (mirror rule M10). */
+ *   seen         The newest timeline that this node has begun or replicated (mirror rule M10).
+ *   strict       1 if this node has started alone or has refused a primary since it last replicated; only an
+ *                operator can then decide against its changes (mirror rule M32). */
 
 bool mirror_init_hash_seed(struct mirror *m, const uint8_t *seed)
 {
@@ -318,12 +320,47 @@ void history_close_timeline(struct mirror *m, struct timelines *ret_mine)
         close_previous_timeline(m, false, ret_mine);
 }
 
+struct fork_search {
+        const struct timelines *theirs;
+        bool found;
+};
+
+static bool find_change_of_fork(void *user, const char *dir, const struct manifest_row *r)
+{
+        struct fork_search *s = user;
+
+        s->found |= !timelines_may_include(s->theirs, r->stamp.timeline);
+        return !s->found;
+}
+
+bool history_keeps_fork(struct mirror *m, const struct timelines *theirs, uint64_t line)
+{
+        struct manifest *k = m->manifest;
+        struct fork_search s = {.theirs = theirs, .found = m->fork.timeline == line};
+        bool strict = manifest_get_number(k, "strict");
+
+        if (!atomic_load(&m->keep_fork) ||
+            !timelines_is_fork(theirs, line, manifest_get_number(k, "seen"), strict))
+                return false;
+        if (s.found)
+                return true;
+        /* The version of the timeline does not tell, because a power failure can have reverted the manifest.
+         * The scan has then recorded the later files as local changes. */
+        manifest_begin(k);
+        manifest_for_each_row(k, find_change_of_fork, &s);
+        if (s.found)
+                manifest_set_number(k, "strict", 1);
+        bool failed = manifest_commit(k) < 0 || manifest_sync(k) < 0;
+        return s.found || failed;
+}
+
 int history_begin_timeline(struct mirror *m, uint64_t heard, uint64_t *ret_line,
                            struct timelines *ret_history, uint64_t *ret_before)
 {
         char boot[BOOT_ID_SIZE];
         struct timelines mine;
 
+        heard = heard > m->timeline_floor ? heard : m->timeline_floor;
         *ret_before = find_continued_timeline(m, heard);
         close_previous_timeline(m, *ret_before != 0, &mine);
         manifest_begin(m->manifest);
@@ -349,7 +386,10 @@ int history_begin_timeline(struct mirror *m, uint64_t heard, uint64_t *ret_line,
         manifest_set_number(m->manifest, "unpublished", 0);
         manifest_set_number(m->manifest, "pruned", 0);
         manifest_set_number(m->manifest, "opened", line);
+        if (m->alone)
+                manifest_set_number(m->manifest, "strict", 1);
         atomic_store(&m->last_primary_timeline, line);
+        mirror_set_fork(m, (struct mirror_fork_status){.changed_line = timelines_last_changed(&mine)});
         *ret_line = line;
         *ret_history = mine;
         int error = manifest_commit(m->manifest);

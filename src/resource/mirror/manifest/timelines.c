@@ -1,10 +1,10 @@
 /* Implements the operations on the timeline history of a tree, and its encoding. */
 #include "resource/mirror/manifest/timelines.h"
 
+#include "cluster/replication/mirror_timeline.h"
+
 #include <assert.h>
 #include <string.h>
-
-#define TIMELINE_ID_RANDOM_BITS 16
 
 static size_t lower_bound(const struct timelines *l, uint64_t line)
 {
@@ -77,7 +77,27 @@ uint64_t timelines_next_id(const struct timelines *l, uint64_t heard, uint16_t r
         uint64_t newest = timelines_newest(l).timeline;
 
         newest = newest > heard ? newest : heard;
-        return ((newest >> TIMELINE_ID_RANDOM_BITS) + 1) << TIMELINE_ID_RANDOM_BITS | random;
+        return timeline_advance(newest, TIMELINE_RESTART_SHIFT, 1) | random;
+}
+
+bool timelines_may_include(const struct timelines *l, uint64_t timeline)
+{
+        return timeline != 0 && (l->count == 0 || timeline < l->entries[0].timeline ||
+                                 timelines_contain(l, (struct version_stamp){.timeline = timeline}));
+}
+
+bool timelines_is_fork(const struct timelines *l, uint64_t line, uint64_t seen, bool strict)
+{
+        return seen != 0 && seen != line && !timelines_may_include(l, seen) &&
+               timeline_compare(seen, line, strict ? TIMELINE_DECISION_SHIFT : TIMELINE_TAKEOVER_SHIFT) >= 0;
+}
+
+uint64_t timelines_last_changed(const struct timelines *l)
+{
+        for (size_t i = l->count; i > 0; i--)
+                if (l->entries[i - 1].version > 1)
+                        return l->entries[i - 1].timeline;
+        return 0;
 }
 
 void timelines_encode(struct writer *w, const struct timelines *l)

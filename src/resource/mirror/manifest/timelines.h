@@ -48,9 +48,17 @@ void timelines_set_version(struct timelines *l, struct version_stamp s);
  * primary, whose history is `other` (mirror rule M18). */
 void timelines_intersect(struct timelines *l, const struct timelines *other);
 /* Returns the number for a new timeline, which is higher than all timelines in `l` and than `heard`, the
- * newest timeline that another node has reported. `random` distinguishes two timelines that begin
- * simultaneously during a split brain. */
+ * newest timeline that another node has reported. `random` only makes the number unique
+ * (cluster/replication/mirror_timeline.h). */
 uint64_t timelines_next_id(const struct timelines *l, uint64_t heard, uint16_t random);
+/* Returns true if `l` has any part of the timeline, or might have dropped it because of its age. */
+bool timelines_may_include(const struct timelines *l, uint64_t timeline);
+/* Returns true if a node whose newest timeline is `seen` has taken another course than the primary of the
+ * timeline `line`, whose history is `l`, and nothing has decided against that node (mirror rule M32). A later
+ * takeover decides unless `strict` is set; an operator's choice always does. */
+bool timelines_is_fork(const struct timelines *l, uint64_t line, uint64_t seen, bool strict);
+/* Returns the newest timeline in which a file changed, or 0. */
+uint64_t timelines_last_changed(const struct timelines *l);
 
 #define TIMELINES_ENCODED_MAX (2 + TIMELINES_MAX * 16)
 void timelines_encode(struct writer *w, const struct timelines *l);

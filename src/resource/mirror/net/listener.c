@@ -22,7 +22,6 @@
 #define CONNECTIONS_MAX   128 /* maximum number of connections, including those that have sent nothing yet */
 
 struct listener {
-        struct ip ip;
         uint16_t port;
         uint32_t id;
         int handoff_fd;         /* Unix socket on which other processes pass connections to this one */
@@ -30,6 +29,12 @@ struct listener {
         mirror_connection_fn *on_connection;
         void *user;
         _Atomic int connection_count;
+};
+
+/* One of the addresses of a listener. */
+struct listen_address {
+        struct listener *listener;
+        struct ip ip;
 };
 
 /* An accepted connection. */
@@ -208,10 +213,10 @@ static void *run_handoff_listener(void *user)
 
 /* Returns a listening TCP socket, or -1. Failure is normal if another mirror of this node has the port, or
  * the address is not configured yet. */
-static int listen_tcp(const struct listener *d, unsigned vrf)
+static int listen_tcp(const struct listener *d, const struct ip *ip, unsigned vrf)
 {
         struct sockaddr_storage address;
-        socklen_t size = ip_to_sockaddr(&d->ip, d->port, &address);
+        socklen_t size = ip_to_sockaddr(ip, d->port, &address);
         int fd = socket(address.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0), one = 1;
 
         if (fd == -1)
@@ -228,9 +233,9 @@ static int listen_tcp(const struct listener *d, unsigned vrf)
 }
 
 /* Accepts connections until the address moves to another VRF. */
-static void accept_tcp_connections(struct listener *d, int fd, int watch, unsigned vrf)
+static void accept_tcp_connections(struct listener *d, const struct ip *ip, int fd, int watch, unsigned vrf)
 {
-        while (vrf_wait_readable(fd, watch, &d->ip, vrf)) {
+        while (vrf_wait_readable(fd, watch, ip, vrf)) {
                 int guest = accept4(fd, NULL, NULL, SOCK_CLOEXEC);
                 if (guest == -1)
                         usleep(RETRY_INTERVAL_US / 10);
@@ -241,14 +246,15 @@ static void accept_tcp_connections(struct listener *d, int fd, int watch, unsign
 
 static void *run_tcp_listener(void *user)
 {
-        struct listener *d = user;
+        const struct listen_address *a = user;
+        struct listener *d = a->listener;
         int watch = vrf_open_link_monitor();
 
         for (;;) {
-                unsigned vrf = vrf_for_local_address(&d->ip);
-                int fd = listen_tcp(d, vrf);
+                unsigned vrf = vrf_for_local_address(&a->ip);
+                int fd = listen_tcp(d, &a->ip, vrf);
                 if (fd != -1) {
-                        accept_tcp_connections(d, fd, watch, vrf);
+                        accept_tcp_connections(d, &a->ip, fd, watch, vrf);
                         close(fd);
                 }
                 /* After the address has moved to another VRF, wait long enough for the cache in
@@ -258,15 +264,14 @@ static void *run_tcp_listener(void *user)
         return NULL;
 }
 
-int mirror_listener_open(const struct ip *ip, uint16_t port, uint32_t id, mirror_connection_fn *on_connection,
-                         void *user)
+int mirror_listener_open(const struct ip *ip, size_t count, uint16_t port, uint32_t id,
+                         mirror_connection_fn *on_connection, void *user)
 {
         struct listener *d = calloc(1, sizeof(*d));
 
         if (!d)
                 return -ENOMEM;
-        *d = (struct listener){.ip = ip ? *ip : (struct ip){0},
-                               .port = port,
+        *d = (struct listener){.port = port,
                                .id = id,
                                .handoff_fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0),
                                .on_connection = on_connection,
@@ -281,5 +286,14 @@ int mirror_listener_open(const struct ip *ip, uint16_t port, uint32_t id, mirror
                 free(d);
                 return error;
         }
-        return ip ? start_detached_thread(run_tcp_listener, d) : 0;
+        for (size_t i = 0; i < count && !error; i++) {
+                struct listen_address *a = malloc(sizeof(*a));
+                if (!a)
+                        return -ENOMEM;
+                *a = (struct listen_address){.listener = d, .ip = ip[i]};
+                error = start_detached_thread(run_tcp_listener, a);
+                if (error)
+                        free(a);
+        }
+        return error;
 }

@@ -71,6 +71,8 @@ enum proto_tag {
 #define PROTO_FEATURE_SECURITY_XATTRS 4U /* entries may have security attributes */
 #define PROTO_FEATURE_LARGE_MESSAGES  8U /* PROTO_FILE_DATA may be a large message (channel.h) */
 #define PROTO_FEATURE_PREFETCH        16U
+/* the replica itself refuses a primary that never had its changes (mirror rule M32) */
+#define PROTO_FEATURE_FORK_CHECK 32U
 
 struct proto_hello {
         char node[64];

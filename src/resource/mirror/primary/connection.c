@@ -10,6 +10,7 @@
 #include "resource/mirror/net/gcm.h"
 #include "resource/mirror/primary/file_sender.h"
 #include "resource/mirror/primary/upload.h"
+#include "resource/mirror/problems.h"
 #include "resource/mirror/scan/exclude.h"
 #include "resource/mirror/scan/pattern.h"
 #include "resource/mirror/scan/renames.h"
@@ -78,6 +79,32 @@ static bool send_lost_version_record(void *user, const struct content_record *k)
         return true;
 }
 
+/* Returns true if the replica runs an earlier release, and would give up changes that this primary never had
+ * (mirror rule M32). The caller must hold the lock. */
+static bool must_protect_fork(const struct mirror_server *s, const struct proto_hello *hello)
+{
+        if (hello->features & PROTO_FEATURE_FORK_CHECK ||
+            !timelines_is_fork(&s->history, s->timeline, hello->newest_timeline, true))
+                return false;
+        mirror_problem_set(
+                "mirror-diverged",
+                "%s may have changes that this primary never had, and runs a release that cannot compare them",
+                hello->node);
+        return true;
+}
+
+/* Ends the replica's earlier connections, which it has abandoned, for example on a link that has failed. They
+ * would delay a stop until they time out. The caller must hold the lock. */
+static void close_earlier_connections(const struct connection *c)
+{
+        const struct mirror_server *s = c->server;
+
+        for (size_t i = 0; i < SERVER_REPLICAS_MAX; i++)
+                if (s->channels[i] && s->channels[i] != c->channel && !s->replicas[i].is_external &&
+                    strcmp(s->replicas[i].node, c->replica->node) == 0)
+                        channel_interrupt(s->channels[i]);
+}
+
 /* Performs the handshake. Refuses a node that expects another epoch or knows a newer timeline. */
 static int perform_handshake(struct connection *c)
 {
@@ -105,10 +132,17 @@ static int perform_handshake(struct connection *c)
                 text_copy(
                         why, sizeof(why),
                         "is restarting replication, because this replica has files from another node that became the primary more recently");
+        else if (!c->external && must_protect_fork(s, &hello))
+                text_copy(why, sizeof(why),
+                          "never had some changes of this node; 'haven health' says what to do");
+        else if (!c->external)
+                mirror_problem_clear("mirror-diverged");
         if (!c->external && hello.newest_timeline > s->newest_peer_timeline)
                 s->newest_peer_timeline = hello.newest_timeline;
         text_copy(c->replica->node, sizeof(c->replica->node), c->external ? c->external->name : hello.node);
         c->replica->is_external = c->external != NULL;
+        if (!c->external && !why[0])
+                close_earlier_connections(c);
         c->tree = s->tree;
         c->timeline = w.timeline = s->timeline;
         w.base_version = s->base_version;

@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/text.h"
 #include "resource/mirror/ipc.h"
+#include "resource/mirror/problems.h"
 #include "resource/mirror/snapshot/snapshot.h"
 
 #include <pthread.h>
@@ -202,6 +203,7 @@ void mirror_server_stop(struct mirror_server *s, const char *why)
         while (!has_no_connections(s))
                 pthread_cond_wait(&s->cond, &s->lock);
         s->tree = NULL;
+        mirror_problem_clear("mirror-diverged");
         pthread_mutex_unlock(&s->lock);
 }
 

@@ -9,6 +9,8 @@
 #define CATCH_UP_POLL_MS    50 /* ms between two scans while the replicas catch up */
 /* after beginning a new timeline, a stopping primary allows the next primary this many ms to reconnect */
 #define RECONNECT_GRACE_MS 2000
+/* ms for which the other replicas may delay a switchover whose target has all changes */
+#define OTHER_REPLICAS_GRACE_MS 1000
 
 /* Scans until all changes that were made before the call have been announced to the replicas, or until a
  * limit is reached. Returns true if all have been announced. File events do not report all changes, so a
@@ -45,13 +47,15 @@ static bool publish_final_changes(struct mirror_primary *l)
 
 /* Returns true while the primary should keep waiting for the replicas. It waits up to `settle_ms` for the
  * connected replicas to catch up. For the node that is named as the next primary, it waits as long as that
- * node's transfer makes progress. */
+ * node's transfer makes progress. Once that node has all changes, the others can catch up from there. */
 static bool should_keep_waiting(const struct mirror_primary *l, const struct catch_up_status *s,
                                 int64_t began)
 {
         int64_t now = mirror_now_ms(), timeout = atomic_load(&l->mirror->settle_ms);
+        bool target_is_ready = s->has_successor && !s->any_successor && s->successor_caught_up;
 
-        if (!s->connected_caught_up && now < began + timeout)
+        if (!s->connected_caught_up && now < began + timeout &&
+            !(target_is_ready && now >= began + OTHER_REPLICAS_GRACE_MS))
                 return true;
         return s->has_successor && !s->successor_caught_up &&
                ((!s->any_successor && now < s->successor_active_ms + timeout) ||

@@ -17,7 +17,7 @@
  * M10) */
 #define STALE_PRIMARY_WAIT_MS 60000
 
-int replica_open_primary_socket(const struct mirror *m, const struct ip *owner)
+static int open_socket(const struct mirror *m, const struct ip *owner)
 {
         struct sockaddr_storage address;
         socklen_t size = ip_to_sockaddr(owner, m->port, &address);
@@ -41,6 +41,22 @@ int replica_open_primary_socket(const struct mirror *m, const struct ip *owner)
         }
         fcntl(fd, F_SETFL, 0);
         return fd;
+}
+
+int replica_open_primary_socket(struct mirror *m, const struct ip *owner)
+{
+        int fd = -ENETUNREACH;
+
+        for (size_t i = 0; fd < 0 && !atomic_load(&m->stop); i++) {
+                pthread_mutex_lock(&m->lock);
+                bool more = i == 0 || i < m->link_count;
+                struct ip ip = m->link_in_use = i < m->link_count ? m->links[i] : *owner;
+                pthread_mutex_unlock(&m->lock);
+                if (!more)
+                        break;
+                fd = open_socket(m, &ip);
+        }
+        return fd < 0 && atomic_load(&m->stop) ? -ECANCELED : fd;
 }
 
 static int receive_lost_version_list(struct mirror_replica *f)
@@ -86,6 +102,7 @@ static int switch_timeline(struct mirror_replica *f, const struct proto_welcome 
         manifest_set_number(f->mirror->manifest, "seen", w->timeline);
         /* Another node is the primary now, so forget the timeline that this node last began as primary. */
         manifest_set_number(f->mirror->manifest, "opened", 0);
+        manifest_set_number(f->mirror->manifest, "strict", 0);
         atomic_store(&f->mirror->last_primary_timeline, 0);
         int error = manifest_commit(f->mirror->manifest);
         return error ? error : manifest_sync(f->mirror->manifest);
@@ -116,6 +133,27 @@ static int check_stale_primary(struct mirror_replica *f, bool older)
         manifest_set_timelines(m->manifest, "mine", &f->applier.local_history);
         manifest_set_number(m->manifest, "seen", 0);
         return manifest_commit(m->manifest);
+}
+
+/* Refuses a primary that never had changes which this node has (mirror rule M32). */
+static int check_fork(struct mirror_replica *f, const struct proto_welcome *w)
+{
+        struct mirror *m = f->mirror;
+        struct timelines common = f->applier.local_history;
+
+        if (!history_keeps_fork(m, &w->history, w->timeline)) {
+                mirror_set_fork(m, (struct mirror_fork_status){0});
+                return 0;
+        }
+        timelines_intersect(&common, &w->history);
+        struct version_stamp base = timelines_newest(&common);
+        mirror_set_fork(m, (struct mirror_fork_status){.timeline = w->timeline,
+                                                       .base_line = base.timeline,
+                                                       .base_version = base.version,
+                                                       .changed_line = m->fork.changed_line});
+        mirror_set_status_text(
+                m, "replication is paused, because this node has changes that the primary never had");
+        return -EAGAIN;
 }
 
 /* A primary that is still scanning refuses the connection, but includes its hash seed in the refusal. Adopts
@@ -167,6 +205,7 @@ static int perform_handshake(struct mirror_replica *f)
         if (r.failed)
                 return -EBADMSG;
         error = check_stale_primary(f, w.timeline < hello.newest_timeline);
+        error = error ? error : check_fork(f, &w);
         if (error)
                 return error;
         bool was_scanned = m->fully_scanned;

@@ -83,9 +83,9 @@ void replica_role_end(struct mirror_replica *f);
 
 /* --- Internal interface of this directory --- */
 
-/* Opens a TCP connection to the primary at `owner` (connect.c). Returns a blocking socket that the caller
+/* Opens a TCP connection to the primary, at the first of `m->links` that answers, or at `owner` if there are none (connect.c). Returns a blocking socket that the caller
  * owns, or a negative errno. -ETIMEDOUT is also returned if the role is stopped during the wait. */
-int replica_open_primary_socket(const struct mirror *m, const struct ip *owner);
+int replica_open_primary_socket(struct mirror *m, const struct ip *owner);
 
 /* Returns the feature bits that this replica announces in PROTO_HELLO (settings.c). */
 uint32_t replica_feature_flags(const struct mirror *m);

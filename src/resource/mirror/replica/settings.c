@@ -11,7 +11,7 @@ uint32_t replica_feature_flags(const struct mirror *m)
          * next primary. */
         bool security = m->node_count == 0 || m->options.security_attributes == MIRROR_SECURITY_REPLICATE;
 
-        return PROTO_FEATURE_OWNER_NAMES | PROTO_FEATURE_PREFETCH |
+        return PROTO_FEATURE_OWNER_NAMES | PROTO_FEATURE_PREFETCH | PROTO_FEATURE_FORK_CHECK |
                (m->options.owners == MIRROR_OWNERS_NAME ? PROTO_FEATURE_ID_MAPPING : 0) |
                (security ? PROTO_FEATURE_SECURITY_XATTRS : 0) |
                (gcm_is_accelerated() ? PROTO_FEATURE_LARGE_MESSAGES : 0);

@@ -367,8 +367,9 @@ void request_listen(struct mirror *m, const struct mirror_settings *settings)
                         settings->path);
         if (!is_node || !settings->address[0])
                 return;
-        for (int i = 0; i < 10 && (error = mirror_listener_open(NULL, m->port, m->id ^ REQUEST_MIRROR_ID_XOR,
-                                                                serve_remote_node, NULL)) == -EADDRINUSE;
+        for (int i = 0;
+             i < 10 && (error = mirror_listener_open(NULL, 0, m->port, m->id ^ REQUEST_MIRROR_ID_XOR,
+                                                     serve_remote_node, NULL)) == -EADDRINUSE;
              i++)
                 usleep(RETRY_US);
         if (error)

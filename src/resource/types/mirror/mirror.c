@@ -54,6 +54,28 @@ static void fill_peer_list(const struct mirror_resource *m, struct mirror_desire
         }
 }
 
+/* Lists the addresses at which the node answers, or its first address if it answers at none. */
+static void fill_primary_addresses(const struct mirror_resource *m, int node, struct mirror_desired_state *w)
+{
+        const struct engine_setup *setup = &m->r.context->setup;
+        const struct ip *first = config_node_ip(&setup->config->node[node]);
+        char address[IP_TEXT_SIZE];
+        size_t n = 0;
+
+        for (int link = 0; setup->answers_on_link && link < (int)setup->config->link_count; link++) {
+                const struct ip *ip = config_link_ip(setup->config, link, node);
+                if (!ip || !setup->answers_on_link(setup->user, node, link))
+                        continue;
+                ip_format(ip, address);
+                if (!w->owner[0])
+                        text_copy(w->owner, sizeof(w->owner), address);
+                else
+                        n += text_format(w->more_owners + n, sizeof(w->more_owners) - n, "%s ", address);
+        }
+        if (!w->owner[0] && first)
+                ip_format(first, w->owner);
+}
+
 static struct mirror_desired_state build_desired_state(const struct mirror_resource *m)
 {
         const struct engine_setup *setup = &m->r.context->setup;
@@ -66,21 +88,24 @@ static struct mirror_desired_state build_desired_state(const struct mirror_resou
                                          .settle_ms = (uint32_t)(m->r.config.stop_timeout.us / 3000),
                                          .loss_ms = m->r.config.mirror.loss.us / 1000,
                                          .rate = (uint64_t)m->r.config.mirror.rate};
-        char why[RESOURCE_TEXT_SIZE];
+        int source = leads ? -1 : m->decision.source, primary = source >= 0 ? source : m->owner;
 
-        text_format(w.epoch, sizeof(w.epoch), "%u.%u", epoch.term, epoch.n);
+        if (source >= 0)
+                text_format(w.epoch, sizeof(w.epoch), "source.%u", setup->config->node[source].id);
+        else
+                text_format(w.epoch, sizeof(w.epoch), "%u.%u", epoch.term, epoch.n);
         fill_peer_list(m, &w);
-        if (leads) {
+        w.keep_fork = !m->decision.yields;
+        if (leads || source == setup->self) {
                 w.goal = MIRROR_GOAL_PRIMARY;
+                w.timeline_floor = m->timeline_floor;
+                w.alone = m->alone;
                 w.begin = m->has_status && m->status.mark != MIRROR_TREE_REPLICATED &&
-                          (m->status.chosen || mirror_can_be_first_primary(m, why, sizeof(why)));
+                          m->decision.verdict.obstacle == MIRROR_READY;
                 return w;
         }
-        const struct ip *ip = m->owner >= 0 && m->owner != setup->self
-                                      ? config_node_ip(&setup->config->node[m->owner])
-                                      : NULL;
-        if (ip)
-                ip_format(ip, w.owner);
+        if (primary >= 0 && primary != setup->self)
+                fill_primary_addresses(m, primary, &w);
         /* In a switchover, tell haven-mirror which node becomes the next primary (`successor`) and must
          * receive the last changes. Use `last_owner` instead of `owner`: if the target has lost its
          * assignment because it was lagging, the group has no owner but is still waiting for that node. */
@@ -108,6 +133,7 @@ static void send_desired_state(struct mirror_resource *m)
 
         if (m->helper.socket == -1 ||
             (m->desired.order && w.goal == m->desired.goal && w.begin == m->desired.begin &&
+             w.keep_fork == m->desired.keep_fork && strcmp(w.more_owners, m->desired.more_owners) == 0 &&
              w.settle_ms == m->desired.settle_ms && w.rate == m->desired.rate &&
              w.loss_ms == m->desired.loss_ms && strcmp(w.epoch, m->desired.epoch) == 0 &&
              strcmp(w.owner, m->desired.owner) == 0 && strcmp(w.others, m->desired.others) == 0 &&
@@ -189,34 +215,22 @@ static void approve_or_refuse_promotion(struct mirror_resource *m)
 
         if (m->r.state != RESOURCE_STARTING || m->promotion_approved || !m->has_status)
                 return;
-        if (!mirror_files_are_recent_enough(m, why, sizeof(why))) {
+        mirror_decide(m);
+        if (m->status.mark == MIRROR_TREE_REPLICATED && m->decision.verdict.obstacle != MIRROR_READY) {
+                mirror_explain_obstacle(m, why, sizeof(why));
                 mirror_update_eligibility(m);
                 resource_report(&m->r, RESOURCE_EV_PRIMARY_LOST, "cannot become the primary: %s", why);
                 return;
         }
         m->promotion_approved = true;
+        m->timeline_floor = m->decision.timeline_floor;
+        m->alone = m->decision.verdict.alone;
         send_desired_state(m);
         if (m->status.mark == MIRROR_TREE_REPLICATED && m->status.unfinished > 0)
                 resource_report(
                         &m->r, RESOURCE_EV_INFO,
                         "becomes the primary without the latest changes to %llu file%s, which did not arrive from the previous primary. When the previous primary is back, run 'haven files' on it to find the newer versions",
                         (unsigned long long)m->status.unfinished, m->status.unfinished > 1 ? "s" : "");
-}
-
-static void update_replication_timestamps(struct mirror_resource *m)
-{
-        const struct mirror_status *s = &m->status;
-        instant sent = {.us = s->sent_ms * 1000}; /* Use the send time, because delivery can be delayed. */
-
-        if (s->role == MIRROR_ROLE_PRIMARY) {
-                m->up_to_date_at = instant_max(m->up_to_date_at, sent);
-                m->was_primary = true;
-                m->successor = -1;
-        } else if (s->role == MIRROR_ROLE_REPLICA && s->behind_ms >= 0) {
-                m->up_to_date_at = instant_max(m->up_to_date_at, instant_sub(sent, span_ms(s->behind_ms)));
-        }
-        if (s->role == MIRROR_ROLE_REPLICA && s->received_ms > 0)
-                m->all_received_at = instant_max(m->all_received_at, (instant){.us = s->received_ms * 1000});
 }
 
 static void handle_status_report(struct mirror_resource *m, const struct mirror_status *status)
@@ -231,7 +245,9 @@ static void handle_status_report(struct mirror_resource *m, const struct mirror_
                         r->context->setup.config->node[r->context->setup.self].name);
         m->status = *status;
         m->has_status = true;
-        update_replication_timestamps(m);
+        if (status->role == MIRROR_ROLE_REPLICA && status->received_ms > 0)
+                m->all_received_at =
+                        instant_max(m->all_received_at, (instant){.us = status->received_ms * 1000});
         update_status_text(m);
         approve_or_refuse_promotion(m);
         bool current = status->order >= m->desired.order;
@@ -248,6 +264,7 @@ static void handle_status_report(struct mirror_resource *m, const struct mirror_
         if (r->state == RESOURCE_STARTED && status->role == MIRROR_ROLE_PRIMARY)
                 mirror_clear_stop_position(m);
         mirror_update_eligibility(m);
+        send_desired_state(m);
 }
 
 static void on_socket_readable(void *user, int events)
@@ -271,6 +288,22 @@ static void on_socket_readable(void *user, int events)
 
 /* --- Starting and restarting haven-mirror --- */
 
+static void list_more_addresses(const struct engine_setup *setup, struct mirror_settings *s)
+{
+        char address[IP_TEXT_SIZE];
+        size_t n = 0;
+
+        for (int link = 0; link < (int)setup->config->link_count; link++) {
+                const struct ip *ip = config_link_local_ip(setup->config, link, setup->self);
+                if (!ip)
+                        continue;
+                ip_format(ip, address);
+                if (strcmp(address, s->address) != 0)
+                        n += text_format(s->more_addresses + n, sizeof(s->more_addresses) - n, "%s ",
+                                         address);
+        }
+}
+
 static void build_helper_settings(const struct mirror_resource *m, struct mirror_settings *s)
 {
         const struct engine_setup *setup = &m->r.context->setup;
@@ -288,6 +321,7 @@ static void build_helper_settings(const struct mirror_resource *m, struct mirror
         text_copy(s->run_dir, sizeof(s->run_dir), setup->run_dir);
         if (ip)
                 ip_format(ip, s->address);
+        list_more_addresses(setup, s);
         for (char **name = m->r.config.mirror.receivers; name && *name; name++)
                 n += text_format(s->receivers + n, sizeof(s->receivers) - n, "%s ", *name);
         mirror_derive_node_key(setup->data_secret, secret);
@@ -392,8 +426,9 @@ static int mirror_resource_init(struct resource *r)
         /* Clear the copied options, because their pointers refer to memory of the configuration, which a
          * reload frees. */
         r->config.mirror.options = (struct config_mirror){0};
-        m->owner = m->last_owner = m->successor = -1;
-        m->up_to_date_at = m->all_received_at = m->switchover_accepted_at = INSTANT_LONG_AGO;
+        m->owner = m->last_owner = m->decision.source = -1;
+        mirror_placement_init(&m->placement, instant_now());
+        m->all_received_at = m->switchover_accepted_at = INSTANT_LONG_AGO;
         r->ineligible = true; /* The node is ineligible until haven-mirror has scanned the files. */
         /* A reload may have replaced an earlier resource that had lowered this node's preference. Start with
          * the flag set, so that RESOURCE_EV_PREFERENCE_RESTORED is reported unless this replica really
@@ -465,12 +500,9 @@ static void mirror_resource_teardown(struct resource *r)
 static void mirror_resource_set_owner(struct resource *r, int owner, struct engine_epoch epoch, bool planned)
 {
         struct mirror_resource *m = as_mirror_resource(r);
-        bool changed = owner != m->owner || epoch.term != m->owner_epoch.term || epoch.n != m->owner_epoch.n;
 
-        if (owner >= 0 && owner != r->context->setup.self) {
-                m->successor = owner;
-                m->successor_seen &= !changed;
-        }
+        mirror_placement_set_owner(&m->placement, r->context->setup.self, owner,
+                                   (struct epoch){.term = epoch.term, .n = epoch.n}, instant_now());
         m->planned = planned;
         m->owner = owner;
         m->last_owner = owner >= 0 ? owner : m->last_owner;
@@ -481,14 +513,15 @@ static void mirror_resource_set_owner(struct resource *r, int owner, struct engi
                 start_helper(m);
         }
         update_helper_settings(m);
+        mirror_update_eligibility(m);
         send_desired_state(m);
         mirror_finish_stop_if_safe(m, !m->helper.running);
-        mirror_update_eligibility(m);
 }
 
 static int mirror_resource_reconfigure(struct resource *r, const struct config_resource *config)
 {
         r->config.mirror.loss = config->mirror.loss;
+        r->config.mirror.start_wait = config->mirror.start_wait;
         /* mirror_resource_set_owner() sends the new rate to haven-mirror. */
         r->config.mirror.rate = config->mirror.rate;
         r->config.mirror.port =

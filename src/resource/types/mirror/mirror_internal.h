@@ -1,12 +1,13 @@
 /* The internal declarations of the resource type `mirror`, which these files share:
  *
  *   resource/types/mirror/mirror.c             runs haven-mirror and exchanges messages with it
- *   resource/types/mirror/eligibility.c         decides whether this node may become the primary
+ *   resource/types/mirror/eligibility.c         applies cluster/replication/mirror_placement.h
  *   resource/types/mirror/problems.c    raises the mirror's problems
  *   resource/types/mirror/switchover.c  makes sure that a switchover loses no files */
 #pragma once
 
 #include "base/child/supervised.h"
+#include "cluster/replication/mirror_placement.h"
 #include "resource/engine/resource_ops.h"
 #include "resource/mirror/ipc.h"
 
@@ -57,14 +58,13 @@ struct mirror_resource {
         /* This node may act as the primary: approve_or_refuse_promotion() has found its files recent enough,
          * or it was already the primary when haven-core restarted. */
         bool promotion_approved;
-        bool was_primary; /* This node has been the primary since haven-core started. */
-        /* The other node to which the group was most recently assigned. -1 if there is none, or if this node
-         * has been the primary since. */
-        int successor;
-        /* This node has seen the node `successor` online since the group was assigned to that node. */
-        bool successor_seen;
-        instant up_to_date_at; /* When this copy was last up to date; INSTANT_LONG_AGO if unknown. */
-        /* When this copy last had all changes that the primary could send. Unlike `up_to_date_at`, this
+        struct mirror_memory placement;
+        struct mirror_decision decision; /* The latest result of mirror_decide(). */
+        /* The decision with which this node last became the primary or the source. */
+        uint64_t timeline_floor;
+        bool alone;
+        struct epoch served; /* The epoch in which this node last served. */
+        /* When this copy last had all changes that the primary could send. Unlike `placement.up_to_date_at`, this
          * ignores changes that the primary had not read yet, and the file versions that they overwrote. */
         instant all_received_at;
         /* The start of the last catch-up that this node completed for a switchover; INSTANT_LONG_AGO if there
@@ -72,15 +72,8 @@ struct mirror_resource {
         instant switchover_accepted_at;
         /* The group's epoch when this node last finished catching up for a switchover. */
         struct engine_epoch attempted_epoch;
-        bool switchover_only;         /* This node is eligible for a switchover, but not for a failover. */
-        instant owner_seen_at;        /* When the owner was last online. */
-        instant less_preferred_since; /* Since when another node has had newer files, or INSTANT_LONG_AGO. */
-        /* When this node began to wait for an online node to report its replication position, or
-         * INSTANT_LONG_AGO. */
-        instant awaiting_reports_since;
-        /* The primary is missing heartbeats, so the replicas exchange their replication positions to find the
-         * most advanced one. */
-        bool comparing_positions;
+        bool switchover_only;     /* This node is eligible for a switchover, but not for a failover. */
+        bool lacks_final_changes; /* A former primary has stopped with changes that this node lacks. */
         struct mirror_catch_up catch_up;
         struct mirror_stop_state stop;
         char text[RESOURCE_TEXT_SIZE];
@@ -100,12 +93,10 @@ void mirror_resource_report_problems(struct resource *r, const struct problem_si
 /* Defined in resource/types/mirror/eligibility.c. */
 /* Returns true if another node is the primary and is online. */
 bool mirror_has_remote_primary(const struct mirror_resource *m);
-/* Returns true if this node's files may become the initial content of the mirror. Otherwise writes the reason
- * to `why`. */
-bool mirror_can_be_first_primary(const struct mirror_resource *m, char *why, size_t size);
-/* Returns false, with the reason in `why`, if this node has a replica but another node might have newer
- * files. */
-bool mirror_files_are_recent_enough(struct mirror_resource *m, char *why, size_t size);
+/* Updates `m->decision` from the present facts. */
+void mirror_decide(struct mirror_resource *m);
+/* Describes the obstacle in `m->decision`. */
+void mirror_explain_obstacle(const struct mirror_resource *m, char *why, size_t size);
 /* Determines whether this node may become the mirror's primary, and reports a change to the group. Also
  * publishes this node's replication position to the other nodes. */
 void mirror_update_eligibility(struct mirror_resource *m);
@@ -118,9 +109,9 @@ void mirror_stop_begin(struct mirror_resource *m);
  * received its final replication position. `ended` means that haven-mirror is known not to be the primary
  * anymore. */
 void mirror_finish_stop_if_safe(struct mirror_resource *m, bool ended);
-/* Returns the former primary that, when it stopped, had newer changes than the replication position (`line`,
- * `version`). Returns -1 if there is none. */
-int mirror_find_newer_stopped_node(const struct mirror_resource *m, uint64_t line, uint64_t version);
+/* Returns the former primary that has published its final position, and stores that position. Returns -1 if
+ * there is none. */
+int mirror_read_stop_position(const struct mirror_resource *m, struct mirror_position *ret);
 /* Withdraws the final replication position that a stopping primary has published. While that position is set,
  * no node with older files may take over. A running primary calls this function. */
 void mirror_clear_stop_position(const struct mirror_resource *m);

@@ -29,6 +29,14 @@ static const struct problem_type replica_ineligible = {
                 "fix the reported error, if any, and wait for the replica to catch up; 'haven mirror list' shows the files that are pending or cannot be replicated",
 };
 
+static const struct problem_type diverged = {
+        .code = "mirror-diverged",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .delay_s = 5,
+        .remedy =
+                "upgrade that node, so that haven can compare the files. To keep the primary's files instead, run 'haven files --accept-loss DIRECTORY' on the primary; the other node then quarantines its changes",
+};
+
 static const struct problem_type replication_stalled = {
         .code = "mirror-replication-stalled",
         .severity = SEVERITY_WARNING,
@@ -104,10 +112,13 @@ static const struct problem_type helper_problem_types[] = {
 
 static void raise_helper_problems(const struct mirror_status *s, const struct problem_sink *to)
 {
-        for (size_t i = 0; i < s->problem_count; i++)
+        for (size_t i = 0; i < s->problem_count; i++) {
+                if (strcmp(s->problem[i].code, diverged.code) == 0)
+                        problem_raise(to, &diverged, "%s", s->problem[i].cause);
                 for (size_t k = 0; k < ARRAY_SIZE(helper_problem_types); k++)
                         if (strcmp(s->problem[i].code, helper_problem_types[k].code) == 0)
                                 problem_raise(to, &helper_problem_types[k], "%s", s->problem[i].cause);
+        }
 }
 
 static void raise_receiver_problems(const struct mirror_resource *m, const struct problem_sink *to)
@@ -125,6 +136,23 @@ static void raise_receiver_problems(const struct mirror_resource *m, const struc
                         names);
 }
 
+static void raise_divergence(const struct mirror_resource *m, const struct problem_sink *to)
+{
+        const struct engine_setup *setup = &m->r.context->setup;
+        const char *self = setup->config->node[setup->self].name, *path = m->r.config.name;
+        struct problem *p = problem_raise(
+                to, &diverged,
+                "%s has changes that the primary never had, and keeps them instead of replicating", self);
+
+        if (m->status.chosen) /* A primary of an earlier release does not yield by itself. */
+                problem_set_remedy(p, "run 'haven move %s %s'", m->r.group, self);
+        else
+                problem_set_remedy(
+                        p,
+                        "on %s, run 'haven files --accept-loss %s' to continue with its files, or 'haven files --force %s' to continue with the primary's; the other side's changes are quarantined",
+                        self, path, path);
+}
+
 /* Raises the problems of a replica. A replica that is ineligible for a failover is always reported. A replica
  * whose lag is still within the setting `loss` is reported only if replication has stalled, because a file
  * cannot be fetched or the connection is down. Lag that is merely due to the amount of data is not a
@@ -133,7 +161,9 @@ static void raise_replica_problems(const struct mirror_resource *m, const struct
 {
         const struct mirror_status *s = &m->status;
 
-        if (m->ineligible_reason[0] && !mirror_has_remote_primary(m))
+        if (s->fork.timeline)
+                raise_divergence(m, to);
+        else if (m->ineligible_reason[0] && !mirror_has_remote_primary(m))
                 problem_set_remedy(
                         problem_raise(to, &replica_ineligible, "%s", m->ineligible_reason),
                         "the mirror has no primary, so this node cannot catch up. Bring back the node with the newest files. Use 'haven files --accept-loss DIRECTORY' only as a last resort, because it gives up the changes that this node lacks");
@@ -141,7 +171,8 @@ static void raise_replica_problems(const struct mirror_resource *m, const struct
                 problem_raise(to, &replica_ineligible, "%s",
                               m->ineligible_reason[0] ? m->ineligible_reason : m->text);
         else if (!mirror_has_remote_primary(m) ||
-                 !instant_reached(to->now, instant_add(m->up_to_date_at, REPLICATION_STALLED_AFTER)))
+                 !instant_reached(to->now,
+                                  instant_add(m->placement.up_to_date_at, REPLICATION_STALLED_AFTER)))
                 return;
         else if (s->lacks[0])
                 problem_raise(to, &replication_stalled, "%s", s->lacks);

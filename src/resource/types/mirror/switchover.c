@@ -7,6 +7,7 @@
 
 #include "base/text.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -26,6 +27,8 @@ bool mirror_delays_switchover(struct resource *r, struct engine_epoch epoch)
         struct mirror_resource *m = (struct mirror_resource *)r;
         struct mirror_catch_up *c = &m->catch_up;
 
+        if (m->status.fork.timeline)
+                return false; /* This node does not follow the primary, so it cannot catch up. */
         if ((c->epoch.term != epoch.term || c->epoch.n != epoch.n) && m->planned &&
             mirror_has_remote_primary(m))
                 *c = (struct mirror_catch_up){.epoch = epoch, .since = instant_now()};
@@ -107,14 +110,12 @@ static int publish_stop_position(const struct mirror_resource *m, uint64_t line,
         return write_stop_position_note(m, text);
 }
 
-int mirror_find_newer_stopped_node(const struct mirror_resource *m, uint64_t line, uint64_t version)
+int mirror_read_stop_position(const struct mirror_resource *m, struct mirror_position *ret)
 {
         const char *text = read_stop_position_note(m);
-        unsigned long long last_line, last_version;
         int at = 0;
 
-        if (!text || sscanf(text, "%llu %llu %n", &last_line, &last_version, &at) != 2 ||
-            (line != last_line ? line > last_line : version >= last_version))
+        if (!text || sscanf(text, "%" SCNu64 " %" SCNu64 " %n", &ret->timeline, &ret->version, &at) != 2)
                 return -1;
         return config_find_node(m->r.context->setup.config, text + at);
 }
@@ -163,7 +164,7 @@ static bool publish_final_position(struct mirror_resource *m)
                 return false;
         m->stop.awaiting_propagation = m->stop.planned && (m->stop.failover_blocked || !safe);
         m->stop.demoted = true;
-        if (!safe && !gone && m->desired.others[0])
+        if (!safe && !gone && m->desired.others[0] && !m->decision.yields)
                 resource_report(
                         &m->r, RESOURCE_EV_INFO, "stopped before its last changes were replicated; %s",
                         m->stop.planned
