@@ -103,11 +103,26 @@ static int count_shared_or_unshared_nodes(const struct audit_group *g, const str
         return count;
 }
 
+static bool is_only_addresses(const struct audit_position *place)
+{
+        int position = 0;
+
+        for (const struct import_item *i = place->group->item->first; i; i = i->next, position++)
+                if (position >= place->first && position <= place->last && i->is_section &&
+                    strcmp(i->keyword, "address") != 0)
+                        return false;
+        return true;
+}
+
 static bool is_order_enforced(struct audit_context *a, const struct constraint_member *first,
                               const struct constraint_member *then)
 {
         bool stops = pcm_is_stop_action(first->qualifier);
 
+        /* A group with a promotable resource removes its addresses last. */
+        if (stops && pcm_is_stop_action(then->qualifier) && first->position->promotable &&
+            first->position->group == then->position->group && is_only_addresses(then->position))
+                return true;
         return stops == pcm_is_stop_action(then->qualifier) &&
                starts_before(a, (stops ? then : first)->position, (stops ? first : then)->position);
 }

@@ -97,6 +97,14 @@ static void for_each_resource_pair(struct pcm_importer *p, const struct directiv
         }
 }
 
+/* Returns true for the order "demote `a`, then stop `b`" without its reverse. */
+static bool is_stop_after_demotion(const struct directive *e, struct constraint_side a,
+                                   struct constraint_side b)
+{
+        return a.unit && b.unit && a.unit->promotable && strcasecmp(a.qualifier, "demote") == 0 &&
+               strcasecmp(b.qualifier, "stop") == 0 && pcm_is_false(element_attribute(e, "symmetrical"));
+}
+
 /* Returns why the Pacemaker order constraint cannot be expressed by haven's group setting 'after', or NULL if
  * it can. */
 static const char *unsupported_order_reason(const struct directive *e, struct constraint_side a,
@@ -104,6 +112,9 @@ static const char *unsupported_order_reason(const struct directive *e, struct co
 {
         if (pcm_is_stop_action(a.qualifier) != pcm_is_stop_action(b.qualifier))
                 return "haven cannot make the start of one group wait for the stop of another group, or the reverse";
+        if (is_stop_after_demotion(e, a, b))
+                return "haven stops this resource before the demotion, so a replica that connects through it cannot receive the last writes; "
+                       "move the addresses into the group of the promotable resource, where they stay until the demotion has ended";
         if (pcm_is_stop_action(a.qualifier) && pcm_is_false(element_attribute(e, "symmetrical")))
                 return "haven always stops groups in the reverse of their start order";
         return NULL;
@@ -151,6 +162,8 @@ static void record_order_constraint(struct pcm_importer *p, const struct directi
         bool stops = pcm_is_stop_action(a.qualifier);
         struct pcm_top_resource *first = stops ? b.unit : a.unit, *then = stops ? a.unit : b.unit;
 
+        if (is_stop_after_demotion(e, a, b))
+                b.unit->stops_after_demotion = a.unit;
         if (!first || !then || first == then || unsupported_order_reason(e, a, b))
                 return;
         add_constraint_edge(p, &first->successors, then);
@@ -228,6 +241,8 @@ static void convert_order_constraint(struct pcm_importer *p, const struct direct
 {
         const char *why = unsupported_order_reason(e, a, b);
 
+        if (is_stop_after_demotion(e, a, b) && b.unit->merged_into == a.unit)
+                return;
         if (why)
                 pcm_set_skip_reason(p, e, "%s", why);
         if (why || !are_different_groups(a, b))
@@ -338,6 +353,34 @@ static void for_each_constraint(struct pcm_importer *p, resource_pair_fn *on_ord
 void pcm_build_constraint_graph(struct pcm_importer *p)
 {
         for_each_constraint(p, record_order_constraint, record_colocation);
+}
+
+static bool leads_only_to(const struct pcm_constraint_edge *edge, const struct pcm_top_resource *u)
+{
+        while (edge && edge->to == u)
+                edge = edge->next;
+        return !edge;
+}
+
+bool pcm_can_merge_addresses(const struct pcm_top_resource *u)
+{
+        const struct pcm_top_resource *clone = u->stops_after_demotion;
+        bool follows = false;
+
+        if (!clone)
+                return false;
+        for (const struct pcm_member *m = u->member; m; m = m->next)
+                if (!element_is_address(m->element))
+                        return false;
+        for (const struct pcm_colocation *c = u->primaries; c; c = c->next_primary)
+                follows |= c->primary == clone && c->with_promoted && c->score == INFINITY;
+        for (const struct pcm_constraint_edge *l = u->successors; l; l = l->next)
+                if (l->to == clone || !u->prerequisites)
+                        return false;
+        return follows && leads_only_to(u->with, clone) && leads_only_to(u->prerequisites, clone) &&
+               !u->everywhere && !u->promotable && !u->disk && !clone->disk &&
+               u->node_count >= clone->node_count && u->unmanaged == clone->unmanaged &&
+               (!u->stopped || clone->stopped);
 }
 
 void pcm_convert_constraints(struct pcm_importer *p)

@@ -118,6 +118,13 @@ bool pcm_role_is_unpromoted(const char *role)
         return is_one_of(role, (const char *const[]){"Slave", "Unpromoted", NULL});
 }
 
+bool element_is_address(const struct directive *e)
+{
+        return attribute_equals(e, "class", "ocf") &&
+               is_one_of(element_attribute(e, "type"),
+                         (const char *const[]){"IPaddr", "IPaddr2", "IPv6addr", NULL});
+}
+
 bool pcm_is_stop_action(const char *action)
 {
         return is_one_of(action, (const char *const[]){"stop", "demote", NULL});

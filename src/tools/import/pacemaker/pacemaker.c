@@ -331,6 +331,19 @@ static bool reject_if_too_many_resources(struct pcm_importer *p)
         return u != NULL;
 }
 
+/* A group keeps its addresses until its promotable resources have been demoted. A dependent group would stop first. */
+static void merge_addresses_into_clone(struct pcm_importer *p, struct pcm_top_resource *u)
+{
+        bool data = false;
+
+        for (const struct pcm_member *m = u->member; m; m = m->next)
+                pcm_convert_resource(p, u, m->element, &data);
+        import_add_remark(
+                p->im, REMARK_CHANGED, u->element->location, u->item,
+                "resource %.100s became part of group %s, because its addresses must stay until the demotion has ended",
+                u->id, u->item->title);
+}
+
 static void convert_top_resources(struct pcm_importer *p)
 {
         for (struct pcm_top_resource *u = p->unit; u; u = u->next) {
@@ -352,12 +365,19 @@ static void convert_top_resources(struct pcm_importer *p)
                         else
                                 is_group = true;
                 }
+                if (is_group && pcm_can_merge_addresses(u) &&
+                    !unsupported_resource_reason(u->stops_after_demotion) &&
+                    pcm_needs_haven_group(u->stops_after_demotion))
+                        u->merged_into = u->stops_after_demotion;
                 if (is_group && !u->merged_into)
                         convert_top_resource_to_group(p, u);
         }
-        for (struct pcm_top_resource *u = p->unit; u; u = u->next)
+        for (struct pcm_top_resource *u = p->unit; u; u = u->next) {
                 if (u->merged_into)
                         u->item = u->merged_into->item;
+                if (u->merged_into && !u->promotable)
+                        merge_addresses_into_clone(p, u);
+        }
         for (const struct pcm_top_resource *u = p->unit; u; u = u->next)
                 if (u->item && !u->merged_into)
                         pcm_convert_initial_state(p, u);

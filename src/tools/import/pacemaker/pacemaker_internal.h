@@ -30,6 +30,7 @@ bool element_is_sensor(struct directive *e);
 bool element_is_sbd(const struct directive *e);
 bool element_is_remote(const struct directive *e);
 bool element_is_drbd(const struct directive *e);
+bool element_is_address(const struct directive *e);
 
 /* Parsers for values in Pacemaker's syntax. */
 bool pcm_is_true(const char *value); /* this and pcm_is_false() return false for NULL */
@@ -137,8 +138,10 @@ struct pcm_top_resource {
         /* the generated `group` section; NULL if there is none, as for a fence device */
         struct import_item *item;
         struct pcm_disk *disk; /* the DRBD device that belongs to this resource's haven group, or NULL */
-        /* for a DRBD clone: the resource whose haven group now includes the DRBD device; otherwise NULL */
+        /* for a DRBD clone, or addresses that outlast a demotion: the resource whose haven group now includes them; otherwise NULL */
         struct pcm_top_resource *merged_into;
+        /* the promotable clone whose demotion must end before this resource stops, or NULL */
+        struct pcm_top_resource *stops_after_demotion;
         /* Order constraints. `successors` lists the resources that start after this one, and `prerequisites`
          * those that must start before it. */
         struct pcm_constraint_edge {
@@ -315,6 +318,8 @@ void pcm_add_require_and_prefer(struct pcm_importer *p, const struct pcm_top_res
 /* records the order and colocation constraints; call before the groups are generated */
 void pcm_build_constraint_graph(struct pcm_importer *p);
 /* writes the order and colocation constraints as group settings; call after the groups are generated */
+/* Returns true if `u` consists of addresses that must stay during the demotion of a promotable clone, and depend on nothing but its promoted instance. */
+bool pcm_can_merge_addresses(const struct pcm_top_resource *u);
 void pcm_convert_constraints(struct pcm_importer *p);
 
 /* resource.c */

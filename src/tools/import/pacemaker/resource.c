@@ -140,7 +140,6 @@ static void convert_primitive(struct pcm_importer *p, const struct pcm_top_resou
 {
         struct import_item *group = u->item;
         const char *kind = element_attribute(e, "class"), *type = element_attribute(e, "type");
-        static const char *const addresses[] = {"IPaddr", "IPaddr2", "IPv6addr"};
 
         if (*element_attribute(e, "template")) {
                 pcm_set_skip_reason(
@@ -156,11 +155,10 @@ static void convert_primitive(struct pcm_importer *p, const struct pcm_top_resou
                         "'director' section for load balancing");
                 return;
         }
-        for (size_t i = 0; i < ARRAY_SIZE(addresses) && !u->everywhere && !u->promotable; i++)
-                if (strcmp(kind, "ocf") == 0 && strcmp(type, addresses[i]) == 0) {
-                        convert_address(p, group, e);
-                        return;
-                }
+        if (element_is_address(e) && !u->everywhere && !u->promotable) {
+                convert_address(p, group, e);
+                return;
+        }
         if (strcmp(kind, "ocf") == 0 && convert_drbd_filesystem(p, u, e))
                 return;
         if (strcmp(kind, "ocf") == 0) {

@@ -91,6 +91,24 @@ def test_a_mandatory_order_stops_the_dependent(crm: Importer) -> None:
     assert done.groups("a") == {"x": "", "y": "", "z": "c"}
 
 
+PAF = ("primitive pg ocf:heartbeat:pgsqlms\nms db pg\nprimitive ip IPaddr2 params ip=192.0.2.50 cidr_netmask=24\n"
+       "colocation c inf: front db:Master\norder up Mandatory: db:promote front:start symmetrical=false\n"
+       "order down %s: db:demote front:stop symmetrical=false\n")
+
+
+@pytest.mark.parametrize("kind", ["Mandatory", "0"])
+def test_addresses_that_stop_after_a_demotion_join_the_promotable_group(crm: Importer, kind: str) -> None:
+    done = crm(THREE + POWER + X + PAF % kind + "group front ip\norder o inf: front x\n")
+    assert done.status == 0 and "order down" not in done.report, done.report
+    assert re.search("ocf pg .*address 192.0.2.50/24", done.section("group db"))
+    assert "restart-with = {db}" in done.section("group x") and set(done.groups()) == {"db", "x"}
+
+
+def test_a_service_that_stops_after_a_demotion_is_reported_with_a_remedy(crm: Importer) -> None:
+    done = crm(THREE + POWER + X + PAF % "Mandatory" + "group front ip x\n")
+    assert done.status != 0 and "move the addresses into the group of the promotable resource" in " ".join(done.report.split())
+
+
 def test_an_order_after_a_partial_clone_is_reported(crm: Importer) -> None:
     done = crm(THREE + X + Y + "clone xs x\nlocation l xs -inf: c\norder o inf: xs y\n")
     assert done.status == 0 and "after = {xs}" in done.section("group y") and "haven does not restart or stop group y" in done.report
