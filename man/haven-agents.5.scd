@@ -58,8 +58,8 @@ the parameters against the agent's metadata.
 	Time allowed for the agent's migrate_to action. Range: 1s to 24h. Default: 5m.
 
 *monitor-interval* = _TIME_
-	Time between health checks (the agent's monitor action). With 0s, haven uses the interval that the agent recommends, or 10s if the agent
-	recommends none. Range: 0s to 24h.
+	Time between health checks (the agent's monitor action). With 0s, haven uses the interval that the agent recommends for the current
+	role, or 10s if the agent recommends none. The exit of the resource's last process triggers a check at once. Range: 0s to 24h.
 	Default: 0s.
 
 *monitor-timeout* = _TIME_
@@ -188,13 +188,44 @@ therefore promotes an instance only after the previous primary has been demoted,
 *haven standby* stops the instance on the node that you put in standby, and *haven stop* stops the instances on all nodes. In maintenance
 mode, replicas are monitored but not started, stopped or demoted.
 
-The agent sets a promotion score to indicate whether an instance may be promoted. An instance whose promotion score is negative or not set
-cannot become the primary. When no instance is the primary, haven prefers to promote the instance with the highest promotion score. haven
-calls the agent's *notify* action on all nodes before and after it starts, promotes, demotes or stops an instance.
-
-Promotable agents set their promotion scores with the commands that are described under *PACEMAKER COMMANDS*.
+The agent sets a promotion score, with the commands that are described under *PACEMAKER COMMANDS*. An instance whose score is negative or
+not set cannot become the primary. haven calls the agent's *notify* action on all nodes before and after it starts, promotes, demotes or
+stops an instance. The group's *address* resources stay until the demotion has ended, whatever their position in the group, unless the
+node's lease expires.
 
 In *haven.conf*, give each node the same name as its host name, because some agents connect to the nodes by name.
+
+## Replication
+
+For heartbeat:redis, valkey, pgsql, pgsqlms, mysql and mariadb, haven asks each replica every 5s whether it replicates. haven uses the same
+client program, socket and account as the agent. PostgreSQL must be version 10 or later. If a replica has not replicated for 15s, or cannot
+be asked, *haven health* lists the problem *instance-not-promotable*.
+
+For other agents, the status of the resource says "replication is not verified". A switchover can then lose the writes that the replica
+lacks.
+
+## Switchover
+
+The target of a switchover is promoted even if another instance has a higher score. For the agents above, a switchover loses no write:
+
+- haven refuses a switchover to a replica that does not replicate.
+- The primary keeps serving until the target is less than 10s behind. If that takes longer than 60s, haven cancels the switchover.
+- After the demotion, haven waits up to 30s until the target has applied the last write. If the target has not, the group returns to the
+  former primary.
+
+A replica that lacks the last write of a cleanly demoted primary is not promoted, even if that primary's node is in standby or shut down. To
+accept the loss, restart the replica with *haven standby* _NODE_ and *haven online* _NODE_.
+
+## Failover
+
+When the primary fails, haven promotes a replica that has kept running, even if the group's *restart* setting allows a restart. Among
+several such replicas, the highest score wins. The failed instance is restarted only after that promotion, because a restarted server can
+be empty. If no running replica may be promoted, haven restarts the failed instance and promotes it again.
+
+PostgreSQL, MySQL and MariaDB keep their data through a restart. haven therefore restarts such a primary if its replica was not replicating,
+or has not been promoted within 60s.
+
+A failover loses the writes that the replica has not received, unless the agent sets up synchronous replication.
 
 # PACEMAKER COMMANDS
 

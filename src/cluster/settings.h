@@ -56,6 +56,7 @@ struct cluster_group {
         /* Starting the group sends requests that cannot be canceled, such as those to a cloud provider. A
          * failback therefore waits until the start has finished. */
         bool remote_start;
+        bool promotable; /* The group has a promotable OCF resource, whose replica can decline a switchover. */
         /* Only one node may use the group's data at a time. A failover therefore needs proof that the former
          * owner has stopped (rules 14 and 15). */
         bool exclusive_data;

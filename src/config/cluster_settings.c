@@ -62,8 +62,10 @@ static void fill_group_settings(const struct config *c, const struct config_grou
         to->uses_epoch = config_group_uses_epoch_variable(from);
         to->failover_delay = from->failover_delay;
         to->mirrors = config_has_mirror(from, NULL);
-        for (size_t i = 0; i < from->resource_count; i++)
+        for (size_t i = 0; i < from->resource_count; i++) {
+                to->promotable |= config_as_ocf(&from->resource[i])->promotable;
                 to->remote_start |= config_as_address(&from->resource[i])->provider.type != PROVIDER_NONE;
+        }
         to->exclusive_data = from->exclusive == EXCLUSIVE_DATA && !config_disks_fence_old_owner(c, from);
         to->accept_split = from->accept_split;
         to->everywhere = from->everywhere;

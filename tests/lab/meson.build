@@ -37,6 +37,7 @@ lab_files = [
   'resource/database/mariadb_page', 'resource/database/database_roles', 'resource/database/database_retries',
   'resource/database/data_mariadb_history',
   'resource/database/mariadb_storm', 'quorum/ready_arbiter', 'resource/ocf', 'cluster/orders', 'monitor/kinds', 'resource/promotable',
+  'resource/promotable_data',
   'quorum/witness', 'monitor/watch', 'cluster/storm', 'cluster/changeover', 'resource/agents_examples', 'resource/database/replica_classes',
   'tools/rotate', 'monitor/alerts', 'monitor/ready_monitoring', 'cluster/deaths', 'quorum/disk', 'tools/import', 'tools/quickstart',
   'tools/guides',

@@ -301,7 +301,8 @@ static bool is_switchover_declined(const struct cluster *c, uint8_t g, const str
                 return false;
         for (uint64_t unit = c->settings->group[g].with | 1ULL << g; unit; unit &= unit - 1) {
                 uint8_t o = (uint8_t)__builtin_ctzll(unit);
-                if (is_replicated(c, o) && eligibility_of_node(c, o, a->owner) == ELIGIBILITY_NOT_READY)
+                if ((is_replicated(c, o) || c->settings->group[o].promotable) &&
+                    eligibility_of_node(c, o, a->owner) == ELIGIBILITY_NOT_READY)
                         return true;
         }
         return false;

@@ -39,6 +39,16 @@ const char *agent_path(const char *agent, char path[static AGENT_PATH_SIZE])
         return path;
 }
 
+enum agent_server agent_server_type(const char *agent)
+{
+        if (text_list_contains("heartbeat:redis,heartbeat:valkey", agent))
+                return AGENT_SERVER_REDIS;
+        if (text_list_contains("heartbeat:pgsql,heartbeat:pgsqlms", agent))
+                return AGENT_SERVER_POSTGRESQL;
+        return text_list_contains("heartbeat:mysql,heartbeat:mariadb", agent) ? AGENT_SERVER_MYSQL
+                                                                              : AGENT_SERVER_NONE;
+}
+
 void agent_create_temp_directory(void)
 {
         if (mkdir(AGENT_TEMP_DIR, 0755) == 0)

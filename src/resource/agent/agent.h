@@ -29,6 +29,9 @@ enum agent_exit {
         AGENT_DEGRADED_PROMOTED = 191,
 };
 
+/* The servers that haven can ask about their replication. */
+enum agent_server { AGENT_SERVER_NONE, AGENT_SERVER_REDIS, AGENT_SERVER_POSTGRESQL, AGENT_SERVER_MYSQL };
+
 /* The parameters of one invocation of an OCF resource agent. */
 struct agent_call {
         const struct config_resource *resource;
@@ -45,6 +48,8 @@ const char *agent_root_directory(void);
 /* Writes the path of an agent such as "heartbeat:IPaddr2" to `path`, and returns `path`. The result is "" if
  * the path is too long. */
 const char *agent_path(const char *agent, char path[static AGENT_PATH_SIZE]);
+/* Returns the type of server that an agent such as "heartbeat:redis" manages. */
+enum agent_server agent_server_type(const char *agent);
 /* Returns the complete environment for a call as a NULL-terminated array, or NULL if memory runs out. The
  * caller frees each string and the array. */
 char **agent_build_environment(const struct agent_call *call);

@@ -5,15 +5,19 @@
  *   haven-agent describe heartbeat:IPaddr2
  *   haven-agent times heartbeat:IPaddr2
  *
- * `times` prints "START STOP MONITOR INTERVAL" in milliseconds, with 0 for a value that the agent does not
+ * `times` prints "START STOP MONITOR INTERVAL PROMOTED-INTERVAL" in milliseconds, with 0 for a value that the agent does not
  * specify. If the agent has the action reload-agent, a second line "reloadable NAME,NAME," lists the
- * reloadable parameters. */
+ * reloadable parameters.
+ *
+ * With the command `replica`, `primary` or `demoted`, haven-agent instead asks the agent's server, which has that role, about its replication (replication.h). */
 #include "base/child/run.h"
 #include "base/child/sandbox.h"
 #include "base/system/privilege.h"
+#include "base/text.h"
 #include "config/resource/ocf.h"
 #include "resource/agent/agent.h"
 #include "resource/agent/metadata.h"
+#include "resource/agent/replication.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -72,6 +76,13 @@ static json_t *read_agent_metadata(const char *agent, char *why)
         return meta;
 }
 
+static bool is_for_promoted_role(const json_t *action)
+{
+        const char *role = json_string_value(json_object_get(action, "role"));
+
+        return role && (strcasecmp(role, "Master") == 0 || strcasecmp(role, "Promoted") == 0);
+}
+
 /* Returns the metadata of an action, or NULL. If the action is listed several times, prefers the entry for
  * the unpromoted role and for the cheapest check (depth 0). */
 static const json_t *find_action(const json_t *meta, const char *name)
@@ -82,10 +93,7 @@ static const json_t *find_action(const json_t *meta, const char *name)
         json_array_foreach(json_object_get(meta, "actions"), i, action)
         {
                 const char *own = json_string_value(json_object_get(action, "name"));
-                const char *role = json_string_value(json_object_get(action, "role"));
-                bool promoted =
-                        role && (strcasecmp(role, "Master") == 0 || strcasecmp(role, "Promoted") == 0);
-                if (own && strcmp(own, name) == 0 && (!found || !promoted) &&
+                if (own && strcmp(own, name) == 0 && (!found || !is_for_promoted_role(action)) &&
                     (!found || json_integer_value(json_object_get(action, "depth")) == 0))
                         found = action;
         }
@@ -97,14 +105,29 @@ static long long get_action_time_ms(const json_t *meta, const char *action, cons
         return json_integer_value(json_object_get(find_action(meta, action), member));
 }
 
+static long long get_promoted_interval_ms(const json_t *meta)
+{
+        const json_t *action;
+        size_t i;
+
+        json_array_foreach(json_object_get(meta, "actions"), i, action)
+        {
+                const char *name = json_string_value(json_object_get(action, "name"));
+                if (name && strcmp(name, "monitor") == 0 && is_for_promoted_role(action) &&
+                    json_integer_value(json_object_get(action, "depth")) == 0)
+                        return json_integer_value(json_object_get(action, "interval"));
+        }
+        return 0;
+}
+
 static void print_timeouts(const json_t *meta)
 {
         const json_t *parameter;
         size_t i, length = 0;
 
-        printf("%lld %lld %lld %lld\n", get_action_time_ms(meta, "start", "timeout"),
+        printf("%lld %lld %lld %lld %lld\n", get_action_time_ms(meta, "start", "timeout"),
                get_action_time_ms(meta, "stop", "timeout"), get_action_time_ms(meta, "monitor", "timeout"),
-               get_action_time_ms(meta, "monitor", "interval"));
+               get_action_time_ms(meta, "monitor", "interval"), get_promoted_interval_ms(meta));
         if (!find_action(meta, "reload-agent"))
                 return;
         printf("reloadable ");
@@ -123,8 +146,16 @@ static void print_timeouts(const json_t *meta)
 
 int main(int argc, char **argv)
 {
+        static const char *const queries[] = {
+                [QUERY_REPLICA] = "replica", [QUERY_PRIMARY] = "primary", [QUERY_DEMOTED] = "demoted"};
         char why[ERROR_SIZE] = "";
 
+        for (size_t i = 0; argc == 3 && i < ARRAY_SIZE(queries); i++) {
+                if (strcmp(argv[1], queries[i]) != 0)
+                        continue;
+                agent_print_replication(argv[2], (enum replication_query)i);
+                return fflush(stdout) == 0 ? 0 : 1;
+        }
         if (argc != 3 || (strcmp(argv[1], "describe") != 0 && strcmp(argv[1], "times") != 0)) {
                 fprintf(stderr,
                         "haven-agent is an internal program and cannot be used directly; use 'haven agents'\n");

@@ -6,8 +6,8 @@ agent = declare_dependency(link_with: agent_lib, dependencies: [base, child_bloc
 agent_meta_lib = static_library('agent_meta', 'metadata.c', dependencies: [jansson, dependency('expat')], include_directories: inc)
 agent_meta = declare_dependency(link_with: agent_meta_lib, dependencies: [jansson, dependency('expat')], include_directories: inc)
 helpers += {'haven-agent': {
-  'sources': files('main.c'),
-  'dependencies': [agent, agent_meta],
+  'sources': files('main.c', 'replication.c'),
+  'dependencies': [agent, agent_meta, child],
   'link_with': sandbox_lib,
 }}
 # The replacement for Pacemaker's tools. haven-core links it under their names.

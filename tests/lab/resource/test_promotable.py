@@ -13,6 +13,8 @@ from test_ocf import AGENTS, told
 from test_services import resource
 
 pytestmark = pytest.mark.skipif(not os.path.isdir(AGENTS), reason="the package resource-agents is not installed")
+needs_paf = pytest.mark.skipif(not os.path.exists(AGENTS + "/pgsqlms"), reason="the package resource-agents-paf is not installed")
+needs_mariadb = pytest.mark.skipif(not os.path.exists("/usr/sbin/mariadbd"), reason="MariaDB is not installed")
 
 STATEFUL = """group state {
     nodes = {alpha, beta}
@@ -153,11 +155,6 @@ def test_redis_goes_on_with_what_was_written(start):
     assert c["beta"].sh(ask + "set color blue").stdout.strip() == "OK"
 
 
-def is_wanted(name):
-    """They take minutes, as long as their agents do: by hand, HAVEN_AGENTS=all tests/lab/run -k promoted."""
-    return name in os.environ.get("HAVEN_AGENTS", "").split(",") or os.environ.get("HAVEN_AGENTS") == "all"
-
-
 def check_failover(c, ask, table, write, read):
     """What was written on the one is on the other when it has died, and that is written."""
     c.wait_group("db", timeout=180)  # the agents choose among equal copies
@@ -189,26 +186,24 @@ def check_postgresql(lab, start, group, more="true"):
                    "'select n from t order by n'")
 
 
-if is_wanted("pgsql"):
-    def test_pgsql_is_promoted_with_what_was_written(start, lab):
-        check_postgresql(lab, start, PGSQL)
+def test_pgsql_is_promoted_with_what_was_written(start, lab):
+    check_postgresql(lab, start, PGSQL)
 
 
-if is_wanted("pgsqlms") and os.path.exists(AGENTS + "/pgsqlms"):
-    def test_pgsqlms_is_promoted_with_what_was_written(start, lab):
-        """Of the package resource-agents-paf."""
-        check_postgresql(lab, start, PAF, "printf \"port=5433\\nprimary_conninfo='host=10.77.0.150 port=5433 user=postgres "
-                         "application_name=%s'\\n\" $(hostname) >>/var/pg/postgresql.conf")
+@needs_paf
+def test_pgsqlms_is_promoted_with_what_was_written(start, lab):
+    check_postgresql(lab, start, PAF, "printf \"port=5433\\nprimary_conninfo='host=10.77.0.150 port=5433 user=postgres "
+                     "application_name=%s'\\n\" $(hostname) >>/var/pg/postgresql.conf")
 
 
-if is_wanted("mariadb"):
-    def test_mariadb_is_promoted_with_what_was_written(start, lab):
-        with open(lab.directory + "/my.cnf", "w", encoding="ascii") as f:
-            f.write(MY_CNF % 1)
-        run("bash", "-ec", MADE.format(lab.directory))
-        c = start(MARIADB, "printf '10.77.0.1 alpha\\n10.77.0.2 beta\\n' >>/etc/hosts; install -d -o mysql -g mysql /run/my\n"
-                  "cp -a %s/my /var/my; printf '%s' $(hostname | wc -c) >/var/my.cnf" % (
-                      lab.directory, MY_CNF.replace("\n", "\\n")))
-        c.resource, c.local = "my", "mariadb -u root -S /run/my/socket -Ne "
-        check_failover(c, "mariadb -h 10.77.0.150 -u copy -pcopy -Ne ", "'create table test.t (n int)'",
-                       "'insert into test.t values (%d)'", "'select n from test.t order by n'")
+@needs_mariadb
+def test_mariadb_is_promoted_with_what_was_written(start, lab):
+    with open(lab.directory + "/my.cnf", "w", encoding="ascii") as f:
+        f.write(MY_CNF % 1)
+    run("bash", "-ec", MADE.format(lab.directory))
+    c = start(MARIADB, "printf '10.77.0.1 alpha\\n10.77.0.2 beta\\n' >>/etc/hosts; install -d -o mysql -g mysql /run/my\n"
+              "cp -a %s/my /var/my; printf '%s' $(hostname | wc -c) >/var/my.cnf" % (
+                  lab.directory, MY_CNF.replace("\n", "\\n")))
+    c.resource, c.local = "my", "mariadb -u root -S /run/my/socket -Ne "
+    check_failover(c, "mariadb -h 10.77.0.150 -u copy -pcopy -Ne ", "'create table test.t (n int)'",
+                   "'insert into test.t values (%d)'", "'select n from test.t order by n'")

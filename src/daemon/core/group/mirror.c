@@ -30,13 +30,22 @@ static int find_primary_node(const struct core *core, const struct assignment *a
         return a->owner;
 }
 
+/* Promotable OCF resources use the same call to tell a switchover from a failover. */
+static bool needs_owner(const struct config_group *g)
+{
+        for (size_t i = 0; i < g->resource_count; i++)
+                if (g->resource[i].kind == RESOURCE_MIRROR || config_as_ocf(&g->resource[i])->promotable)
+                        return true;
+        return false;
+}
+
 void core_mirrors_update(struct core *core)
 {
         for (size_t i = 0; i < core->config->group_count; i++) {
                 const struct config_group *g = &core->config->group[i];
                 const struct assignment *a =
                         document_find_group_hinted(cluster_document(core->cluster), g->id, i);
-                if (!config_has_mirror(g, NULL) || !memchr(g->node, core->self, g->node_count))
+                if (!needs_owner(g) || !memchr(g->node, core->self, g->node_count))
                         continue;
                 bool moves = a && is_switchover_pending(core, (int)i, a);
                 uint8_t holder = !a ? NODE_NONE : a->from != NODE_NONE ? a->from : a->owner;

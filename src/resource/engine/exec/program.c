@@ -116,7 +116,7 @@ static void on_all_processes_exited(void *user)
         struct program_resource *p = user;
 
         cancel_exit_waiter(p);
-        p->recheck_now = p->step == PROGRAM_MONITORING;
+        p->recheck_now = p->step == PROGRAM_MONITORING || p->step == PROGRAM_ADJUSTING;
         p->unscheduled_check = p->step == PROGRAM_IDLE && p->r.state == RESOURCE_STARTED;
         if (p->unscheduled_check)
                 loop_timer_set(p->delay_timer, SPAN_ZERO);
@@ -153,7 +153,7 @@ void program_run_health_check_now(struct resource *r)
 {
         struct program_resource *p = as_program_resource(r);
 
-        if (p->step == PROGRAM_MONITORING)
+        if (p->step == PROGRAM_MONITORING || p->step == PROGRAM_ADJUSTING)
                 p->recheck_now = true;
         else if (p->ops->interval(p).us > 0)
                 loop_timer_set(p->delay_timer, SPAN_ZERO);
@@ -410,7 +410,7 @@ static void on_action_done(void *user, const struct action_result *result)
         switch (step) {
         case PROGRAM_PREPARING:
         case PROGRAM_STARTING:
-        case PROGRAM_RELOADING:
+        case PROGRAM_ADJUSTING:
         case PROGRAM_PROBING:
         case PROGRAM_STOPPING: p->ops->on_action_done(p, step, result); break;
         case PROGRAM_MONITORING: on_health_check_done(p, result); break;

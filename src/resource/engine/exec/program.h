@@ -20,7 +20,7 @@ enum program_step {
         PROGRAM_PREPARING, /* A type-specific action that precedes the start. */
         PROGRAM_STARTING,
         PROGRAM_MONITORING, /* The periodic health check. */
-        PROGRAM_RELOADING,  /* Applies changed settings to the running resource. */
+        PROGRAM_ADJUSTING,  /* Changes the running resource, for example its settings or its role. */
         PROGRAM_PROBING,
         PROGRAM_STOP_AWAITING_ACTION, /* A stop waits for another action to end. */
         PROGRAM_STOPPING,
@@ -55,7 +55,7 @@ struct program_ops {
         const char *(*describe_result)(const struct program_resource *p, enum program_action action,
                                        const struct action_result *result,
                                        char text[static PROGRAM_TEXT_SIZE]);
-        /* Called when an action has finished in one of the steps PREPARING, STARTING, RELOADING, PROBING or
+        /* Called when an action has finished in one of the steps PREPARING, STARTING, ADJUSTING, PROBING or
          * STOPPING. */
         void (*on_action_done)(struct program_resource *p, enum program_step step,
                                const struct action_result *result);
@@ -66,7 +66,7 @@ struct program_ops {
         /* Receives the result of a probe that precedes a stop. May be NULL. */
         void (*on_stop_probe_done)(struct program_resource *p, const struct action_result *result);
         /* Called when a health check is due. Returns true if it has started a reload action
-         * (PROGRAM_RELOADING), which then replaces this check. May be NULL. */
+         * (PROGRAM_ADJUSTING), which then replaces this check. May be NULL. */
         bool (*reload)(struct program_resource *p);
         void (*on_stopped)(struct program_resource *p); /* Called after a successful stop; may be NULL. */
 };

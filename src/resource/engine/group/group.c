@@ -113,12 +113,20 @@ bool group_stop_resource(struct resource_group *g, struct resource *r)
         return true;
 }
 
+static bool has_promotable_resource(const struct resource_group *g)
+{
+        for (size_t i = 0; i < g->count; i++)
+                if (g->resource[i]->ops == &resource_ops_promotable)
+                        return true;
+        return false;
+}
+
 /* Returns true if `r` is an address that must be stopped after the other resources, because the group has a
  * database. While the database shuts down, its clients then get an immediate error instead of waiting for a
- * reply. If the node's lease is about to expire, the address is stopped in the normal order instead. */
-static bool must_stop_last(const struct resource_group *g, const struct resource *r)
+ * reply. The replicas of a promotable resource can also need the address to receive the last writes. If the node's lease is about to expire, the address is stopped in the normal order instead. */
+static bool must_stop_last(const struct resource_group *g, const struct resource *r, bool promotable)
 {
-        return r->ops == &resource_ops_address && g->resource[0]->ops->set_replication &&
+        return r->ops == &resource_ops_address && (promotable || g->resource[0]->ops->set_replication) &&
                !instant_reached(instant_add(instant_now(), LEASE_EXPIRY_MARGIN), g->context->lease_end);
 }
 
@@ -129,12 +137,13 @@ static struct resource *next_resource_to_stop(const struct resource_group *g, si
                                               bool exclusive)
 {
         struct resource *late = NULL;
+        bool promotable = has_promotable_resource(g);
 
         for (size_t i = g->count; i > from; i--) {
                 struct resource *r = g->resource[i - 1];
                 if (!group_resource_needs_stop(r, unknown) || (exclusive && group_stops_after_release(g, r)))
                         continue;
-                if (!must_stop_last(g, r))
+                if (!must_stop_last(g, r, promotable))
                         return r;
                 late = late ? late : r;
         }

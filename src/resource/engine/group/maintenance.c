@@ -59,8 +59,7 @@ bool group_maintenance_blocks_reload(const struct resource_group *g)
 
         for (size_t i = 0; i < g->count; i++) {
                 const struct resource *r = g->resource[i];
-                active |=
-                        r->ops->set_replication || r->ops->set_owner || config_as_ocf(&r->config)->promotable;
+                active |= r->ops->set_replication || r->ops->set_owner;
         }
         return active && group_maintenance_blocks_restart(g);
 }

@@ -120,6 +120,11 @@ static int set_attribute(const struct resource_context *w, const char *lifetime,
         return w->setup.notes->put(w->setup.user, full, text);
 }
 
+void crm_tools_set_local_attribute(const struct resource_context *w, const char *name, const char *value)
+{
+        (void)set_attribute(w, "reboot", w->setup.config->node[w->setup.self].name, name, value);
+}
+
 static void format_role_key(const char *resource, const char *node, char text[static CRM_TEXT_SIZE])
 {
         text_format(text, CRM_TEXT_SIZE, "role/%s/%s", resource, node);
@@ -379,11 +384,6 @@ void crm_tools_free(struct crm_tools *t)
         if (t->fd != -1)
                 close(t->fd);
         free(t);
-}
-
-const char *crm_tools_directory(const struct crm_tools *t)
-{
-        return t->directory;
 }
 
 const char *crm_tools_directory_for_agent(const struct resource *r)

@@ -23,13 +23,13 @@ int crm_tools_open(struct resource_context *world);
 const char *crm_tools_directory_for_agent(const struct resource *r);
 /* Frees `t`, which may be NULL. */
 void crm_tools_free(struct crm_tools *t);
-/* Returns the directory that contains the emulated Pacemaker tools, such as crm_attribute. */
-const char *crm_tools_directory(const struct crm_tools *t);
 
 /* Returns a node attribute, or NULL if it is not set. A transient attribute also counts as not set if the
  * node is offline, or has restarted havend since setting it. The string is valid until the next call to this
  * module. */
 const char *crm_tools_get_attribute(const struct resource_context *w, const char *node, const char *name);
+/* Sets a transient attribute of this node, or deletes it if `value` is NULL. */
+void crm_tools_set_local_attribute(const struct resource_context *w, const char *name, const char *value);
 /* Returns the last reported role of the resource on that node: 'u' for unpromoted, 'p' for promoted, or '-'
  * for not running. */
 char crm_tools_get_role(const struct resource_context *w, const char *resource, const char *node);

@@ -1,6 +1,6 @@
 /* The resource type `ocf`, which runs an unmodified OCF resource agent (resource/agent/agent.h,
  * resource/engine/exec/program.h). Also implements `filesystem`, `nfs` and `gluster`, whose agents are
- * haven's own helpers.
+ * haven's own helpers. The instance of a promotable resource is a resource of this type too (promotable.c).
  *
  * Such a resource need not be a process; it can be a mounted file system or a rule in the kernel. Only the
  * agent can therefore say whether it is running, and an empty cgroup does not prove that it has stopped.
@@ -9,6 +9,8 @@
  *
  * An action is complete when the agent exits, not when its output ends, because servers inherit the agent's
  * standard output and can keep it open. */
+#include "resource/types/ocf/ocf.h"
+
 #include "base/text.h"
 #include "resource/agent/agent.h"
 #include "resource/engine/exec/executable_check.h"
@@ -18,15 +20,18 @@
 #include "resource/types/gluster/gluster.h"
 #include "resource/types/nfs/nfs.h"
 #include "resource/types/ocf/crm_tools.h"
+#include "resource/types/ocf/final_stop.h"
 #include "resource/types/ocf/ocf_metadata.h"
 #include "resource/types/ocf/ocf_probe.h"
 #include "resource/types/ocf/ocf_reload.h"
 #include "resource/types/ocf/storage_health.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <string.h>
 #include <sys/wait.h>
 
+#define RELOAD_ACTION      "reload-agent"
 #define FSCK_POLL_INTERVAL span_s(2) /* The interval at which the progress of fsck is read. */
 /* An unmount that writes nothing for this long is considered stuck. */
 #define UNMOUNT_STALL_TIMEOUT span_s(5)
@@ -44,6 +49,10 @@ struct ocf_resource {
         struct mount_monitor *mount_monitor; /* The mount monitor of a file system; may be NULL. */
         /* The health checks of a filesystem, nfs or gluster resource. NULL for the type `ocf`. */
         struct storage_health *storage;
+        /* The action of ocf_run_action() and its callback, which is NULL for an aborted health check. */
+        const char *adjustment;
+        ocf_action_fn *on_adjusted;
+        bool promoted;
         bool found_failed;  /* The probe found the resource in a failed state. */
         bool degraded;      /* The resource is degraded, and this has been reported. */
         instant started_at; /* When the start began, or when fsck was last seen running. */
@@ -74,11 +83,26 @@ static const struct {
         [RESOURCE_GLUSTER] = {"haven-gluster", gluster_build_environment},
 };
 
-static char **build_environment(const struct program_resource *p, const struct agent_call *call)
+/* Completes `call`, which has the action and its times, and returns the agent's environment for it. */
+static char **build_environment(const struct program_resource *p, struct agent_call *call,
+                                const struct ocf_notification *notification)
 {
-        return builtin_agents[p->r.config.kind].program
-                       ? builtin_agents[p->r.config.kind].environment(p, call)
-                       : agent_build_environment(call);
+        const struct engine_setup *setup = &p->r.context->setup;
+        struct ocf_notification own = {.node = setup->self};
+
+        call->resource = &p->r.config;
+        call->node = setup->config->node[setup->self].name;
+        call->tools_dir = crm_tools_directory_for_agent(&p->r);
+        if (builtin_agents[p->r.config.kind].program)
+                return builtin_agents[p->r.config.kind].environment(p, call);
+        if (!p->r.config.ocf.promotable)
+                return agent_build_environment(call);
+        text_copy(own.action, sizeof(own.action), call->action);
+        char **clone = ocf_notify_build_environment(&p->r, notification ? notification : &own);
+        call->extra_env = clone;
+        char **env = clone ? agent_build_environment(call) : NULL;
+        resource_strv_free(clone);
+        return env;
 }
 
 static void cancel_executable_check(struct ocf_resource *o)
@@ -177,32 +201,33 @@ static span action_timeout(const struct program_resource *p, enum program_action
 
 static span monitor_interval(const struct program_resource *p)
 {
-        return p->r.config.status_interval.us > 0
-                       ? p->r.config.status_interval
-                       : ocf_metadata_monitor_interval(((const struct ocf_resource *)p)->metadata);
+        const struct ocf_resource *o = (const struct ocf_resource *)p;
+
+        return p->r.config.status_interval.us > 0 ? p->r.config.status_interval
+                                                  : ocf_metadata_monitor_interval(o->metadata, o->promoted);
+}
+
+static int spawn_agent(struct ocf_resource *o, struct agent_call *call,
+                       const struct ocf_notification *notification, struct action_request *want)
+{
+        agent_create_temp_directory();
+        want->argv = (char *[]){o->path, (char *)call->action, NULL};
+        want->env = build_environment(&o->p, call, notification);
+        int error = want->env ? program_spawn_action(&o->p, want) : -ENOMEM;
+        resource_strv_free((char **)want->env);
+        return error;
 }
 
 static int run_agent(struct program_resource *p, enum program_action action, struct action_request *want)
 {
         static const char *const verb[PROGRAM_ACTION_COUNT] = {
                 [PROGRAM_START] = "start", [PROGRAM_STOP] = "stop", [PROGRAM_PROBE] = "monitor"};
-        const struct engine_setup *setup = &p->r.context->setup;
-        const struct agent_call agent = {.resource = &p->r.config,
-                                         .action = verb[action],
-                                         .timeout = action_timeout(p, action),
-                                         .interval = p->step == PROGRAM_MONITORING ? monitor_interval(p)
-                                                                                   : SPAN_ZERO,
-                                         .node = setup->config->node[setup->self].name,
-                                         .tools_dir = crm_tools_directory_for_agent(&p->r)};
-        int error = -ENOMEM;
+        struct agent_call call = {.action = verb[action],
+                                  .timeout = action_timeout(p, action),
+                                  .interval =
+                                          p->step == PROGRAM_MONITORING ? monitor_interval(p) : SPAN_ZERO};
 
-        agent_create_temp_directory();
-        want->argv = (char *[]){((struct ocf_resource *)p)->path, (char *)verb[action], NULL};
-        want->env = build_environment(p, &agent);
-        if (want->env)
-                error = program_spawn_action(p, want);
-        resource_strv_free((char **)want->env);
-        return error;
+        return spawn_agent((struct ocf_resource *)p, &call, NULL, want);
 }
 
 /* Called when the agent's metadata has arrived, or has taken too long to wait for. Resumes an operation that
@@ -250,7 +275,7 @@ static void ocf_resource_start(struct resource *r)
 {
         struct ocf_resource *o = as_ocf_resource(r);
 
-        o->p.start_timed_out = o->degraded = false;
+        o->p.start_timed_out = o->degraded = o->promoted = false;
         ocf_reload_commit_parameters(r, &o->new_parameters);
         ocf_metadata_query_or_retry(o->metadata);
         o->started_at = instant_now();
@@ -272,13 +297,20 @@ static void on_start_done(struct ocf_resource *o, const struct action_result *re
 
 /* ---- Probing ---- */
 
-static void report_degraded_state(struct program_resource *p, const struct action_result *result)
+static bool is_promoted_result(const struct action_result *result)
+{
+        return program_exit_code(result) == AGENT_PROMOTED ||
+               program_exit_code(result) == AGENT_DEGRADED_PROMOTED;
+}
+
+static void on_check_passed(struct program_resource *p, const struct action_result *result)
 {
         struct ocf_resource *o = (struct ocf_resource *)p;
         int code = program_exit_code(result);
         bool degraded = code == AGENT_DEGRADED || code == AGENT_DEGRADED_PROMOTED;
         char text[PROGRAM_TEXT_SIZE] = "";
 
+        o->promoted = is_promoted_result(result);
         if (o->storage)
                 storage_health_record_check(o->storage, result);
         if (!degraded && !o->degraded)
@@ -344,21 +376,129 @@ static void on_probe_done(struct ocf_resource *o, const struct action_result *re
                 resource_report(&o->p.r, RESOURCE_EV_FOUND_STOPPED, "%s",
                                 describe_result(&o->p, PROGRAM_PROBE, result, text));
         } else if (answer == PROGRAM_RUNNING) {
+                o->promoted = is_promoted_result(result);
                 program_start_monitoring(&o->p);
                 resource_report(&o->p.r, RESOURCE_EV_FOUND_RUNNING, "%s", "");
-                report_degraded_state(&o->p, result);
+                on_check_passed(&o->p, result);
         } else {
                 handle_failed_probe(o, describe_result(&o->p, PROGRAM_PROBE, result, text));
         }
 }
 
+/* ---- Other actions ---- */
+
+static void finish_reload(struct program_resource *p, const char *error)
+{
+        if (error) {
+                resource_report(&p->r, RESOURCE_EV_FAILED,
+                                "failed to apply its changed parameters (action " RELOAD_ACTION "): %s",
+                                error);
+                return;
+        }
+        program_run_health_check_now(&p->r);
+        resource_report(&p->r, RESOURCE_EV_INFO, "the changed parameters were applied without a restart");
+}
+
+static void on_adjustment_done(struct ocf_resource *o, const struct action_result *result)
+{
+        char text[PROGRAM_TEXT_SIZE];
+        const char *error =
+                action_succeeded(result) ? NULL : describe_result(&o->p, PROGRAM_START, result, text);
+
+        if (!error && text_list_contains("promote,demote", o->adjustment))
+                o->promoted = strcmp(o->adjustment, "promote") == 0;
+        o->p.step = PROGRAM_IDLE;
+        if (o->p.r.state == RESOURCE_STARTED)
+                program_start_monitoring(&o->p);
+        if (strcmp(o->adjustment, RELOAD_ACTION) == 0)
+                finish_reload(&o->p, error);
+        else if (o->on_adjusted)
+                o->on_adjusted(o->p.r.user, error);
+}
+
+void ocf_run_action(struct resource *r, const char *action, span timeout,
+                    const struct ocf_notification *notification, ocf_action_fn *on_done)
+{
+        struct ocf_resource *o = as_ocf_resource(r);
+        struct action_request want = {.cgroup = o->p.cgroup, .timeout = timeout};
+
+        assert(!ocf_is_busy(r));
+        o->adjustment = action;
+        o->on_adjusted = on_done;
+        o->p.step = PROGRAM_ADJUSTING;
+        /* A health check that the exit of the last process has triggered follows this action. */
+        o->p.recheck_now |= o->p.unscheduled_check;
+        if (o->p.cgroup[0])
+                (void)resource_cgroup_create(o->p.cgroup);
+        int error = spawn_agent(o, &(struct agent_call){.action = action, .timeout = timeout}, notification,
+                                &want);
+        if (error)
+                on_adjustment_done(
+                        o, &(struct action_result){.status = -1, .output = "", .text = strerror(-error)});
+}
+
+void ocf_abort_action(struct resource *r)
+{
+        struct ocf_resource *o = as_ocf_resource(r);
+
+        if (o->p.step == PROGRAM_MONITORING) {
+                o->p.step = PROGRAM_ADJUSTING;
+                o->adjustment = "monitor";
+                o->on_adjusted = NULL;
+        }
+        if (o->p.step == PROGRAM_ADJUSTING)
+                action_terminate(o->p.action);
+}
+
+bool ocf_is_busy(const struct resource *r)
+{
+        return ((const struct ocf_resource *)r)->p.action || r->state == RESOURCE_STARTING ||
+               r->state == RESOURCE_STOPPING || r->state == RESOURCE_PROBING;
+}
+
+bool ocf_is_promoted(const struct resource *r)
+{
+        return ((const struct ocf_resource *)r)->promoted;
+}
+
+bool ocf_has_no_processes(const struct resource *r)
+{
+        const char *cgroup = ((const struct ocf_resource *)r)->p.cgroup;
+
+        return cgroup[0] && !resource_cgroup_has_members(cgroup);
+}
+
+span ocf_action_timeout(const struct resource *r, enum program_action action)
+{
+        return action_timeout((const struct program_resource *)r, action);
+}
+
 /* ---- Stopping ---- */
+
+void ocf_stop_detached(struct resource *r)
+{
+        struct ocf_resource *o = as_ocf_resource(r);
+        struct agent_call call = {.action = "stop", .timeout = action_timeout(&o->p, PROGRAM_STOP)};
+        struct action_request want = {.argv = (char *[]){o->path, "stop", NULL},
+                                      .env = build_environment(&o->p, &call, NULL),
+                                      .cgroup = o->p.cgroup,
+                                      .timeout = call.timeout};
+
+        if (o->p.action)
+                action_kill(o->p.action);
+        resource_set_seen_running(r, false);
+        if (o->p.cgroup[0] && resource_cgroup_create(o->p.cgroup) != 0)
+                want.cgroup = "";
+        if (want.env)
+                final_stop_begin(r->context, &want, r->config.name);
+        resource_strv_free((char **)want.env);
+}
 
 static void on_stopped(struct program_resource *p)
 {
         struct ocf_resource *o = (struct ocf_resource *)p;
 
-        o->found_failed = o->degraded = false;
+        o->found_failed = o->degraded = o->promoted = false;
         ocf_reload_commit_parameters(&p->r, &o->new_parameters);
 }
 
@@ -450,8 +590,8 @@ static void on_action_done(struct program_resource *p, enum program_step step,
                 on_start_done(o, result);
         else if (step == PROGRAM_PROBING)
                 on_probe_done(o, result);
-        else if (step == PROGRAM_RELOADING)
-                ocf_reload_finish(p, result);
+        else if (step == PROGRAM_ADJUSTING)
+                on_adjustment_done(o, result);
         else
                 on_stop_done(o, result);
 }
@@ -499,7 +639,7 @@ static bool reload_pending_parameters(struct program_resource *p)
         if (!o->new_parameters)
                 return false;
         ocf_reload_commit_parameters(&p->r, &o->new_parameters);
-        ocf_reload_run(p, o->path);
+        ocf_run_action(&p->r, RELOAD_ACTION, action_timeout(p, PROGRAM_START), NULL, NULL);
         return true;
 }
 
@@ -531,7 +671,7 @@ static void on_stop_probe_done(struct program_resource *p, const struct action_r
         ocf_probe_record_result(&((struct ocf_resource *)p)->probe, result);
 }
 
-static void report_agent_problems(struct ocf_resource *o, const struct problem_sink *to)
+bool ocf_report_agent_problems(struct resource *r, const struct problem_sink *to)
 {
         static const struct problem_type resource_degraded = {
                 .code = "resource-degraded",
@@ -539,14 +679,12 @@ static void report_agent_problems(struct ocf_resource *o, const struct problem_s
                 .remedy =
                         "on that node, repair the fault that the OCF agent reports; haven keeps the resource running meanwhile, but it might fail",
         };
-        const struct resource *r = &o->p.r;
+        struct ocf_resource *o = as_ocf_resource(r);
 
         if (o->degraded && r->state == RESOURCE_STARTED)
                 problem_raise(to, &resource_degraded, "the resource is running, but degraded: %s", r->text);
-        prerequisites_check(&o->prerequisites, r, &(struct prerequisite){PREREQUISITE_PROGRAM, o->path}, 1,
-                            to);
-        if (prerequisites_are_met(o->prerequisites))
-                ocf_probe_check_readiness(&o->probe, to);
+        return prerequisites_check(&o->prerequisites, r,
+                                   &(struct prerequisite){PREREQUISITE_PROGRAM, o->path}, 1, to) != NULL;
 }
 
 static const struct program_ops ocf_program_ops = {
@@ -559,7 +697,7 @@ static const struct program_ops ocf_program_ops = {
         .describe_result = describe_result,
         .on_action_done = on_action_done,
         .begin_stop = begin_stop,
-        .on_check_passed = report_degraded_state,
+        .on_check_passed = on_check_passed,
         .on_stop_probe_done = on_stop_probe_done,
         .reload = reload_pending_parameters,
         .on_stopped = on_stopped,
@@ -591,8 +729,9 @@ static void ocf_resource_report_problems(struct resource *r, const struct proble
 {
         if (as_ocf_resource(r)->storage)
                 storage_health_report_problems(as_ocf_resource(r)->storage, to);
-        else
-                report_agent_problems(as_ocf_resource(r), to);
+        else if (!ocf_report_agent_problems(r, to) &&
+                 prerequisites_are_met(as_ocf_resource(r)->prerequisites))
+                ocf_probe_check_readiness(&as_ocf_resource(r)->probe, to);
 }
 
 #define OCF_RESOURCE_OPS(called)                                                                             \

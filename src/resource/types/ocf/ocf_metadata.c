@@ -42,6 +42,7 @@ struct ocf_metadata {
         bool slow; /* The running query has taken longer than METADATA_WAIT_MAX. */
         span timeout[PROGRAM_ACTION_COUNT];
         span interval;
+        span promoted_interval; /* Zero if the agent recommends none for that role. */
 };
 
 static void end_metadata_wait(void *user)
@@ -89,10 +90,11 @@ void ocf_metadata_free(struct ocf_metadata *a)
 static void parse_query_output(struct ocf_metadata *a, const struct action_result *result)
 {
         const char *names = strstr(result->output, RELOADABLE_PREFIX);
-        unsigned timeout[PROGRAM_ACTION_COUNT], interval;
+        unsigned timeout[PROGRAM_ACTION_COUNT], interval, promoted;
 
-        if (result->status != 0 || sscanf(result->output, "%u %u %u %u", &timeout[PROGRAM_START],
-                                          &timeout[PROGRAM_STOP], &timeout[PROGRAM_PROBE], &interval) != 4) {
+        if (result->status != 0 ||
+            sscanf(result->output, "%u %u %u %u %u", &timeout[PROGRAM_START], &timeout[PROGRAM_STOP],
+                   &timeout[PROGRAM_PROBE], &interval, &promoted) != 5) {
                 log_info("cannot read the recommended timeouts of agent %s, using the defaults: %s", a->agent,
                          result->text);
                 a->failed_quickly = !a->slow;
@@ -103,6 +105,8 @@ static void parse_query_output(struct ocf_metadata *a, const struct action_resul
                         a->timeout[i] = span_max(span_ms(timeout[i]), RECOMMENDED_TIME_MIN);
         if (interval > 0)
                 a->interval = span_max(span_ms(interval), RECOMMENDED_TIME_MIN);
+        if (promoted > 0)
+                a->promoted_interval = span_max(span_ms(promoted), RECOMMENDED_TIME_MIN);
         if (names) {
                 names += strlen(RELOADABLE_PREFIX);
                 a->reloadable = strndup(names, strcspn(names, "\n"));
@@ -176,9 +180,9 @@ span ocf_metadata_action_timeout(const struct ocf_metadata *a, const struct conf
         return ocf_metadata_supplies_timeout(c, action) ? a->timeout[action] : configured_timeout(c, action);
 }
 
-span ocf_metadata_monitor_interval(const struct ocf_metadata *a)
+span ocf_metadata_monitor_interval(const struct ocf_metadata *a, bool promoted)
 {
-        return a->interval;
+        return promoted && a->promoted_interval.us > 0 ? a->promoted_interval : a->interval;
 }
 
 bool ocf_metadata_supports_reload(const struct ocf_metadata *a)

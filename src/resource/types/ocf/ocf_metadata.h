@@ -32,7 +32,7 @@ bool ocf_metadata_is_pending(const struct ocf_metadata *a, const struct config_r
 /* Returns the action's configured timeout, or else the timeout that the agent's metadata recommends. */
 span ocf_metadata_action_timeout(const struct ocf_metadata *a, const struct config_resource *c,
                                  enum program_action action);
-span ocf_metadata_monitor_interval(const struct ocf_metadata *a);
+span ocf_metadata_monitor_interval(const struct ocf_metadata *a, bool promoted);
 /* Returns true if the agent has the action reload-agent. */
 bool ocf_metadata_supports_reload(const struct ocf_metadata *a);
 /* Returns true if the action reload-agent can apply a change of `parameter`, which has the form

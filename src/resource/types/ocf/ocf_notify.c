@@ -36,8 +36,9 @@ static bool is_online(const struct resource *r, uint8_t node)
 }
 
 /* Formats the roles of all instances as this node knows them: 'p' is promoted, 'u' unpromoted, and '-'
- * stopped or offline. */
-static void format_instance_roles(const struct resource *r, char text[static NOTIFY_ROLES_SIZE])
+ * stopped or offline. `own_role` replaces the role of the local instance, unless it is 0. */
+static void format_instance_roles(const struct resource *r, char own_role,
+                                  char text[static NOTIFY_ROLES_SIZE])
 {
         const struct config_group *g = find_group_config(r);
         size_t used = 0;
@@ -46,7 +47,8 @@ static void format_instance_roles(const struct resource *r, char text[static NOT
         for (size_t i = 0; g && i < g->node_count; i++) {
                 const char *name = r->context->setup.config->node[g->node[i]].name;
                 used += text_format(text + used, NOTIFY_ROLES_SIZE - used, "%s%s=%c", i ? " " : "", name,
-                                    is_online(r, g->node[i])
+                                    own_role && g->node[i] == r->context->setup.self ? own_role
+                                    : is_online(r, g->node[i])
                                             ? crm_tools_get_role(r->context, r->config.name, name)
                                             : '-');
         }
@@ -87,11 +89,11 @@ static void publish_notification(const struct resource *r, struct ocf_operation 
         write_shared_note(r, name, text);
 }
 
-void ocf_notify_send_pre(const struct resource *r, struct ocf_operation *o, const char *verb)
+void ocf_notify_send_pre(const struct resource *r, struct ocf_operation *o, const char *verb, char own_role)
 {
         o->action = verb;
-        o->is_post = false;
-        format_instance_roles(r, o->previous_roles);
+        o->is_post = o->has_run = false;
+        format_instance_roles(r, own_role, o->previous_roles);
         publish_notification(r, o);
 }
 
@@ -108,6 +110,7 @@ void ocf_notify_end(const struct resource *r, struct ocf_operation *o)
         format_operation_key(r, local_node_name(r), name);
         write_shared_note(r, name, "");
         o->action = NULL;
+        o->is_post = o->has_run = false;
 }
 
 bool ocf_notify_is_acknowledged(const struct resource *r, const struct ocf_operation *o)
@@ -209,10 +212,13 @@ static void add_instance_variables(struct variable_list *l, const struct resourc
 static void add_operation_variables(struct variable_list *l, const struct resource *r,
                                     const struct ocf_notification *notification)
 {
+        /* Opposite actions are neighbors. */
         static const char *const verbs[] = {"start", "stop", "promote", "demote"};
 
         for (size_t i = 0; i < ARRAY_SIZE(verbs); i++) {
-                bool is = notification && strcmp(notification->action, verbs[i]) == 0;
+                bool is = notification &&
+                          (strcmp(notification->action, verbs[i]) == 0 ||
+                           (notification->recovers && strcmp(notification->action, verbs[i ^ 1]) == 0));
                 add_variable(l, "OCF_RESKEY_CRM_meta_notify_%s_uname=%s", verbs[i],
                              is ? r->context->setup.config->node[notification->node].name : " ");
                 add_variable(l, "OCF_RESKEY_CRM_meta_notify_%s_resource=%s", verbs[i],
@@ -234,7 +240,7 @@ char **ocf_notify_build_environment(const struct resource *r, const struct ocf_n
 
         if (!l.text)
                 return NULL;
-        format_instance_roles(r, now);
+        format_instance_roles(r, 0, now);
         const char *before =
                 notification && notification->previous_roles[0] ? notification->previous_roles : now;
         for (size_t i = 0; i < ARRAY_SIZE(ones); i++)

@@ -14,6 +14,7 @@
 
 struct ocf_operation {
         const char *action; /* The action, such as "promote"; NULL if none is in progress. */
+        bool has_run;       /* The action has begun. */
         bool is_post;       /* The action has finished, and the "post" notification is in progress. */
         char serial[NOTIFY_SERIAL_SIZE];
         /* Each node's role before the action (promoted, unpromoted or stopped), such as "alpha=p beta=u
@@ -23,8 +24,8 @@ struct ocf_operation {
 };
 
 /* Sends the OCF "pre" notification for the action `verb` to the instances on all nodes. The string `verb` is
- * not copied. */
-void ocf_notify_send_pre(const struct resource *r, struct ocf_operation *o, const char *verb);
+ * not copied. `own_role` is the letter of the local instance's role, which a crashed instance keeps here. */
+void ocf_notify_send_pre(const struct resource *r, struct ocf_operation *o, const char *verb, char own_role);
 /* Publishes the "post" notification, after the action itself has finished. */
 void ocf_notify_send_post(const struct resource *r, struct ocf_operation *o);
 void ocf_notify_end(const struct resource *r, struct ocf_operation *o);
@@ -35,6 +36,8 @@ bool ocf_notify_is_acknowledged(const struct resource *r, const struct ocf_opera
 /* A notification from any node that this node's instance has not processed yet. */
 struct ocf_notification {
         int node; /* The sender's index in config.node. */
+        /* The action belongs to the recovery of the sender's crashed instance. The agent is then also told of the opposite action, which would follow in Pacemaker. */
+        bool recovers;
         char serial[NOTIFY_SERIAL_SIZE], type[8], action[16], previous_roles[NOTIFY_ROLES_SIZE];
 };
 /* Finds a "pre" or "post" notification that has not been passed to this node's agent yet. Returns false if

@@ -1,14 +1,8 @@
-/* Decides whether changed parameters of an OCF resource are reloadable, and runs the action reload-agent for
- * resource/types/ocf/ocf.c. */
+/* Decides whether changed parameters of an OCF resource are reloadable, and keeps them until they are applied. */
 #include "resource/types/ocf/ocf_reload.h"
-
-#include "resource/agent/agent.h"
-#include "resource/types/ocf/crm_tools.h"
 
 #include <errno.h>
 #include <string.h>
-
-#define RELOAD_ACTION "reload-agent"
 
 static bool list_contains(char *const *list, const char *entry)
 {
@@ -59,44 +53,4 @@ void ocf_reload_commit_parameters(struct resource *r, char ***pending)
         resource_strv_free(r->config.ocf.parameters);
         r->config.ocf.parameters = *pending;
         *pending = NULL;
-}
-
-static void report_failure(struct program_resource *p, const char *cause)
-{
-        p->step = PROGRAM_IDLE;
-        resource_report(&p->r, RESOURCE_EV_FAILED,
-                        "failed to apply its changed parameters (action " RELOAD_ACTION "): %s", cause);
-}
-
-void ocf_reload_run(struct program_resource *p, const char *agent)
-{
-        const struct engine_setup *setup = &p->r.context->setup;
-        const struct agent_call call = {.resource = &p->r.config,
-                                        .action = RELOAD_ACTION,
-                                        .timeout = p->ops->timeout(p, PROGRAM_START),
-                                        .node = setup->config->node[setup->self].name,
-                                        .tools_dir = crm_tools_directory_for_agent(&p->r)};
-        struct action_request want = {.argv = (char *[]){(char *)agent, RELOAD_ACTION, NULL},
-                                      .env = agent_build_environment(&call),
-                                      .cgroup = p->cgroup,
-                                      .timeout = call.timeout};
-
-        p->step = PROGRAM_RELOADING;
-        int error = want.env ? program_spawn_action(p, &want) : -ENOMEM;
-        resource_strv_free((char **)want.env);
-        if (error)
-                report_failure(p, strerror(-error));
-}
-
-void ocf_reload_finish(struct program_resource *p, const struct action_result *result)
-{
-        char text[PROGRAM_TEXT_SIZE];
-
-        if (!action_succeeded(result)) {
-                report_failure(p, p->ops->describe_result(p, PROGRAM_START, result, text));
-                return;
-        }
-        program_start_monitoring(p);
-        program_run_health_check_now(&p->r);
-        resource_report(&p->r, RESOURCE_EV_INFO, "the changed parameters were applied without a restart");
 }

@@ -1,4 +1,4 @@
-/* Applies changed parameters to a running OCF resource with the agent's action reload-agent. */
+/* The changed parameters that the agent's action reload-agent can apply to a running OCF resource. */
 #pragma once
 
 #include "resource/types/ocf/ocf_metadata.h"
@@ -14,6 +14,3 @@ int ocf_reload_stage_parameters(const struct resource *r, const struct config_re
 /* Replaces the resource's OCF parameters with `*pending`, which ocf_reload_stage_parameters() has set. Does
  * nothing if `*pending` is NULL. */
 void ocf_reload_commit_parameters(struct resource *r, char ***pending);
-/* Runs reload-agent as the step PROGRAM_RELOADING. `agent` is the path of the agent. */
-void ocf_reload_run(struct program_resource *p, const char *agent);
-void ocf_reload_finish(struct program_resource *p, const struct action_result *result);

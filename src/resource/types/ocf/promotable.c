@@ -1,147 +1,92 @@
 /* The resource type `ocf` with `promotable = yes`. An instance runs on every node of the group, and the agent
  * promotes the instance on the owner.
  *
- * The resource is `started` where it is promoted. On other nodes it is `stopped`, although an unpromoted
- * instance is running. promotable_instance.c moves the local instance toward its desired role, and all
- * instances are notified before and after each action (resource/types/ocf/ocf_notify.h). A node whose
- * agent has set no promotion score is ineligible for the group. */
+ * The instance is an ordinary OCF resource, which the driver in ocf.c starts, monitors and stops. This layer
+ * only decides on its role. For the group, the resource is `started` where it is promoted. On other nodes it
+ * is `stopped`, although an unpromoted instance is running. */
 #include "resource/types/ocf/promotable_internal.h"
 
 #include "base/problem/problem.h"
-#include "resource/agent/agent.h"
-#include "resource/engine/exec/action.h"
-#include "resource/engine/exec/cgroup.h"
-#include "resource/engine/prerequisites.h"
+#include "base/text.h"
 #include "resource/types/ocf/crm_tools.h"
-#include "resource/types/ocf/final_stop.h"
-#include "resource/types/ocf/ocf_metadata.h"
-#include "resource/types/ocf/ocf_notify.h"
-#include "resource/types/ocf/promotion_score.h"
 
 #include <errno.h>
 #include <string.h>
-#include <unistd.h>
-
-#define KILL_TIMEOUT span_s(10) /* The time for killed processes to disappear. */
 
 static struct promotable_resource *as_promotable_resource(struct resource *r)
 {
         return (struct promotable_resource *)r;
 }
 
-/* Prepares for a stop by aborting the action or notification in progress. A running stop or demote action is
- * left to finish, because it already serves that purpose. */
-static void prepare_for_stop(struct promotable_resource *p)
+/* Begins to manage the local instance. Returns 0 or a negative errno. */
+static int manage_instance(struct promotable_resource *p)
 {
-        bool down = p->running_action == OCF_ACTION_STOP || p->running_action == OCF_ACTION_DEMOTE;
+        int error = crm_tools_open(p->r.context);
 
+        if (error)
+                return error;
+        if (!p->managed) {
+                /* The instance can have outlived the previous haven-core. */
+                int standing = promotion_get_standing(p, p->r.context->setup.self);
+                p->standing = standing < 0 ? STANDING_NONE : (enum standing)standing;
+        }
         p->managed = true;
-        p->killed = false;
-        p->retry_due = (instant){0};
-        if (p->action && !down)
-                action_terminate(p->action);
-        else if (p->operation.action && !p->operation.is_post && !p->action)
-                ocf_notify_end(&p->r, &p->operation);
         promotable_schedule_step(p);
+        return 0;
 }
 
-static void set_operation_timeout(struct promotable_resource *p)
+/* Prepares for a command of the group. If that fails, reports `failure` and returns false. */
+static bool begin_command(struct promotable_resource *p, enum resource_event failure)
 {
-        if (p->r.state == RESOURCE_STARTING)
-                /* The deadline must cover the promotion as well as the start. */
-                resource_set_timeout(&p->r, span_multiply(promotable_action_timeout(p, OCF_ACTION_START), 3));
-        else if (p->r.state == RESOURCE_STOPPING)
-                resource_set_timeout(&p->r, span_multiply(promotable_action_timeout(p, OCF_ACTION_STOP), 2));
-        else if (p->r.state == RESOURCE_PROBING)
-                resource_set_timeout(&p->r, span_multiply(promotable_action_timeout(p, OCF_ACTION_PROBE), 2));
-}
+        int error = manage_instance(p);
 
-static void on_metadata_ready(void *user)
-{
-        struct promotable_resource *p = user;
-
-        if (!p->killed)
-                set_operation_timeout(p);
-        promotable_schedule_step(p);
+        /* Each action of the instance has its own timeout. */
+        resource_set_timeout(&p->r, SPAN_ZERO);
+        p->failed_at = INSTANT_LONG_AGO;
+        p->failure_due = false;
+        if (error)
+                resource_report(&p->r, failure, "cannot set up the Pacemaker commands for the agent: %s",
+                                strerror(-error));
+        return !error;
 }
 
 static void promotable_start(struct resource *r)
 {
-        struct promotable_resource *p = as_promotable_resource(r);
-        int error = crm_tools_open(r->context);
-
-        ocf_metadata_query_or_retry(p->metadata);
-        if (error || access(p->path, X_OK) == -1) {
-                resource_report(r, RESOURCE_EV_START_REFUSED, "cannot run %s: %s", p->path,
-                                strerror(error ? -error : errno));
-                return;
-        }
-        set_operation_timeout(p);
-        p->managed = true;
-        p->retry_due = (instant){0};
-        promotable_schedule_step(p);
+        as_promotable_resource(r)->started_at = instant_now();
+        (void)begin_command(as_promotable_resource(r), RESOURCE_EV_START_REFUSED);
 }
 
 static void promotable_stop(struct resource *r)
 {
         struct promotable_resource *p = as_promotable_resource(r);
-        int error = crm_tools_open(r->context);
 
-        if (!error && p->role == ROLE_UNKNOWN && access(p->path, X_OK) == -1)
-                error = -errno;
-        if (error && (resource_was_seen_running(r) || liveness_cgroup_is_populated(p->cgroup) ||
-                      access(p->path, F_OK) == 0)) {
-                resource_report(r, RESOURCE_EV_STOP_FAILED, "cannot run its agent %s: %s", p->path,
-                                strerror(-error));
+        if (!begin_command(p, RESOURCE_EV_STOP_FAILED))
                 return;
-        }
-        if (error) {
-                resource_report(r, RESOURCE_EV_STOPPED, "the agent is not installed");
+        resource_set_timeout(r, span_multiply(ocf_action_timeout(p->instance, PROGRAM_STOP), 2));
+        if (p->change == CHANGE_DEMOTE || p->change == CHANGE_STOP)
                 return;
-        }
-        ocf_metadata_query(p->metadata);
-        set_operation_timeout(p);
-        prepare_for_stop(p);
+        if (p->role != ROLE_UNPROMOTED || p->change == CHANGE_PROMOTE)
+                promotable_abort_change(p);
 }
 
 static void promotable_probe(struct resource *r)
 {
         struct promotable_resource *p = as_promotable_resource(r);
 
-        ocf_metadata_query(p->metadata);
-        set_operation_timeout(p);
-        if (crm_tools_open(r->context) != 0) {
-                resource_report(r, RESOURCE_EV_PROBE_FAILED, "%s", "");
-                return;
-        }
-        if (!p->action && !p->operation.action)
-                /* An operator might have changed the role since the last health check. */
-                p->role = ROLE_UNKNOWN;
-        p->managed = true;
-        promotable_schedule_step(p);
+        /* An operator might have changed the role since the last health check. */
+        p->probe_due = p->change == CHANGE_NONE;
+        (void)begin_command(p, RESOURCE_EV_PROBE_FAILED);
 }
 
+/* Handles a demotion that takes too long. The instance is stopped instead, and killed if necessary. */
 static bool promotable_on_timeout(struct resource *r)
 {
         struct promotable_resource *p = as_promotable_resource(r);
-        const char *why = p->role == ROLE_UNPROMOTED ? promotion_blocked_reason(&p->r) : NULL;
 
-        if (r->state == RESOURCE_STARTING && why) {
-                resource_report(r, RESOURCE_EV_START_REFUSED, "cannot be promoted: %s", why);
-                return true;
+        if (p->role == ROLE_PROMOTED || p->exited_as == ROLE_PROMOTED) {
+                promotable_abort_change(p);
+                promotable_set_role(p, ROLE_FAILED);
         }
-        if (r->state != RESOURCE_STOPPING || p->killed)
-                return false;
-        p->killed = true;
-        resource_cgroup_kill(p->cgroup);
-        if (p->action)
-                action_free(p->action); /* The action was killed with the cgroup. */
-        p->action = NULL;
-        if (p->operation.action)
-                ocf_notify_end(r, &p->operation);
-        p->role = ROLE_UNKNOWN;
-        resource_set_timeout(r, KILL_TIMEOUT);
-        promotable_schedule_step(p);
         return true;
 }
 
@@ -159,68 +104,82 @@ static bool is_local_node_in_group(const struct resource *r)
 static void promotable_set_ready(struct resource *r, bool wanted, bool held)
 {
         struct promotable_resource *p = as_promotable_resource(r);
-        bool before = p->should_run;
 
         p->should_run = wanted && is_local_node_in_group(r);
-        if (p->should_run == before && (p->managed || !p->should_run))
-                return;
-        if (p->should_run)
-                ocf_metadata_query(p->metadata);
-        if (!p->should_run || (held && r->state == RESOURCE_UNKNOWN) || access(p->path, X_OK) == -1 ||
-            crm_tools_open(r->context) != 0) {
-                if (p->managed)
-                        promotable_schedule_step(p);
-                return;
-        }
-        p->managed = true;
-        promotable_schedule_step(p);
+        p->held = held;
+        p->instance->ops->set_ready(p->instance, p->should_run, held);
+        if (p->should_run && !p->managed && !(held && r->state == RESOURCE_UNKNOWN))
+                (void)manage_instance(p);
+}
+
+static void promotable_set_owner(struct resource *r, int owner, struct engine_epoch epoch, bool planned)
+{
+        as_promotable_resource(r)->planned = planned;
+}
+
+static int promotable_reconfigure(struct resource *r, const struct config_resource *config)
+{
+        struct resource *instance = as_promotable_resource(r)->instance;
+        char **parameters = instance->config.ocf.parameters;
+
+        instance->config = r->config;
+        instance->config.ocf.parameters = parameters;
+        return 0;
+}
+
+static int create_instance(struct promotable_resource *p)
+{
+        struct config_resource ordinary = p->r.config;
+
+        /* The setting selects the driver. Afterward, it only gives the agent the variables of a clone. */
+        ordinary.ocf.promotable = false;
+        int error = resource_new(p->r.context, p->r.group, &ordinary, promotable_on_instance_event, p,
+                                 &p->instance);
+        if (!error)
+                p->instance->config.ocf.promotable = true;
+        return error;
 }
 
 /* Stops the local instance permanently. The stop action continues in the background after the resource has
- * been freed (resource/types/ocf/final_stop.h). A shutdown of havend waits for the action, but a reload does
- * not. */
+ * been freed. A shutdown of havend waits for the action, but a reload does not. */
 static void promotable_teardown(struct resource *r)
 {
         struct promotable_resource *p = as_promotable_resource(r);
-        struct action_request want = {.argv = (char *[]){p->path, "stop", NULL},
-                                      .cgroup = p->cgroup,
-                                      .timeout = promotable_action_timeout(p, OCF_ACTION_STOP)};
+        bool stopped = p->role == ROLE_STOPPED && !ocf_is_busy(p->instance);
 
-        if (!p->managed || p->role == ROLE_STOPPED)
+        if (!p->managed)
                 return;
-        action_free(p->action);
-        p->action = NULL;
-        p->managed = false;
-        loop_timer_cancel(p->tick);
         if (p->operation.action)
                 ocf_notify_end(r, &p->operation);
         promotable_set_role(p, ROLE_STOPPED);
-        want.env = promotable_build_environment(p, OCF_ACTION_STOP);
-        if (want.env)
-                final_stop_begin(r->context, &want, r->config.name);
-        resource_strv_free((char **)want.env);
+        p->should_run = false;
+        promotion_update_standing(p);
+        p->managed = false;
+        if (stopped)
+                return;
+        ocf_stop_detached(p->instance);
+        /* A new instance object has no timer or action that could interfere with the stop. */
+        struct resource *old = p->instance;
+        if (create_instance(p) == 0)
+                resource_free(old);
 }
 
 static void promotable_destroy(struct resource *r)
 {
         struct promotable_resource *p = as_promotable_resource(r);
 
-        action_free(p->action);
+        resource_free(p->instance);
+        action_free(p->replication.query);
         loop_timer_free(p->tick);
-        ocf_metadata_free(p->metadata);
-        prerequisites_free(p->prerequisites);
 }
 
 static int promotable_init(struct resource *r)
 {
         struct promotable_resource *p = as_promotable_resource(r);
-        const struct engine_setup *setup = &r->context->setup;
 
-        agent_path(r->config.ocf.agent, p->path);
-        resource_cgroup_path(setup->cgroup_root, r->group, r->config.name, p->cgroup);
-        p->tick = loop_timer_new(setup->loop, promotable_step, p);
-        return p->tick ? ocf_metadata_new(setup, r->config.ocf.agent, on_metadata_ready, p, &p->metadata)
-                       : -ENOMEM;
+        p->server = agent_server_type(r->config.ocf.agent);
+        p->tick = loop_timer_new(r->context->setup.loop, promotable_step, p);
+        return p->tick ? create_instance(p) : -ENOMEM;
 }
 
 static const char *promotable_status_name(const struct resource *r)
@@ -229,6 +188,13 @@ static const char *promotable_status_name(const struct resource *r)
 
         return inactive && ((const struct promotable_resource *)r)->role == ROLE_UNPROMOTED ? "follows"
                                                                                             : NULL;
+}
+
+static const char *promotable_status_detail(const struct resource *r)
+{
+        const struct promotable_resource *p = (const struct promotable_resource *)r;
+
+        return p->detail[0] && (!r->text[0] || r->state == RESOURCE_STOPPED) ? p->detail : NULL;
 }
 
 static void promotable_report_problems(struct resource *r, const struct problem_sink *to)
@@ -241,19 +207,20 @@ static void promotable_report_problems(struct resource *r, const struct problem_
                           "shows what the OCF agent reports",
         };
         struct promotable_resource *p = as_promotable_resource(r);
-        bool starting = p->operation.action && p->announced_action == OCF_ACTION_START && p->failures == 0;
+        bool starting = p->change == CHANGE_START && p->start_failures == 0;
 
-        if (prerequisites_check(&p->prerequisites, r, &(struct prerequisite){PREREQUISITE_PROGRAM, p->path},
-                                1, to) ||
-            promotable_desired_role(p) != ROLE_UNPROMOTED || r->state == RESOURCE_STOPPING ||
-            promotable_is_replica_in_maintenance(p))
+        if (ocf_report_agent_problems(p->instance, to) || promotable_desired_role(p) != ROLE_UNPROMOTED ||
+            r->state == RESOURCE_STOPPING || promotable_is_replica_in_maintenance(p))
                 return;
         if (p->role != ROLE_UNPROMOTED)
                 problem_raise(to, &instance_not_promotable, "the instance is not running as a replica%s%s",
                               p->failure_reason[0] ? ": " : "", p->failure_reason)
                         ->confirmed &= !starting;
-        else if (!promotion_has_candidate(&p->r))
-                problem_raise(to, &instance_not_promotable, "%s", promotion_blocked_reason(&p->r));
+        else if (p->replication.broken)
+                problem_raise(to, &instance_not_promotable, "the replica does not replicate: %s",
+                              p->replication.error);
+        else if (!promotion_has_candidate(p))
+                problem_raise(to, &instance_not_promotable, "%s", promotion_blocked_reason(p));
 }
 
 const struct resource_ops resource_ops_promotable = {
@@ -265,8 +232,12 @@ const struct resource_ops resource_ops_promotable = {
         .stop = promotable_stop,
         .probe = promotable_probe,
         .on_timeout = promotable_on_timeout,
+        .reconfigure = promotable_reconfigure,
         .set_ready = promotable_set_ready,
+        .set_owner = promotable_set_owner,
+        .delays_switchover = ocf_replication_delays_switchover,
         .teardown = promotable_teardown,
         .status_name = promotable_status_name,
+        .status_detail = promotable_status_detail,
         .report_problems = promotable_report_problems,
 };

@@ -1,224 +1,61 @@
-/* The state machine of a promotable resource's local instance: chooses the next action, runs the OCF
- * agent, and evaluates the result. promotable.c passes on the group's commands. */
+/* Moves the local instance of a promotable resource toward its desired role, and reports the results to the
+ * group. All instances are notified before and after each change (resource/types/ocf/ocf_notify.h). */
 #include "resource/types/ocf/promotable_internal.h"
 
 #include "base/text.h"
-#include "resource/agent/agent.h"
-#include "resource/engine/exec/action.h"
-#include "resource/engine/exec/cgroup.h"
 #include "resource/types/ocf/crm_tools.h"
 #include "resource/types/ocf/final_stop.h"
-#include "resource/types/ocf/ocf_metadata.h"
-#include "resource/types/ocf/ocf_notify.h"
-#include "resource/types/ocf/promotion_score.h"
 
-#include <errno.h>
+#include <assert.h>
+#include <stdarg.h>
 #include <string.h>
-#include <sys/wait.h>
 
 #define TICK_INTERVAL       span_ms(200)
 #define SCORE_POLL_INTERVAL span_s(2) /* The health check interval while waiting for a promotion score. */
-/* After a failed start on a standby node, the next attempt is delayed by this time multiplied by the number
- * of failures so far. */
-#define START_RETRY_DELAY          span_s(10)
-#define START_RETRY_MULTIPLIER_MAX 30
-#define STOP_ATTEMPTS_MAX          3
-#define POST_KILL_PROBES_MAX       10
+/* The delay after a failed start or stop. While another node is the primary, it is multiplied by the number
+ * of failed starts. */
+#define RETRY_DELAY          span_s(10)
+#define RETRY_MULTIPLIER_MAX 30
+/* How long the target of a switchover waits for a reason against its promotion to end. */
+#define TARGET_PROMOTION_WAIT span_s(5)
 
-static const char *const action_names[] = {
-        [OCF_ACTION_PROBE] = "monitor", [OCF_ACTION_START] = "start", [OCF_ACTION_PROMOTE] = "promote",
-        [OCF_ACTION_DEMOTE] = "demote", [OCF_ACTION_STOP] = "stop",   [OCF_ACTION_MONITOR] = "monitor",
-        [OCF_ACTION_NOTIFY] = "notify"};
+static const char *const action_names[] = {[CHANGE_START] = "start",
+                                           [CHANGE_PROMOTE] = "promote",
+                                           [CHANGE_DEMOTE] = "demote",
+                                           [CHANGE_STOP] = "stop"};
 
 void promotable_schedule_step(struct promotable_resource *p)
 {
         loop_timer_set(p->tick, SPAN_ZERO);
 }
 
-static const char *local_node_name(const struct promotable_resource *p)
+void promotable_notice(struct promotable_resource *p, const char *format, ...)
 {
-        return p->r.context->setup.config->node[p->r.context->setup.self].name;
+        va_list args;
+
+        va_start(args, format);
+        vsnprintf(p->notice, sizeof(p->notice), format, args);
+        va_end(args);
+        promotable_schedule_step(p);
 }
 
-/* --- Running the agent --- */
-
-static enum program_action timeout_type_for_action(enum ocf_action verb)
+static bool is_running(const struct promotable_resource *p)
 {
-        bool up = verb == OCF_ACTION_START || verb == OCF_ACTION_PROMOTE || verb == OCF_ACTION_NOTIFY;
-
-        return up                                                     ? PROGRAM_START
-               : verb == OCF_ACTION_STOP || verb == OCF_ACTION_DEMOTE ? PROGRAM_STOP
-                                                                      : PROGRAM_PROBE;
+        return p->role == ROLE_UNPROMOTED || p->role == ROLE_PROMOTED;
 }
 
-span promotable_action_timeout(const struct promotable_resource *p, enum ocf_action verb)
+static char role_letter(enum instance_role role)
 {
-        return ocf_metadata_action_timeout(p->metadata, &p->r.config, timeout_type_for_action(verb));
+        return role == ROLE_PROMOTED ? 'p' : role == ROLE_UNPROMOTED ? 'u' : '-';
 }
-
-static span monitor_interval(const struct promotable_resource *p)
-{
-        bool waits = p->role == ROLE_UNPROMOTED && p->r.state == RESOURCE_STARTING;
-
-        if (waits)
-                return SCORE_POLL_INTERVAL;
-        return p->r.config.status_interval.us > 0 ? p->r.config.status_interval
-                                                  : ocf_metadata_monitor_interval(p->metadata);
-}
-
-char **promotable_build_environment(const struct promotable_resource *p, enum ocf_action verb)
-{
-        struct ocf_notification own = {.node = p->r.context->setup.self};
-        struct agent_call call = {.resource = &p->r.config,
-                                  .action = action_names[verb],
-                                  .timeout = promotable_action_timeout(p, verb),
-                                  .interval = verb == OCF_ACTION_MONITOR ? monitor_interval(p) : SPAN_ZERO,
-                                  .node = local_node_name(p),
-                                  .tools_dir = crm_tools_directory(p->r.context->crm_tools)};
-
-        text_copy(own.action, sizeof(own.action), action_names[verb]);
-        char **more =
-                ocf_notify_build_environment(&p->r, verb == OCF_ACTION_NOTIFY ? &p->notification : &own);
-        call.extra_env = more;
-        char **env = more ? agent_build_environment(&call) : NULL;
-        resource_strv_free(more);
-        return env;
-}
-
-static void on_action_done(void *user, const struct action_result *result);
-
-static void run_agent(struct promotable_resource *p, enum ocf_action verb)
-{
-        struct action_request want = {.argv = (char *[]){p->path, (char *)action_names[verb], NULL},
-                                      .env = promotable_build_environment(p, verb),
-                                      .cgroup = p->cgroup,
-                                      .timeout = promotable_action_timeout(p, verb)};
-        int error = -ENOMEM;
-
-        agent_create_temp_directory();
-        if (verb == OCF_ACTION_START && liveness_cgroup_is_populated(p->cgroup))
-                /* Kill any processes that are left over from an earlier instance. */
-                resource_cgroup_kill(p->cgroup);
-        if (p->cgroup[0] && resource_cgroup_create(p->cgroup) != 0)
-                p->cgroup[0] = '\0';
-        p->running_action = verb;
-        if (want.env)
-                error = action_run(p->r.context->setup.loop, &want, on_action_done, p, &p->action);
-        resource_strv_free((char **)want.env);
-        if (!error)
-                return;
-        text_format(p->failure_reason, sizeof(p->failure_reason), "cannot run %s: %s", p->path,
-                    strerror(-error));
-        loop_timer_set(p->tick, SCORE_POLL_INTERVAL);
-}
-
-/* --- Results of actions --- */
 
 void promotable_set_role(struct promotable_resource *p, enum instance_role role)
 {
         p->role = role;
-        if (role != ROLE_FAILED && role != ROLE_UNKNOWN)
-                resource_set_seen_running(&p->r, role != ROLE_STOPPED);
-        crm_tools_set_role(p->r.context, p->r.config.name,
-                           role == ROLE_PROMOTED     ? 'p'
-                           : role == ROLE_UNPROMOTED ? 'u'
-                                                     : '-');
-}
-
-static enum instance_role role_from_result(const struct action_result *result)
-{
-        if (result->status == -1 || result->timed_out || result->aborted || !WIFEXITED(result->status))
-                return ROLE_UNKNOWN;
-        switch (WEXITSTATUS(result->status)) {
-        case AGENT_SUCCESS:
-        case AGENT_DEGRADED: return ROLE_UNPROMOTED;
-        case AGENT_PROMOTED:
-        case AGENT_DEGRADED_PROMOTED: return ROLE_PROMOTED;
-        case AGENT_NOT_RUNNING: return ROLE_STOPPED;
-        default: return ROLE_FAILED;
-        }
-}
-
-static void save_failure_reason(struct promotable_resource *p, const struct action_result *result)
-{
-        char text[AGENT_TEXT_SIZE];
-
-        agent_describe_result(result->timed_out || result->aborted ? -1 : result->status, result->output,
-                              result->text, text);
-        text_format(p->failure_reason, sizeof(p->failure_reason), "%s: %s", action_names[p->running_action],
-                    text);
-}
-
-/* Sets the role from the result of a probe. If the agent reports that its software is not installed or
- * configured, the instance counts as stopped, because the agent cannot have started anything. This does not
- * apply if the instance has been seen running. */
-static void on_probe_done(struct promotable_resource *p, const struct action_result *result)
-{
-        enum instance_role role = role_from_result(result);
-        bool absent = role == ROLE_FAILED && agent_exit_is_permanent_error(result->status) &&
-                      !resource_was_seen_running(&p->r) &&
-                      program_exit_code(result) != AGENT_NOT_IMPLEMENTED &&
-                      program_exit_code(result) != AGENT_NOT_PERMITTED;
-
-        save_failure_reason(p, result);
-        /* After a kill, leave the role unknown so that the probe is repeated. A killed process that has not
-         * been reaped yet still looks alive to an agent that tests it with `kill -0`. */
-        if (p->killed && role != ROLE_STOPPED && role != ROLE_UNPROMOTED && !absent &&
-            ++p->stop_attempts < POST_KILL_PROBES_MAX)
-                return;
-        p->stop_attempts = 0;
-        promotable_set_role(p, absent ? ROLE_STOPPED : role == ROLE_UNKNOWN ? ROLE_FAILED : role);
-}
-
-static void on_start_done(struct promotable_resource *p, const struct action_result *result)
-{
-        bool waited_for = p->r.state == RESOURCE_STARTING;
-
-        if (action_succeeded(result)) {
-                p->failures = 0;
-                promotable_set_role(p, ROLE_UNPROMOTED);
-                return;
-        }
-        save_failure_reason(p, result);
-        p->failures += p->failures < START_RETRY_MULTIPLIER_MAX;
-        p->retry_due = instant_add(instant_now(), span_multiply(START_RETRY_DELAY, p->failures));
-        promotable_set_role(p, ROLE_FAILED);
-        if (waited_for)
-                resource_report(&p->r,
-                                agent_exit_is_permanent_error(result->status) ? RESOURCE_EV_START_REFUSED
-                                                                              : RESOURCE_EV_START_FAILED,
-                                "%s", p->failure_reason);
-        else if (!result->aborted)
-                resource_report(&p->r, RESOURCE_EV_INFO,
-                                "the local instance failed to start and will be retried: %s",
-                                p->failure_reason);
-}
-
-static void on_promote_done(struct promotable_resource *p, const struct action_result *result)
-{
-        promotable_set_role(p, action_succeeded(result) ? ROLE_PROMOTED : ROLE_FAILED);
-        if (p->role == ROLE_PROMOTED)
-                return;
-        save_failure_reason(p, result);
-        if (p->r.state == RESOURCE_STARTING)
-                resource_report(&p->r, RESOURCE_EV_START_FAILED, "%s", p->failure_reason);
-}
-
-static void on_stop_done(struct promotable_resource *p, const struct action_result *result)
-{
-        if (action_succeeded(result)) {
-                p->stop_attempts = 0;
-                promotable_set_role(p, ROLE_STOPPED);
-                return;
-        }
-        save_failure_reason(p, result);
-        promotable_set_role(p, ROLE_FAILED);
-        if (++p->stop_attempts < STOP_ATTEMPTS_MAX)
-                return;
-        p->stop_attempts = 0;
-        p->killed = true;
-        resource_cgroup_kill(p->cgroup);
-        p->role = ROLE_UNKNOWN; /* A probe decides whether the kill has worked. */
+        p->exited_as = ROLE_UNKNOWN;
+        p->demoted &= role != ROLE_PROMOTED;
+        crm_tools_set_role(p->r.context, p->r.config.name, role_letter(role));
+        promotable_schedule_step(p);
 }
 
 bool promotable_is_replica_in_maintenance(const struct promotable_resource *p)
@@ -226,27 +63,132 @@ bool promotable_is_replica_in_maintenance(const struct promotable_resource *p)
         return p->r.maintenance && (p->r.state == RESOURCE_STOPPED || p->r.state == RESOURCE_UNKNOWN);
 }
 
-static void on_monitor_done(struct promotable_resource *p, const struct action_result *result)
-{
-        enum instance_role role = role_from_result(result), was = p->role;
+/* --- Results of actions --- */
 
-        if (result->aborted)
+/* Records a failure, which the group receives as `event` if the resource is in `state`. Returns whether it
+ * is. `action` may be NULL. */
+static bool record_failure(struct promotable_resource *p, enum resource_state state,
+                           enum resource_event event, const char *action, const char *text)
+{
+        text_format(p->failure_reason, sizeof(p->failure_reason), "%s%s%s", action ? action : "",
+                    action ? ": " : "", text);
+        if (p->r.state != state)
+                return false;
+        p->failure = event;
+        p->failure_due = true;
+        return true;
+}
+
+static void on_unexpected_state(struct promotable_resource *p, const char *text)
+{
+        /* Some agents demote a server by stopping it. */
+        bool expected = p->demoted && p->role == ROLE_FAILED && p->change == CHANGE_DEMOTE;
+
+        if (!record_failure(p, RESOURCE_STARTED, RESOURCE_EV_FAILED, NULL, text) && !expected)
+                promotable_notice(p, "the local instance %s; %s", text,
+                                  promotable_is_replica_in_maintenance(p)
+                                          ? "not recovering it during maintenance"
+                                          : "recovering it");
+}
+
+static void on_start_failed(struct promotable_resource *p, enum resource_event event, const char *text)
+{
+        p->start_failures += p->start_failures < RETRY_MULTIPLIER_MAX;
+        p->failed_at = instant_now();
+        promotable_set_role(p, ROLE_FAILED);
+        if (!record_failure(p, RESOURCE_STARTING, event, "start", text) && p->start_failures == 1)
+                promotable_notice(p, "the local instance failed to start and will be retried: %s",
+                                  p->failure_reason);
+}
+
+void promotable_on_instance_event(void *user, struct resource *r, enum resource_event event, const char *text)
+{
+        struct promotable_resource *p = user;
+        enum instance_role was = p->role;
+        bool announced = p->changing;
+
+        if (event == RESOURCE_EV_INFO) {
+                promotable_notice(p, "%s", text);
                 return;
-        p->inconclusive_count = role == ROLE_UNKNOWN ? p->inconclusive_count + 1 : 0;
-        if (role == was || p->inconclusive_count == 1)
+        }
+        p->changing = false;
+        switch (event) {
+        case RESOURCE_EV_STARTED:
+        case RESOURCE_EV_FOUND_RUNNING:
+                p->start_failures = 0;
+                p->failed_at = INSTANT_LONG_AGO;
+                promotable_set_role(p, ocf_is_promoted(r) ? ROLE_PROMOTED : ROLE_UNPROMOTED);
+                break;
+        case RESOURCE_EV_START_FAILED:
+        case RESOURCE_EV_START_REFUSED: on_start_failed(p, event, text); break;
+        case RESOURCE_EV_STOPPED:
+                if (text[0] && announced)
+                        promotable_notice(p, "the local instance has stopped: %s", text);
+                __attribute__((fallthrough));
+        case RESOURCE_EV_FOUND_STOPPED: promotable_set_role(p, ROLE_STOPPED); break;
+        case RESOURCE_EV_STOP_FAILED:
+                p->failed_at = instant_now();
+                promotable_set_role(p, ROLE_FAILED);
+                (void)record_failure(p, RESOURCE_STOPPING, event, "stop", text);
+                break;
+        case RESOURCE_EV_PROBE_FAILED:
+                promotable_set_role(p, ROLE_FAILED);
+                (void)record_failure(p, RESOURCE_PROBING, event, "monitor", text);
+                break;
+        default:
+                assert(event == RESOURCE_EV_FAILED);
+                if (!p->operation.has_run)
+                        promotable_abort_change(p);
+                promotable_set_role(p, ROLE_FAILED);
+                p->exited_as = ocf_has_no_processes(r) && was != ROLE_FAILED ? was : ROLE_UNKNOWN;
+                on_unexpected_state(p, text);
+        }
+}
+
+static void on_promote_done(void *user, const char *error)
+{
+        struct promotable_resource *p = user;
+
+        p->changing = false;
+        promotable_set_role(p, error ? ROLE_FAILED : ROLE_PROMOTED);
+        if (error)
+                (void)record_failure(p, RESOURCE_STARTING, RESOURCE_EV_START_FAILED, "promote", error);
+}
+
+/* If the demotion fails, the instance is stopped, which also demotes it. */
+static void on_demote_done(void *user, const char *error)
+{
+        struct promotable_resource *p = user;
+        bool healthy = p->role == ROLE_PROMOTED;
+
+        p->changing = false;
+        p->demoted = healthy && !error;
+        promotable_set_role(p, p->demoted ? ROLE_UNPROMOTED : ROLE_FAILED);
+        if (p->demoted)
+                ocf_replication_begin_handover(p);
+        else if (healthy)
+                promotable_notice(p, "the demotion failed, so the instance is stopped: %s", error);
+}
+
+/* The exit status of the notify action is ignored. */
+static void on_notify_done(void *user, const char *error)
+{
+        struct promotable_resource *p = user;
+
+        ocf_notify_acknowledge(&p->r, &p->notification);
+        promotable_schedule_step(p);
+}
+
+/* Notices a promotion or demotion that a health check has found. */
+static void track_role(struct promotable_resource *p)
+{
+        bool promoted = ocf_is_promoted(p->instance);
+
+        if (!is_running(p) || p->instance->state != RESOURCE_STARTED ||
+            promoted == (p->role == ROLE_PROMOTED))
                 return;
-        save_failure_reason(p, result);
-        promotable_set_role(p, role == ROLE_UNKNOWN ? ROLE_FAILED : role);
-        if (p->r.state == RESOURCE_STARTED)
-                resource_report(&p->r, RESOURCE_EV_FAILED, "%s%s",
-                                role == ROLE_UNPROMOTED ? "" : "failed its health check: ",
-                                role == ROLE_UNPROMOTED ? "was demoted outside of haven" : p->failure_reason);
-        else
-                resource_report(&p->r, RESOURCE_EV_INFO,
-                                "the local instance is not in the expected state (%s); %s", p->failure_reason,
-                                promotable_is_replica_in_maintenance(p)
-                                        ? "not recovering it during maintenance"
-                                        : "recovering it");
+        promotable_set_role(p, promoted ? ROLE_PROMOTED : ROLE_UNPROMOTED);
+        on_unexpected_state(p, promoted ? "was promoted outside of haven" : "was demoted outside of haven");
 }
 
 /* --- Reaching the desired role --- */
@@ -261,156 +203,270 @@ enum instance_role promotable_desired_role(const struct promotable_resource *p)
         case RESOURCE_UNKNOWN: return p->should_run ? ROLE_UNPROMOTED : ROLE_STOPPED;
         case RESOURCE_PROBING:
         case RESOURCE_FAILED:
-        /* Leave the instance as it is until the group starts or stops the resource. */
         case RESOURCE_STOP_FAILED: return ROLE_UNKNOWN;
         }
         return ROLE_UNKNOWN;
 }
 
-static enum ocf_action choose_next_action(const struct promotable_resource *p)
+static bool is_backing_off(const struct promotable_resource *p)
+{
+        int factor = promotion_find_primary(p) >= 0 && p->start_failures > 1 ? p->start_failures : 1;
+
+        return p->failed_at.us != INSTANT_LONG_AGO.us &&
+               !promotable_has_elapsed(p->failed_at, span_multiply(RETRY_DELAY, factor));
+}
+
+static enum role_change choose_change(struct promotable_resource *p)
 {
         enum instance_role to = promotable_desired_role(p);
-        bool backing_off = to != ROLE_PROMOTED && !instant_reached(instant_now(), p->retry_due);
+        const struct engine_setup *s = &p->r.context->setup;
 
-        if (p->role == ROLE_UNKNOWN)
-                return OCF_ACTION_PROBE;
-        if (to == ROLE_UNKNOWN || promotable_is_replica_in_maintenance(p))
-                return OCF_ACTION_NONE;
+        if (to == ROLE_UNKNOWN || to == p->role || promotable_is_replica_in_maintenance(p))
+                return CHANGE_NONE;
         switch (p->role) {
-        case ROLE_STOPPED: return to == ROLE_STOPPED || backing_off ? OCF_ACTION_NONE : OCF_ACTION_START;
+        case ROLE_STOPPED:
+                /* A node that is not in contact with the others cannot know of a better instance. */
+                return is_backing_off(p) || !promotable_has_lease(p) || !s->notes->is_synced(s->user) ||
+                                       promotion_start_blocked_reason(p)
+                               ? CHANGE_NONE
+                               : CHANGE_START;
         case ROLE_UNPROMOTED:
                 if (to == ROLE_STOPPED)
-                        return OCF_ACTION_STOP;
-                return to == ROLE_PROMOTED && !promotion_blocked_reason(&p->r) ? OCF_ACTION_PROMOTE
-                                                                               : OCF_ACTION_NONE;
-        case ROLE_PROMOTED: return to == ROLE_PROMOTED ? OCF_ACTION_NONE : OCF_ACTION_DEMOTE;
-        case ROLE_FAILED: return OCF_ACTION_STOP;
+                        return CHANGE_STOP;
+                return ocf_replication_is_current(p) && !promotion_blocked_reason(p) ? CHANGE_PROMOTE
+                                                                                     : CHANGE_NONE;
+        case ROLE_PROMOTED: return CHANGE_DEMOTE;
+        case ROLE_FAILED:
+                /* As in Pacemaker, a crashed primary is demoted first. Agents then disconnect the replicas
+                 * from it, and pgsqlms lets it recover and send its remaining WAL. */
+                if (p->exited_as == ROLE_PROMOTED && p->held && promotable_has_lease(p))
+                        return CHANGE_DEMOTE;
+                return p->instance->state == RESOURCE_STOP_FAILED && is_backing_off(p) ? CHANGE_NONE
+                                                                                       : CHANGE_STOP;
         case ROLE_UNKNOWN: break;
         }
-        return OCF_ACTION_PROBE;
+        return CHANGE_NONE;
 }
 
-/* Reports the outcome of a pending start, stop or probe to the group, if the instance's role now decides it.
- * The caller must not use `p` afterward, because the group can free a stopped resource. */
-static void report_operation_result(struct promotable_resource *p)
+static void end_change(struct promotable_resource *p)
 {
-        struct resource *r = &p->r;
+        if (p->operation.action)
+                ocf_notify_end(&p->r, &p->operation);
+        p->change = CHANGE_NONE;
+}
 
-        if (r->state == RESOURCE_STARTING && p->role == ROLE_PROMOTED) {
-                resource_report(r, RESOURCE_EV_STARTED, "%s", "");
-        } else if (r->state == RESOURCE_PROBING && p->role == ROLE_FAILED) {
-                resource_report(r, RESOURCE_EV_PROBE_FAILED, "%s", p->failure_reason);
-        } else if (r->state == RESOURCE_PROBING && p->role != ROLE_UNKNOWN) {
-                resource_report(
-                        r, p->role == ROLE_PROMOTED ? RESOURCE_EV_FOUND_RUNNING : RESOURCE_EV_FOUND_STOPPED,
-                        "%s", p->role == ROLE_PROMOTED ? "" : "is not promoted on this node");
-        } else if (r->state == RESOURCE_STOPPING && p->killed &&
-                   (p->role == ROLE_PROMOTED || p->role == ROLE_FAILED)) {
-                p->killed = false;
-                resource_report(r, RESOURCE_EV_STOP_FAILED, "%s", p->failure_reason);
-        } else if (r->state == RESOURCE_STOPPING && (p->role == ROLE_STOPPED || p->role == ROLE_UNPROMOTED)) {
-                bool killed = p->killed;
-                p->killed = false;
-                resource_report(r, RESOURCE_EV_STOPPED, "%s",
-                                killed ? "had to be killed, because it did not stop normally" : "");
+void promotable_abort_change(struct promotable_resource *p)
+{
+        if (p->instance->state == RESOURCE_STARTING)
+                resource_stop(p->instance);
+        else
+                ocf_abort_action(p->instance);
+        if (!p->changing)
+                end_change(p);
+}
+
+static void run_change(struct promotable_resource *p)
+{
+        struct resource *i = p->instance;
+
+        p->changing = p->operation.has_run = true;
+        switch (p->change) {
+        case CHANGE_START:
+                p->demoted = false;
+                resource_start(i, p->r.epoch, false);
+                break;
+        case CHANGE_PROMOTE:
+                p->demoted = false;
+                ocf_run_action(i, "promote", ocf_action_timeout(i, PROGRAM_START), NULL, on_promote_done);
+                break;
+        case CHANGE_DEMOTE:
+                ocf_run_action(i, "demote", ocf_action_timeout(i, PROGRAM_STOP), NULL, on_demote_done);
+                break;
+        case CHANGE_STOP: resource_stop(i); break;
+        case CHANGE_NONE: assert(false);
         }
 }
 
-static void report_eligibility(struct promotable_resource *p)
+/* Passes a pending notification to the agent, and returns whether there was one. An instance that has crashed
+ * is notified only of its own recovery. */
+static bool deliver_notification(struct promotable_resource *p)
 {
-        bool known = p->role == ROLE_UNPROMOTED || (p->role != ROLE_PROMOTED && p->failures > 0);
-        const char *why = !p->should_run || !known     ? NULL
-                          : p->role == ROLE_UNPROMOTED ? promotion_blocked_reason(&p->r)
-                                                       : p->failure_reason;
+        bool recovers = p->exited_as != ROLE_UNKNOWN && p->change != CHANGE_NONE && !p->operation.has_run;
 
-        if (why)
-                resource_report(&p->r, RESOURCE_EV_INELIGIBLE, "cannot be promoted: %s", why);
-        else if (p->role == ROLE_PROMOTED || p->role == ROLE_UNPROMOTED || !p->should_run)
-                resource_report(&p->r, RESOURCE_EV_ELIGIBLE, "can be promoted");
+        if ((!is_running(p) && !recovers) || !ocf_notify_find_pending(&p->r, &p->notification))
+                return false;
+        p->notification.recovers = recovers && p->notification.node == p->r.context->setup.self;
+        ocf_run_action(p->instance, "notify", ocf_action_timeout(p->instance, PROGRAM_START),
+                       &p->notification, on_notify_done);
+        return true;
 }
 
-static void begin_action(struct promotable_resource *p, enum ocf_action verb)
+static void begin_next_action(struct promotable_resource *p)
 {
-        if (verb == OCF_ACTION_PROBE) {
-                run_agent(p, verb);
+        if (p->role == ROLE_UNKNOWN || p->probe_due) {
+                p->probe_due = false;
+                resource_probe(p->instance, true);
                 return;
         }
-        p->announced_action = verb;
-        ocf_notify_send_pre(&p->r, &p->operation, action_names[verb]);
-        promotable_schedule_step(p);
+        if (deliver_notification(p))
+                return;
+        if (p->change != CHANGE_NONE) {
+                if (!ocf_notify_is_acknowledged(&p->r, &p->operation))
+                        return;
+                if (!p->operation.has_run) {
+                        run_change(p);
+                        return;
+                }
+                if (!p->operation.is_post)
+                        return;
+                end_change(p);
+        }
+        p->change = choose_change(p);
+        if (p->change == CHANGE_STOP && !resource_was_seen_running(p->instance)) {
+                p->change = CHANGE_NONE; /* The other instances have never heard of this one. */
+                resource_stop(p->instance);
+        } else if (p->change != CHANGE_NONE) {
+                ocf_notify_send_pre(&p->r, &p->operation, action_names[p->change],
+                                    role_letter(p->role == ROLE_FAILED ? p->exited_as : p->role));
+                promotable_schedule_step(p);
+        } else if (p->r.state == RESOURCE_STARTING && p->role == ROLE_UNPROMOTED &&
+                   ocf_replication_is_current(p) &&
+                   promotable_has_elapsed(p->polled_at, SCORE_POLL_INTERVAL)) {
+                p->polled_at = instant_now();
+                program_run_health_check_now(p->instance);
+        }
 }
 
-/* Returns true if the group is waiting for a report from report_operation_result(). */
-static bool is_group_awaiting_result(const struct promotable_resource *p)
+/* --- Reports to the group --- */
+
+/* Each of these functions returns true if it has sent a report. The caller must not use `p` afterward. */
+
+static bool report(struct promotable_resource *p, enum resource_event event, const char *prefix,
+                   const char *text)
 {
-        return p->r.state == RESOURCE_STOPPING || p->r.state == RESOURCE_PROBING ||
-               (p->r.state == RESOURCE_STARTING && p->role == ROLE_PROMOTED);
+        promotable_schedule_step(p);
+        resource_report(&p->r, event, "%s%s", prefix, text);
+        return true;
+}
+
+static bool report_queued_event(struct promotable_resource *p)
+{
+        char text[sizeof(p->notice)];
+
+        if (p->failure_due) {
+                p->failure_due = false;
+                return report(p, p->failure, "", p->failure_reason);
+        }
+        text_copy(text, sizeof(text), p->notice);
+        p->notice[0] = '\0';
+        return text[0] && report(p, RESOURCE_EV_INFO, "", text);
+}
+
+static const char *ineligible_reason(struct promotable_resource *p)
+{
+        if (!p->should_run || p->role == ROLE_PROMOTED || p->role == ROLE_UNKNOWN)
+                return NULL;
+        if (p->role == ROLE_UNPROMOTED)
+                return promotion_blocked_reason(p);
+        return p->start_failures > 0 ? p->failure_reason : promotion_start_blocked_reason(p);
+}
+
+static bool report_eligibility(struct promotable_resource *p)
+{
+        bool in_transition = (p->change == CHANGE_PROMOTE || p->change == CHANGE_DEMOTE) &&
+                             !p->operation.is_post && p->role != ROLE_FAILED;
+
+        if (p->replication.broken != p->r.less_preferred)
+                return p->replication.broken ? report(p, RESOURCE_EV_PREFERENCE_LOWERED,
+                                                      "is not replicating: ", p->replication.error)
+                                             : report(p, RESOURCE_EV_PREFERENCE_RESTORED, "",
+                                                      "no longer fails to replicate");
+        /* The setting `on-failure` and maintenance decide whether a failed resource moves. */
+        if (in_transition || p->r.state == RESOURCE_FAILED)
+                return false;
+        const char *why = ineligible_reason(p);
+        if (why && !p->r.ineligible && !ocf_replication_is_accepted_target(p))
+                return report(p, RESOURCE_EV_INELIGIBLE, "cannot be promoted: ", why);
+        return !why && p->r.ineligible && (is_running(p) || !p->should_run) &&
+               report(p, RESOURCE_EV_ELIGIBLE, "", "can be promoted");
+}
+
+static bool report_start_result(struct promotable_resource *p)
+{
+        /* The time must cover the start, the wait for a promotion score, and the promotion. */
+        bool late = promotable_has_elapsed(p->started_at,
+                                           span_multiply(ocf_action_timeout(p->instance, PROGRAM_START), 3));
+
+        if (p->role == ROLE_PROMOTED)
+                return report(p, RESOURCE_EV_STARTED, "", "");
+        if (p->changing)
+                return false;
+        /* Unlike ineligibility, a refused start ends the operator's move, which would otherwise be
+         * repeated. */
+        bool refuses = ocf_replication_is_accepted_target(p) && ocf_replication_is_current(p) &&
+                       p->change == CHANGE_NONE &&
+                       promotable_has_elapsed(p->started_at, TARGET_PROMOTION_WAIT);
+        const char *why = late || refuses ? ineligible_reason(p) : NULL;
+        if (why)
+                return report(p, RESOURCE_EV_START_REFUSED, "cannot be promoted: ", why);
+        return late && report(p, RESOURCE_EV_START_FAILED, "", "the start timed out");
+}
+
+static bool report_operation_result(struct promotable_resource *p)
+{
+        bool known = !p->probe_due && p->role != ROLE_UNKNOWN && p->instance->state != RESOURCE_PROBING;
+
+        if (p->r.state == RESOURCE_STARTING)
+                return report_start_result(p);
+        if (p->r.state == RESOURCE_PROBING && known) {
+                if (p->role == ROLE_FAILED)
+                        return report(p, RESOURCE_EV_PROBE_FAILED, "", p->failure_reason);
+                return p->role == ROLE_PROMOTED
+                               ? report(p, RESOURCE_EV_FOUND_RUNNING, "", "")
+                               : report(p, RESOURCE_EV_FOUND_STOPPED, "", "is not promoted on this node");
+        }
+        return p->r.state == RESOURCE_STOPPING && known && !p->changing &&
+               p->replication.handover == HANDOVER_NONE &&
+               (p->role == ROLE_STOPPED || p->role == ROLE_UNPROMOTED ||
+                (p->demoted && p->change == CHANGE_DEMOTE)) &&
+               report(p, RESOURCE_EV_STOPPED, "", "");
+}
+
+static void update_status_detail(struct promotable_resource *p)
+{
+        const char *why = p->r.ineligible ? ineligible_reason(p) : NULL;
+        const char *state = !is_running(p)                   ? ""
+                            : p->server == AGENT_SERVER_NONE ? "replication is not verified"
+                            : p->role == ROLE_PROMOTED       ? ""
+                            : p->replication.replicating     ? "replicating"
+                                                             : "not replicating";
+
+        text_format(p->detail, sizeof(p->detail), "%s%s%s%s", state, state[0] && why ? "; " : "",
+                    why ? "cannot be promoted: " : "", why ? why : "");
+        if (p->instance->state == RESOURCE_STARTED && p->instance->text[0] && !why)
+                text_format(p->detail, sizeof(p->detail), "%s%s%s", p->instance->text, state[0] ? "; " : "",
+                            state);
 }
 
 void promotable_step(void *user)
 {
         struct promotable_resource *p = user;
-        bool runs = p->role == ROLE_UNPROMOTED || p->role == ROLE_PROMOTED;
 
-        if (p->action || !p->managed)
+        if (!p->managed)
                 return;
         loop_timer_set(p->tick, TICK_INTERVAL);
         if (final_stop_is_running(p->r.context, p->r.config.name))
                 return; /* A reload has replaced this resource, and the old instance is still stopping. */
-        if (runs && ocf_notify_find_pending(&p->r, &p->notification)) {
-                run_agent(p, OCF_ACTION_NOTIFY);
-                return;
-        }
-        if (p->operation.action) {
-                if (!ocf_notify_is_acknowledged(&p->r, &p->operation))
-                        return;
-                if (!p->operation.is_post) {
-                        run_agent(p, p->announced_action);
-                        return;
-                }
-                ocf_notify_end(&p->r, &p->operation);
-        }
-        enum ocf_action verb = choose_next_action(p);
-        if (verb != OCF_ACTION_NONE) {
-                if (!ocf_metadata_is_pending(p->metadata, &p->r.config, timeout_type_for_action(verb)))
-                        begin_action(p, verb);
-                return;
-        }
-        if (runs && !is_group_awaiting_result(p) && instant_reached(instant_now(), p->monitor_due)) {
-                run_agent(p, OCF_ACTION_MONITOR);
-                return;
-        }
-        if (p->role == ROLE_STOPPED && promotable_desired_role(p) == ROLE_STOPPED)
-                loop_timer_cancel(p->tick); /* No polling is needed until the next command. */
-        report_eligibility(p);
-        report_operation_result(p);
-}
-
-static void on_action_done(void *user, const struct action_result *result)
-{
-        struct promotable_resource *p = user;
-        enum ocf_action verb = p->running_action;
-
-        p->action = NULL;
-        p->monitor_due = instant_add(instant_now(), monitor_interval(p));
-        if (p->operation.action && verb != OCF_ACTION_NOTIFY)
+        track_role(p);
+        promotion_update_standing(p);
+        ocf_replication_step(p);
+        update_status_detail(p);
+        /* Agents disconnect the replicas when they hear of a demotion, so that waits for the handover. */
+        if (p->operation.has_run && !p->changing && !p->operation.is_post &&
+            p->replication.handover == HANDOVER_NONE)
                 ocf_notify_send_post(&p->r, &p->operation);
-        promotable_schedule_step(p);
-        switch (verb) {
-        case OCF_ACTION_PROBE: on_probe_done(p, result); break;
-        case OCF_ACTION_START: on_start_done(p, result); break;
-        case OCF_ACTION_PROMOTE: on_promote_done(p, result); break;
-        case OCF_ACTION_DEMOTE: /* If the demotion fails, choose_next_action() stops the instance, which also demotes it. */
-                if (!action_succeeded(result))
-                        save_failure_reason(p, result);
-                promotable_set_role(p, action_succeeded(result) ? ROLE_UNPROMOTED : ROLE_FAILED);
-                break;
-        case OCF_ACTION_STOP: on_stop_done(p, result); break;
-        case OCF_ACTION_MONITOR: on_monitor_done(p, result); break;
-        case OCF_ACTION_NOTIFY:
-                ocf_notify_acknowledge(&p->r, &p->notification);
-                return; /* The exit status of the notify action is ignored. */
-        case OCF_ACTION_NONE: break;
-        }
-        report_operation_result(p);
+        if (report_queued_event(p) || report_eligibility(p) || report_operation_result(p))
+                return;
+        if (!ocf_is_busy(p->instance))
+                begin_next_action(p);
 }

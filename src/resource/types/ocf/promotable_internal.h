@@ -1,65 +1,172 @@
-/* The state of a promotable OCF resource, and the functions that promotable_instance.c provides to
- * promotable.c. */
+/* The state of a promotable OCF resource, and the functions that its source files share:
+ *
+ *   promotable.c              the group's commands
+ *   promotable_instance.c     moving the local instance toward its desired role
+ *   promotion.c               which instance may be promoted
+ *   promotable_replication.c  asking the server about its replication, and the switchover */
 #pragma once
 
 #include "resource/agent/agent.h"
-#include "resource/engine/exec/cgroup.h"
-#include "resource/types/ocf/ocf_metadata.h"
-#include "resource/types/ocf/ocf_notify.h"
+#include "resource/types/ocf/ocf.h"
+
+#define REPLICATION_HISTORY_SIZE 48
+#define REPLICATION_NOTE_SIZE    160
 
 enum instance_role { ROLE_UNKNOWN, ROLE_STOPPED, ROLE_UNPROMOTED, ROLE_PROMOTED, ROLE_FAILED };
 
-enum ocf_action {
-        OCF_ACTION_NONE,
-        OCF_ACTION_PROBE,
-        OCF_ACTION_START,
-        OCF_ACTION_PROMOTE,
-        OCF_ACTION_DEMOTE,
-        OCF_ACTION_STOP,
-        OCF_ACTION_MONITOR,
-        OCF_ACTION_NOTIFY
+enum role_change { CHANGE_NONE, CHANGE_START, CHANGE_PROMOTE, CHANGE_DEMOTE, CHANGE_STOP };
+
+/* How much of the last primary's data an instance is expected to have. While there is no primary, a higher
+ * standing takes precedence over the agent's promotion score. Other nodes receive these values, so they must
+ * not change. */
+enum standing {
+        STANDING_NONE,     /* The instance has not run as a replica of the last primary. */
+        STANDING_STALE,    /* Its replication was broken, and a restarted primary would have more. */
+        STANDING_FORMER,   /* It was the last primary, but has stopped since. */
+        STANDING_SURVIVOR, /* It has kept running since the last primary was lost or demoted. */
+        STANDING_PRIMARY,
+};
+
+/* A position in a server's replication stream. Offsets are comparable only within one history. */
+struct replication_position {
+        char history[REPLICATION_HISTORY_SIZE];
+        unsigned long long offset;
+};
+
+struct replication_state {
+        struct action *query;
+        instant query_started, query_ended;
+        /* The last answer of the local server, and the start of the query that it belongs to. */
+        instant answered;
+        bool replicating, empty;
+        struct replication_position position;
+        char error[AGENT_TEXT_SIZE]; /* Why the server does not replicate. */
+        instant failing_since;       /* When the replica was first seen not to replicate, or 0. */
+        bool broken;                 /* The replica has not replicated for some time. */
+
+        /* On the target of a switchover. */
+        enum { TARGET_NONE, TARGET_CATCHING_UP, TARGET_DECLINED, TARGET_ACCEPTED } target;
+        struct engine_epoch epoch;
+        int source;
+        instant target_since;
+        instant requested_at;                /* When this node asked for the primary's position, or 0. */
+        char reached[REPLICATION_NOTE_SIZE]; /* The last final position that this replica has reached. */
+
+        /* On the primary: the request that the running query answers. `requester` is -1 if there is none. */
+        int requester;
+        char request[24];
+        /* On the source of a switchover, after the demotion. */
+        enum { HANDOVER_NONE, HANDOVER_DUE, HANDOVER_QUERYING, HANDOVER_WAITING } handover;
+        instant handover_deadline;
+        bool has_target;
 };
 
 struct promotable_resource {
         struct resource r;
-        struct ocf_metadata *metadata;
-        struct prerequisites *prerequisites;
+        struct resource *instance; /* The local instance, an ordinary OCF resource. */
+        enum agent_server server;
         struct loop_timer *tick;
-        struct action *action;
-        enum ocf_action running_action; /* The OCF action that the agent is running, or ran last. */
-        struct ocf_operation operation;
-        /* The local action whose "pre" or "post" notification is being sent to all instances (see
-         * `operation`). */
-        enum ocf_action announced_action;
-        /* The notification that is being passed to the agent's notify action. */
-        struct ocf_notification notification;
         enum instance_role role;
-        /* True once this node manages a local instance. promotable_step() does nothing until then. */
-        bool managed;
+        /* With ROLE_FAILED: the role in which the instance's processes have exited, or ROLE_UNKNOWN. */
+        enum instance_role exited_as;
+        enum standing standing;
+        bool managed;    /* This node manages a local instance. promotable_step() does nothing until then. */
         bool should_run; /* An instance is to run here, promoted or not. */
-        bool killed;
-        int stop_attempts, inconclusive_count, failures;
-        instant monitor_due, retry_due;
-        char failure_reason[RESOURCE_TEXT_SIZE]; /* The reason for the last failure. */
-        char path[AGENT_PATH_SIZE];
-        char cgroup[CGROUP_PATH_SIZE];
+        bool held;       /* This node has the group, or is preparing to take it over. */
+        bool planned;    /* The group's owner is healthy, so a move is a switchover and not a failover. */
+        bool probe_due;
+        bool demoted; /* The instance was demoted, and has not been started or promoted since. */
+
+        /* The local change that is being announced to all instances, and whether its action is running. */
+        enum role_change change;
+        bool changing;
+        struct ocf_operation operation;
+        struct ocf_notification notification; /* The one that is being passed to the agent. */
+
+        int start_failures;
+        instant failed_at;       /* The last failed start or stop, or 0. */
+        instant started_at;      /* When the group asked for the promotion. */
+        instant polled_at;       /* The last health check that was run to get a promotion score. */
+        instant primary_seen_at; /* When a primary was last seen, or the local instance was not running. */
+        instant deferring_since; /* When this instance began to give way to another one, or 0. */
+        struct replication_state replication;
+
+        /* The group can free the resource during any report, so reports wait for promotable_step(). */
+        bool failure_due;
+        enum resource_event failure;
+        char failure_reason[RESOURCE_TEXT_SIZE];
+        char notice[RESOURCE_TEXT_SIZE];
+        char text[RESOURCE_TEXT_SIZE]; /* The last result of promotion_blocked_reason(). */
+        char detail[RESOURCE_TEXT_SIZE];
 };
 
-/* Makes the event loop call promotable_step() as soon as possible. */
+static inline const char *promotable_node_name(const struct promotable_resource *p, int node)
+{
+        return p->r.context->setup.config->node[node].name;
+}
+
+static inline bool promotable_has_lease(const struct promotable_resource *p)
+{
+        return instant_before(instant_now(), p->r.context->lease_end);
+}
+
+static inline bool promotable_has_elapsed(instant since, span time)
+{
+        return instant_reached(instant_now(), instant_add(since, time));
+}
+
+/* --- promotable_instance.c --- */
+
 void promotable_schedule_step(struct promotable_resource *p);
-/* Starts the next agent action or notification that brings the local instance closer to its desired role.
- * This is the callback of `tick`, and `user` is the resource. The group may free the resource during the
- * call. */
+/* Sends one report to the group, or begins the next action. `user` is the resource, which the group may free
+ * during the call. */
 void promotable_step(void *user);
-/* Returns the timeout of `verb`, from the configuration or the agent's metadata. */
-span promotable_action_timeout(const struct promotable_resource *p, enum ocf_action verb);
-/* Returns the agent's environment for `verb`, or NULL if out of memory. Free the result with
- * resource_strv_free(). */
-char **promotable_build_environment(const struct promotable_resource *p, enum ocf_action verb);
-/* Records the role of the local instance, and makes it known to the other nodes with crm_tools_set_role(). */
+resource_event_fn promotable_on_instance_event;
+/* Queues an informational event. */
+void promotable_notice(struct promotable_resource *p, const char *format, ...)
+        __attribute__((format(printf, 2, 3)));
+/* Records the role of the local instance, and makes it known to the other nodes. */
 void promotable_set_role(struct promotable_resource *p, enum instance_role role);
+/* Abandons the change in progress. Its action, if any, is terminated and fails. */
+void promotable_abort_change(struct promotable_resource *p);
 /* Returns the role that the local instance should have. ROLE_UNKNOWN means that the instance is left as it is
  * until the group starts or stops the resource. */
 enum instance_role promotable_desired_role(const struct promotable_resource *p);
 /* Returns true for a replica in maintenance, which is monitored but not started, stopped or demoted. */
 bool promotable_is_replica_in_maintenance(const struct promotable_resource *p);
+
+/* --- promotion.c --- */
+
+/* Returns the node attribute whose name is `prefix` followed by the resource's name, or NULL. */
+const char *promotion_get_attribute(const struct promotable_resource *p, int node, const char *prefix);
+/* Sets such an attribute of this node, or deletes it if `value` is NULL. */
+void promotion_set_attribute(const struct promotable_resource *p, const char *prefix, const char *value);
+/* Returns the next online node of the group after `node`, other than this one, or -1. Begin with -1. */
+int promotion_next_peer(const struct promotable_resource *p, int node);
+/* Returns the other node whose instance is the primary, or -1. */
+int promotion_find_primary(const struct promotable_resource *p);
+/* Returns the node's standing, or -1 if the node runs a release that publishes none. */
+int promotion_get_standing(const struct promotable_resource *p, int node);
+void promotion_update_standing(struct promotable_resource *p);
+/* Returns why the stopped local instance must not be started yet, or NULL. */
+const char *promotion_start_blocked_reason(struct promotable_resource *p);
+/* Returns why the running local instance may not be promoted, or NULL. */
+const char *promotion_blocked_reason(struct promotable_resource *p);
+/* Returns true if this node, or a replica on another online node, has a score that permits promotion. */
+bool promotion_has_candidate(const struct promotable_resource *p);
+
+/* --- promotable_replication.c --- */
+
+void ocf_replication_step(struct promotable_resource *p);
+/* Returns true if the local server has been asked since the last primary was seen, or cannot be asked. */
+bool ocf_replication_is_current(const struct promotable_resource *p);
+/* Begins to hand over after a demotion, if that is part of a planned operation. */
+void ocf_replication_begin_handover(struct promotable_resource *p);
+/* Returns the node that was demoted in a planned operation and has no successor yet, or -1. */
+int ocf_replication_find_demoted_node(const struct promotable_resource *p);
+/* Returns true if this replica has all writes of that node. */
+bool ocf_replication_has_final_position(const struct promotable_resource *p);
+/* Returns true if this node is the target of a switchover, and has let the source begin to stop. */
+bool ocf_replication_is_accepted_target(const struct promotable_resource *p);
+/* Implements `delays_switchover` of struct resource_ops. */
+bool ocf_replication_delays_switchover(struct resource *r, struct engine_epoch epoch);

@@ -1,0 +1,228 @@
+/* Decides which instance of a promotable resource may be promoted. Each node decides for its own instance,
+ * from the agent's promotion scores and from the standing that each node publishes. A node whose instance may
+ * not be promoted is ineligible for the group, so placement chooses among the others. */
+#include "resource/types/ocf/promotable_internal.h"
+
+#include "base/text.h"
+#include "resource/types/ocf/crm_tools.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#define SCORE_NONE     (-1000001)
+#define SCORE_INFINITY 1000000
+/* How long an instance with durable data gives way to one that does not get promoted. */
+#define DEFERRAL_MAX span_s(60)
+
+const char *promotion_get_attribute(const struct promotable_resource *p, int node, const char *prefix)
+{
+        char name[CRM_TEXT_SIZE];
+
+        text_format(name, sizeof(name), "%s%s", prefix, p->r.config.name);
+        return crm_tools_get_attribute(p->r.context, promotable_node_name(p, node), name);
+}
+
+void promotion_set_attribute(const struct promotable_resource *p, const char *prefix, const char *value)
+{
+        const char *old = promotion_get_attribute(p, p->r.context->setup.self, prefix);
+        char name[CRM_TEXT_SIZE];
+
+        if (old && value ? strcmp(old, value) == 0 : old == value)
+                return;
+        text_format(name, sizeof(name), "%s%s", prefix, p->r.config.name);
+        crm_tools_set_local_attribute(p->r.context, name, value);
+}
+
+static long get_score(const struct promotable_resource *p, int node)
+{
+        const char *text = promotion_get_attribute(p, node, "master-");
+
+        if (!text || !text[0])
+                return SCORE_NONE;
+        if (strcmp(text, "INFINITY") == 0 || strcmp(text, "+INFINITY") == 0)
+                return SCORE_INFINITY;
+        return strcmp(text, "-INFINITY") == 0 ? -SCORE_INFINITY : strtol(text, NULL, 10);
+}
+
+static char get_role(const struct promotable_resource *p, int node)
+{
+        return crm_tools_get_role(p->r.context, p->r.config.name, promotable_node_name(p, node));
+}
+
+static bool is_candidate(const struct promotable_resource *p, int node)
+{
+        return get_role(p, node) == 'u' && get_score(p, node) >= 0;
+}
+
+int promotion_next_peer(const struct promotable_resource *p, int node)
+{
+        const struct engine_setup *s = &p->r.context->setup;
+        int g = config_find_group(s->config, p->r.group);
+
+        while (g >= 0 && ++node < (int)s->config->node_count)
+                if (node != s->self &&
+                    memchr(s->config->group[g].node, node, s->config->group[g].node_count) &&
+                    !s->is_offline(s->user, node))
+                        return node;
+        return -1;
+}
+
+int promotion_get_standing(const struct promotable_resource *p, int node)
+{
+        const char *text = promotion_get_attribute(p, node, "haven-standing-");
+
+        return text && text[0] >= '0' && text[0] <= '0' + STANDING_PRIMARY ? text[0] - '0' : -1;
+}
+
+/* The role of a node outlives a power cut, but its standing does not. */
+int promotion_find_primary(const struct promotable_resource *p)
+{
+        for (int n = -1; (n = promotion_next_peer(p, n)) >= 0;) {
+                int standing = promotion_get_standing(p, n);
+                if (get_role(p, n) == 'p' && (standing < 0 || standing == STANDING_PRIMARY))
+                        return n;
+        }
+        return -1;
+}
+
+/* Returns true if the server has all of its acknowledged writes after a restart. */
+static bool is_durable(const struct promotable_resource *p)
+{
+        return p->server == AGENT_SERVER_POSTGRESQL || p->server == AGENT_SERVER_MYSQL;
+}
+
+static enum standing compute_standing(const struct promotable_resource *p, bool has_primary)
+{
+        if (p->role == ROLE_UNKNOWN)
+                return p->standing;
+        if (p->role == ROLE_PROMOTED)
+                return STANDING_PRIMARY;
+        if (p->role != ROLE_UNPROMOTED) {
+                bool was_last = p->standing == STANDING_PRIMARY || p->standing == STANDING_FORMER ||
+                                ocf_replication_find_demoted_node(p) == p->r.context->setup.self;
+                return was_last && !has_primary && p->start_failures == 0 ? STANDING_FORMER : STANDING_NONE;
+        }
+        /* A replica counts from the start, because its primary can fail before the first query. */
+        if (has_primary)
+                return p->replication.broken && is_durable(p) ? STANDING_STALE : STANDING_SURVIVOR;
+        if (p->standing == STANDING_PRIMARY)
+                return STANDING_SURVIVOR;
+        return p->replication.empty && ocf_replication_is_current(p) ? STANDING_NONE : p->standing;
+}
+
+void promotion_update_standing(struct promotable_resource *p)
+{
+        bool has_primary = promotion_find_primary(p) >= 0;
+
+        if (has_primary || p->role != ROLE_UNPROMOTED)
+                p->primary_seen_at = instant_now();
+        if (has_primary || p->role == ROLE_PROMOTED || !p->should_run)
+                p->deferring_since = INSTANT_LONG_AGO;
+        p->standing = compute_standing(p, has_primary);
+        /* No node may wait for an instance that is not going to start. */
+        bool absent = p->standing == STANDING_FORMER && (!p->should_run || p->r.maintenance);
+        promotion_set_attribute(p, "haven-standing-",
+                                (char[]){(char)('0' + (absent ? STANDING_NONE : p->standing)), '\0'});
+}
+
+static bool has_deferred_too_long(struct promotable_resource *p)
+{
+        if (p->deferring_since.us == INSTANT_LONG_AGO.us)
+                p->deferring_since = instant_now();
+        return promotable_has_elapsed(p->deferring_since, DEFERRAL_MAX);
+}
+
+/* Returns the reason to give way to a replica that has kept running, or NULL. Unless the server is known to
+ * be durable, there is no time limit, because a restarted instance might be empty. */
+static const char *defer_to_survivor(struct promotable_resource *p)
+{
+        if (p->standing >= STANDING_SURVIVOR)
+                return NULL;
+        for (int n = -1; (n = promotion_next_peer(p, n)) >= 0;) {
+                int standing = promotion_get_standing(p, n);
+                /* A node of an earlier release gives way to every running instance with a higher score. */
+                bool survivor = standing == STANDING_SURVIVOR || (standing < 0 && p->role != ROLE_UNPROMOTED);
+                if (!survivor || !is_candidate(p, n) || (is_durable(p) && has_deferred_too_long(p)))
+                        continue;
+                text_format(
+                        p->text, sizeof(p->text),
+                        "the replica on %s has kept running and takes precedence ('haven standby %s' gives "
+                        "up its data)",
+                        promotable_node_name(p, n), promotable_node_name(p, n));
+                return p->text;
+        }
+        return NULL;
+}
+
+/* Some agents start a server as a primary for a moment, during which a replica could copy its empty data. */
+const char *promotion_start_blocked_reason(struct promotable_resource *p)
+{
+        if (promotion_find_primary(p) >= 0 ||
+            ocf_replication_find_demoted_node(p) == p->r.context->setup.self)
+                return NULL;
+        return defer_to_survivor(p);
+}
+
+static const char *compare_with_peers(struct promotable_resource *p, long own_score)
+{
+        for (int n = -1; (n = promotion_next_peer(p, n)) >= 0;) {
+                int standing = promotion_get_standing(p, n);
+                if (standing > (int)p->standing && standing < STANDING_SURVIVOR &&
+                    (get_role(p, n) == '-' || is_candidate(p, n)) && !has_deferred_too_long(p)) {
+                        text_format(p->text, sizeof(p->text), "the instance on %s has newer data",
+                                    promotable_node_name(p, n));
+                        return p->text;
+                }
+                if ((standing < 0 || standing == (int)p->standing) && is_candidate(p, n) &&
+                    get_score(p, n) > own_score)
+                        return "another node has a higher promotion score";
+        }
+        return defer_to_survivor(p);
+}
+
+static const char *switchover_blocked_reason(struct promotable_resource *p)
+{
+        if (p->planned && p->replication.broken) {
+                text_format(p->text, sizeof(p->text), "the replica does not replicate: %s",
+                            p->replication.error);
+                return p->text;
+        }
+        return p->replication.target == TARGET_DECLINED ? "the replica has not caught up with the primary"
+                                                        : NULL;
+}
+
+const char *promotion_blocked_reason(struct promotable_resource *p)
+{
+        int self = p->r.context->setup.self, demoted = ocf_replication_find_demoted_node(p);
+        long score = get_score(p, self);
+
+        if (score < 0)
+                return score == SCORE_NONE ? "the agent has set no promotion score on this node"
+                                           : "the agent has set a negative promotion score on this node";
+        if (promotion_find_primary(p) >= 0)
+                return switchover_blocked_reason(p);
+        if (demoted == self || ocf_replication_has_final_position(p))
+                return NULL;
+        if (demoted >= 0 && (p->standing == STANDING_SURVIVOR || p->standing == STANDING_STALE)) {
+                text_format(
+                        p->text, sizeof(p->text),
+                        "the replica lacks the last writes of %s; bring that node online, or accept the loss "
+                        "with 'haven standby %s' and 'haven online %s'",
+                        promotable_node_name(p, demoted), promotable_node_name(p, self),
+                        promotable_node_name(p, self));
+                return p->text;
+        }
+        /* The target of a switchover outranks a higher score, which the demoted primary often keeps. */
+        return ocf_replication_is_accepted_target(p) ? NULL : compare_with_peers(p, score);
+}
+
+/* The scores of the other nodes count too, because some agents give a promotion score to only one of several
+ * replicas. A replica without a score is not a problem as long as another replica has one. */
+bool promotion_has_candidate(const struct promotable_resource *p)
+{
+        bool found = get_score(p, p->r.context->setup.self) >= 0;
+
+        for (int n = -1; !found && (n = promotion_next_peer(p, n)) >= 0;)
+                found = is_candidate(p, n);
+        return found;
+}

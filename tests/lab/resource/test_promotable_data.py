@@ -1,0 +1,377 @@
+"""Promotable agents keep their data through crashes and switchovers."""
+import os
+import shutil
+
+import pytest
+
+from lab import wait_for
+from lab.haven import CALM
+from lab.health import wait_cleared, wait_problem
+from lab.tools import run
+
+from agents import PG_BIN
+from test_ocf import AGENTS, told
+from test_promotable import MADE, MARIADB, MY_CNF, PAF, PGSQL, needs_mariadb, needs_paf
+from test_services import resource
+
+pytestmark = [pytest.mark.memory, pytest.mark.skipif(not os.path.isdir(AGENTS), reason="the package resource-agents is not installed")]
+needs_redis = pytest.mark.skipif(not shutil.which("redis-server"), reason="Redis is not installed")
+
+PAIR = ("alpha", "beta")
+VIP = "10.77.0.150"
+HOSTS = "printf '10.77.0.1 alpha\\n10.77.0.2 beta\\n' >>/etc/hosts; rm -f /etc/resolv.conf\n"
+GROUP = "group db {\n nodes = {alpha, beta}\n failback = manual\n %%s\n address %s/24 { device = front }\n}\n" % VIP
+REDIS = "ocf it { agent = heartbeat:redis  promotable = yes  config = /var/redis.conf }"
+# Without the delay of a full copy, a replica copies a restarted server at once.
+REDIS_SETUP = HOSTS + ("install -d -o redis /var/redis; printf 'bind 0.0.0.0\\nrequirepass secret\\nmasterauth secret\\ndir /var/redis\\n"
+                       "save \"\"\\nrepl-diskless-sync-delay 0\\n' >/var/redis.conf\n")
+REDIS_CLI = "REDISCLI_AUTH=secret redis-cli "
+# As with pgsqlms, a demoted primary keeps the score 1001. /run/calls has each action, its interval, and whether the address is up.
+AGENT = """#!/bin/sh
+[ $1 = meta-data ] && exec echo '<resource-agent name="pair"><parameters/><actions><action name="monitor" interval="1h"/>
+<action name="monitor" role="Promoted" interval="50m"/></actions></resource-agent>'
+cd /run
+echo $1 $OCF_RESKEY_CRM_meta_interval $(ip -o address show to %s | wc -l) >>calls
+case $1 in
+start) setsid sleep 3600 >/dev/null 2>&1 </dev/null & echo $! >pid; rm -f primary; crm_master -l reboot -v 1000 ;;
+stop) kill $(cat pid); rm -f pid primary ;;
+promote) : >primary; crm_master -l reboot -v 1001 ;;
+demote) while [ -e hangs ]; do sleep 1; done; rm -f primary ;;
+monitor) grep -qs '^State:.[RSD]' /proc/$(cat pid || echo 0)/status || exit 7; [ ! -e primary ] || exit 8 ;;
+esac
+""" % VIP
+# Writes numbered values through the virtual IP, and prints each number that the server has acknowledged.
+WRITER = """
+import os, socket, sys, time
+kind, host, end = sys.argv[1], sys.argv[2], time.monotonic() + 2400
+def connect():
+    if kind == "redis":
+        link = socket.create_connection((host, 6379), 2).makefile("rw", newline="")
+        def send(line):
+            link.write(line + "\\r\\n")
+            link.flush()
+            assert link.readline() == "+OK\\r\\n"
+        send("AUTH secret")
+        return lambda n, value: send("SET %d %s" % (n, value))
+    import psycopg2
+    link = psycopg2.connect(host=host, port=5433, user="postgres", connect_timeout=2, keepalives_idle=1, keepalives_interval=1,
+                            tcp_user_timeout=2000, options="-c synchronous_commit=local")
+    link.autocommit = True
+    return lambda n, value: link.cursor().execute("insert into t values (%s, %s)", (n, value))
+write = None
+for n in range(1, 50000):
+    if time.monotonic() > end:
+        break
+    try:
+        write = write or connect()
+        write(n, os.urandom(750).hex())
+        print(n, flush=True)
+    except Exception:
+        write = None
+    time.sleep(0.05)
+"""
+# Replication that a node sends to the other one is put in the traffic class 1:10. Ports in the set "cut" are unreachable.
+FILTER = """nft -f - <<END
+table inet lab {
+    set cut { type inet_service; }
+    chain input { type filter hook input priority 0; iifname != lo tcp dport @cut reject with tcp reset; }
+    chain output {
+        type filter hook output priority 0
+        ip daddr { 10.77.0.1, 10.77.0.2 } tcp sport { 5433, 6379 } meta priority set "1:10"
+    }
+}
+END
+"""
+# Installs a script whose stop, once armed, breaks the replication and writes a key.
+BREAKER = """cat >/var/app <<'END'
+#!/bin/sh
+export REDISCLI_AUTH=secret
+case $1 in
+start) : >/run/app ;;
+status) test -e /run/app || exit 3 ;;
+stop) rm -f /run/app; rm /run/armed || exit 0
+      nft add element inet lab cut { 6379 }; redis-cli client kill type replica; redis-cli set last 1 ;;
+esac
+END
+chmod +x /var/app"""
+THROTTLE = "tc qdisc add dev front root handle 1: htb; tc class add dev front parent 1: classid 1:10 htb rate 100kbit quantum 1500"
+
+
+@pytest.fixture
+def start(servers):
+    def make(group, prepare):
+        """The third node only votes."""
+        c = servers(nodes=3, groups=[group], prepare=FILTER + prepare, timing={**CALM, "dead": "10s"})
+        c.start(wait=False)
+        c.wait_group("db", timeout=180)
+        return c
+
+    return make
+
+
+def other(name):
+    return "beta" if name == "alpha" else "alpha"
+
+
+def wait_replica(c, name, agent="it", text="replicating"):
+    """Waits until the instance on that node is a replica that can be promoted."""
+    def shown():
+        return resource(c[name], agent, "db")
+    wait_for(lambda: (shown()["state"], shown()["text"]) == ("follows", text), 180, lambda: str(shown()))
+    c.wait_status(lambda s: {"node": name, "code": "eligible"} in s["groups"][0]["eligibility"], name + " is eligible")
+
+
+def start_pair(start, settings=""):
+    c = start(GROUP % ("ocf it { agent = lab:pair  promotable = yes  %s }" % settings),
+              "mkdir -p /var/ocf/resource.d/lab; cat >/var/ocf/resource.d/lab/pair <<'END'\n%sEND\n"
+              "chmod -R a+rx /var/ocf\n"
+              "printf '[Service]\\nEnvironment=OCF_ROOT=/var/ocf\\n' >/etc/systemd/system/havend.service.d/ocf.conf\n"
+              "systemctl daemon-reload" % AGENT)
+    first = c.owner("db")
+    wait_replica(c, other(first), text="replication is not verified")
+    return c, first, other(first)
+
+
+def calls(node, action):
+    return [line for line in node.sh("cat /run/calls").stdout.splitlines() if line.startswith(action)]
+
+
+def test_switchover_promotes_only_the_target_and_keeps_the_address_during_the_demotion(start):
+    c, first, second = start_pair(start)
+    c.haven("move", "db", second)
+    c.wait_group("db", second)
+    assert calls(c[first], "demote") == ["demote 0 1"]
+    assert len(calls(c[first], "promote")) == len(calls(c[second], "promote")) == 1
+
+
+def test_expired_lease_removes_the_address_during_a_demotion(start):
+    c, first, second = start_pair(start, "stop-timeout = 10m")
+    c[first].sh(": >/run/hangs")
+    c.haven("move", "db", second, "--no-wait")
+    wait_for(lambda: calls(c[first], "demote"), 60, "the demotion has begun")
+    assert c.machine(first).holds(VIP)
+    c.lab.silence(c.machine(first))
+    wait_for(lambda: not c.machine(first).holds(VIP), 60, "the address is gone")
+    assert not calls(c[first], "stop"), "the demotion is still running"
+
+
+def test_exit_of_an_instance_is_noticed_without_a_scheduled_health_check(start):
+    c, first, second = start_pair(start)
+    c[second].sh("kill -KILL $(cat /run/pid)")
+    wait_for(lambda: len(calls(c[second], "start")) == 2, 60, "the replica is restarted")
+    wait_replica(c, second, text="replication is not verified")
+    c[first].sh("kill -KILL $(cat /run/pid)")
+    c.wait_group("db", second)
+    assert "monitor 3000000 1" in calls(c[first], "monitor"), "the interval of the promoted role applies"
+    assert len(calls(c[first], "promote")) == 1, "the restarted instance has the higher score, but is not promoted"
+
+
+def test_lone_node_restarts_its_crashed_primary(start):
+    c, first, second = start_pair(start)
+    c.haven("standby", second)
+    wait_for(lambda: calls(c[second], "stop"), 60, "the replica has stopped")
+    c[first].sh("kill -KILL $(cat /run/pid)")
+    wait_for(lambda: told(c[first], "group-restarted"), 60, "the group is restarted")
+    assert len(calls(c[first], "promote")) == 2
+
+
+def redis(node, command):
+    return node.sh(REDIS_CLI + command, check=False).stdout.strip()
+
+
+def read_keys(node):
+    return redis(node, "keys '*'")
+
+
+def fill(node, first, last):
+    redis(node, "eval \"for i = %d, %d do redis.call('set', i, i) end\" 0" % (first, last))
+
+
+def start_redis(start):
+    c = start(GROUP % REDIS, REDIS_SETUP)
+    first = c.owner("db")
+    wait_replica(c, other(first))
+    return c, first, other(first)
+
+
+@needs_redis
+def test_ten_crashes_of_a_redis_primary_never_empty_the_replica(start):
+    c, primary, replica = start_redis(start)
+    for count in range(100, 1100, 100):
+        fill(c[primary], 1, count)
+        wait_for(lambda: redis(c[replica], "dbsize") == str(count), 60, "the replica has the keys")
+        c[primary].sh("kill -KILL $(cat /run/redis/redis-server.pid)")
+        c.wait_group("db", replica)
+        primary, replica = replica, primary
+        wait_for(lambda: "master_link_status:up" in redis(c[replica], "info replication"), 60, "the restarted server replicates")
+        assert [redis(c[name], "dbsize") for name in PAIR] == [str(count)] * 2
+
+
+@needs_redis
+def test_restart_of_havend_after_a_crash_does_not_empty_the_redis_replica(start):
+    c, first, second = start_redis(start)
+    fill(c[first], 1, 100)
+    wait_for(lambda: redis(c[second], "dbsize") == "100", 60, "the replica has the keys")
+    c[first].sh("systemctl kill -s KILL havend; kill -KILL $(cat /run/redis/redis-server.pid) || true; systemctl restart havend")
+    c.wait_group("db", second)
+    wait_replica(c, first)
+    assert [redis(c[name], "dbsize") for name in PAIR] == ["100"] * 2
+
+
+@needs_redis
+def test_switchover_to_a_redis_replica_that_does_not_replicate_is_refused(start):
+    c, first, second = start_redis(start)
+    c[first].sh("nft add element inet lab cut { 6379 }")
+    redis(c[first], "client kill type replica")
+    fill(c[first], 1, 100)
+    assert c.haven("move", "db", second, check=False).returncode == 1, "the move begins before the problem is known"
+    assert "is down" in wait_problem(c, "instance-not-promotable", node=second)["cause"]
+    assert c.haven("move", "db", second, check=False).returncode == 1
+    assert c.owner("db") == first and "cmdstat_slaveof:calls=2," in redis(c[first], "info commandstats"), "nothing was demoted"
+    c[first].sh("nft flush set inet lab cut")
+    wait_cleared(c, "instance-not-promotable")
+    c.move_when_fit("db", second)
+    assert redis(c[second], "dbsize") == "100"
+
+
+@needs_redis
+def test_redis_replica_that_misses_the_last_write_is_not_promoted(start):
+    c = start(GROUP % (REDIS + "\n script app { command = /var/app }"), REDIS_SETUP + BREAKER)
+    first = c.owner("db")
+    wait_replica(c, other(first))
+    c[first].sh(": >/run/armed")
+    c.haven("move", "db", other(first), "--no-wait")
+    wait_for(lambda: told(c[other(first)], "lacks the last writes"), 120, "the target refuses")
+    c.wait_group("db", first)
+    assert redis(c[first], "get last") == "1"
+
+
+def move(c, source):
+    c.haven("move", "db", other(source))
+
+
+def check_switchovers(c, kind, agent, read, operations):
+    """The client writes faster than the throttled link carries, so the replica is behind until the demotion."""
+    writer = c.lab.add_client().start("writer", "/usr/bin/python3", "-c", WRITER, kind, VIP)
+
+    def missing(name):
+        return set(writer.output().split("\n")[:-1]) - set(read(c[name]).split())
+
+    for operation in operations:
+        source = c.owner("db")
+        target = other(source)
+        wait_replica(c, target, agent)
+        wait_for(lambda: len(missing(target)) < 5, 60, "the replica is up to date")
+        c[source].sh(THROTTLE)
+        wait_for(lambda: len(missing(target)) > 15, 60, "the replica is behind")
+        operation(c, source)
+        c.wait_group("db", target)
+        c[source].sh("tc qdisc del dev front root")
+        assert missing(target) == set()
+
+
+@needs_redis
+def test_ten_switchovers_of_redis_lose_nothing(start):
+    c, _, _ = start_redis(start)
+    check_switchovers(c, "redis", "it", read_keys, [move] * 10)
+
+
+@needs_redis
+def test_standby_and_shutdown_of_a_redis_primary_lose_nothing(start):
+    def standby(c, source):
+        c.haven("standby", source)
+        c.wait_group("db", other(source), timeout=120)
+        c.haven("online", source)
+
+    c, _, _ = start_redis(start)
+    check_switchovers(c, "redis", "it", read_keys, [standby, lambda c, source: c[source].sh("systemctl restart havend")])
+
+
+def start_postgresql(lab, start, group, setup=""):
+    made = lab.directory + "/pg"
+    run("sh", "-c", "chmod 711 {2} && install -d -o postgres {0} && cd / && "
+        "setpriv --reuid postgres --regid postgres --clear-groups {1}/initdb -N --wal-segsize=1 -A trust -D {0} >/dev/null".format(
+            made, PG_BIN, lab.directory))
+    # The first rules keep a demoted server from replicating from itself while it has the address.
+    c = start(group, "cp -a %s /var/pg; install -d -o postgres /var/pg-notes; chmod 1777 /run\n"
+              "printf \"listen_addresses='*'\\nport=5433\\nunix_socket_directories='/run'\\nwal_keep_size=64MB\\nshared_buffers=8MB\\n"
+              "wal_retrieve_retry_interval=1s\\n\" >>/var/pg/postgresql.conf\n"
+              "printf 'host replication all %%s/32 reject\\n' %s $(ip -br -4 address show front | grep -o '10[0-9.]*') "
+              ">>/var/pg/pg_hba.conf\n"
+              "echo 'host all,replication all 10.77.0.0/24 trust' >>/var/pg/pg_hba.conf\n%s" % (made, VIP, setup))
+    c[c.owner("db")].sh(PSQL + "'create table t (n int, value text)'")
+    return c
+
+
+PSQL = "psql -h /run -p 5433 -U postgres -Atc "
+PAF_SETUP = "echo \"primary_conninfo='host=%s port=5433 user=postgres application_name=$(hostname)'\" >>/var/pg/postgresql.conf" % VIP
+
+
+def read_rows(node):
+    return node.sh(PSQL + "'select n from t'").stdout
+
+
+def test_ten_switchovers_of_pgsql_lose_nothing(lab, start):
+    def unlock_and_move(c, source):
+        """The agent restarts a former primary only after an administrator has removed its lock file."""
+        c[source].sh("rm /var/pg-notes/PGSQL.lock")
+        move(c, source)
+
+    c = start_postgresql(lab, start, PGSQL.replace("rep_mode = sync", "rep_mode = async  xlog_check_count = 1"))
+    check_switchovers(c, "postgresql", "pg", read_rows, [unlock_and_move] * 10)
+
+
+@needs_paf
+def test_ten_switchovers_of_pgsqlms_lose_nothing(lab, start):
+    c = start_postgresql(lab, start, PAF, PAF_SETUP)
+    check_switchovers(c, "postgresql", "pg", read_rows, [move] * 10)
+
+
+@needs_paf
+def test_pgsqlms_replica_is_promoted_after_a_crash_of_the_primary(lab, start):
+    c = start_postgresql(lab, start, PAF, PAF_SETUP)
+    first = c.owner("db")
+    wait_replica(c, other(first), "pg")
+    c[first].sh(PSQL + "'insert into t values (1)'; kill -KILL $(head -n1 /var/pg/postmaster.pid)")
+    c.wait_group("db", other(first), timeout=120)
+    assert read_rows(c[other(first)]) == "1\n"
+    wait_replica(c, first, "pg")
+
+
+def start_mariadb(lab, start, group):
+    with open(lab.directory + "/my.cnf", "w", encoding="ascii") as f:
+        f.write(MY_CNF % 1)
+    run("bash", "-ec", MADE.format(lab.directory))
+    return start(group, HOSTS + "install -d -o mysql -g mysql /run/my; cp -a %s/my /var/my\n"
+                 "printf '%s' $(hostname | wc -c) >/var/my.cnf" % (lab.directory, MY_CNF.replace("\n", "\\n")))
+
+
+SQL = "mariadb -u root -S /run/my/socket -Ne "
+
+
+@needs_mariadb
+def test_switchover_of_the_mysql_agent_needs_a_replica_that_replicates(lab, start):
+    c = start_mariadb(lab, start, MARIADB.replace("heartbeat:mariadb", "heartbeat:mysql").replace('node_list = "alpha beta"', ""))
+    first = c.owner("db")
+    second = other(first)
+    wait_replica(c, second, "my")
+    c[second].sh(SQL + "'stop slave io_thread'")
+    c[first].sh(SQL + "'create table test.t (n int); insert into test.t values (1)'")
+    assert "I/O thread" in wait_problem(c, "instance-not-promotable", node=second)["cause"]
+    assert c.haven("move", "db", second, check=False).returncode == 1
+    c[second].sh(SQL + "'start slave'")
+    wait_replica(c, second, "my")
+    c.haven("move", "db", second)
+    assert c[second].sh(SQL + "'select n from test.t'").stdout == "1\n"
+
+
+@needs_mariadb
+def test_replica_of_the_mariadb_agent_takes_over_from_a_node_in_standby(lab, start):
+    """The agent gives a replica no score while there is a primary, so the group stops before it has a target."""
+    c = start_mariadb(lab, start, MARIADB)
+    first = c.owner("db")
+    wait_for(lambda: resource(c[other(first)], "my", "db")["text"].startswith("replicating"), 120, "the replica replicates")
+    c[first].sh(SQL + "'create table test.t (n int); insert into test.t values (1)'")
+    c.haven("standby", first)
+    c.wait_group("db", other(first), timeout=180)
+    assert c[other(first)].sh(SQL + "'select n from test.t'").stdout == "1\n"
