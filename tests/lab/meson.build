@@ -48,7 +48,7 @@ lab_files = [
   'cluster/upgrade', 'resource/filesystem', 'resource/shared_forms', 'quorum/fence', 'quorum/fence_plugins', 'quorum/unfence',
   'cluster/locks', 'cluster/lock_cgroups', 'tools/forms', 'cluster/groups', 'cluster/group_policies', 'cluster/migration',
   'resource/libvirt', 'cluster/maintenance', 'cluster/many', 'tools/applications', 'resource/database/database_operations',
-  'resource/database/database_upgrade',
+  'resource/database/database_upgrade', 'resource/database/database_kept_data',
   'resource/database/database_guides', 'resource/database/database_frozen', 'resource/database/postgresql_history', 'net/bgp', 'net/serial',
   'monitor/udp_kinds', 'cluster/pace', 'cluster/reload', 'resource/resource_safety', 'cluster/shutdown', 'cluster/detach', 'cluster/freeze',
   'cluster/restart_cost', 'resource/nfsv3', 'cluster/not_yet', 'resource/director/realserver', 'resource/director/ready_directors',
