@@ -33,7 +33,7 @@ The paths on this page are those of PostgreSQL 15 (Debian 12). On Debian 13, rep
 ## postgresql
 
 A *postgresql* _NAME_ { } section in a group defines a PostgreSQL server. All nodes of the group must have the same PostgreSQL version, 13
-or later (tested with 13.23, 14.23, 15.18, 16.14, 17.10, 18.6 and a prerelease of 19). The server runs on every node of the group: as the
+or later (tested with the version of the Debian release, and with PostgreSQL 18). The server runs on every node of the group: as the
 primary on the node that runs the group, and as a replica on the others. Each node stores its own copy of the data. No shared disk is used,
 and replication needs no manual setup. haven starts the servers, sets up replication, performs failover, and resynchronizes a node that
 returns after an absence.
@@ -392,6 +392,8 @@ shorter. If the replica still lags after that time, *haven move* fails and the p
 as the database do not move either. After such a failed switchover, *haven health* shows the problem *data-replica-lagging* until the
 replica has caught up. The lagging replica can still take over if the primary fails. If no node other than the lagging replica can run the
 group, haven does not cancel the switchover when the time is up, but proceeds despite the lag.
+
+A switchover of PostgreSQL also waits for the replica's copies of failover slots; see *haven-postgresql*(5).
 
 ## Sessions that delay a role change
 

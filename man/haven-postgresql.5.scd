@@ -36,6 +36,10 @@ has taken control of the server. See also *Incompatible settings* below.
 *synchronous_standby_names*, *primary_conninfo*, *primary_slot_name*
 	Managed by haven. haven removes these parameters from _postgresql.auto.conf_.
 
+*synchronized_standby_slots* (PostgreSQL 17 and later)
+	haven lists the slots of the synchronous replicas; see *Logical replication slots*. Names in _postgresql.conf_ that do not begin with
+	_haven\__ are kept. haven removes the parameter from _postgresql.auto.conf_, and logs an event.
+
 *listen_addresses*
 	haven adds the node's address, the group's virtual IPs, and the virtual IPs of groups that read from this database (setting *reads*).
 	haven preloads the library _haven-freebind.so_ into the postmaster, so that PostgreSQL can listen on an address that the node does not
@@ -224,10 +228,28 @@ haven drops its copies. Set *max_replication_slots* high enough to include the c
 copied slots, but does not create or drop any. haven leaves a slot on a replica unchanged if you created it there, or if a client is
 connected to it.
 
-haven does not copy or drop logical slots. PostgreSQL 17 and later can synchronize logical slots that have the *failover* option. *haven
-health* reports the problem *data-slot-missing* if a replica lacks a slot of the primary. *haven health* reports *data-slot-stale* for a
-slot that is left over on a former primary, or that PostgreSQL has invalidated or is about to invalidate. It also reports *data-slot-stale*
-for an unused slot that retains more WAL than *max_wal_size*.
+*haven health* reports the problem *data-slot-missing* if a replica lacks a slot of the primary. It reports *data-slot-stale* for a slot
+that is left over on a former primary, that PostgreSQL has invalidated or is about to invalidate, or that is unused and retains more WAL
+than *max_wal_size*.
+
+## Logical replication slots
+
+A logical slot survives a change of the primary only if it is a failover slot, that is, if it has the *failover* option of PostgreSQL 17 and
+later. All nodes need *sync_replication_slots* and *hot_standby_feedback*. The following rules apply to failover slots:
+
+- A consumer receives a transaction only after all synchronous replicas have it, so a failover never discards a transaction that a consumer
+  has received. In strict mode without a synchronous replica, consumers wait as commits do.
+- A switchover or failback waits until the target has a persistent copy of each slot. The wait is limited like that for a lagging replica
+  (*haven-databases*(5)). If the time runs out, the switchover is canceled, unless the primary's node is being shut down or put on standby.
+- A returning replica joins the synchronous set when it has the copies, or after 30 s.
+- PostgreSQL can create a copy only while the consumer advances the slot. Until then, *haven health* reports *data-slot-missing*, and a
+  failover would lose the slot. The database need not have any writes.
+- On a former primary, haven drops a slot that the new primary has, so that PostgreSQL can replace it with a copy. After a switchover, this
+  works even while the consumer is stopped.
+
+Any other logical slot is reported as *data-slot-missing* in advance. A failover or switchover loses such a slot, and its consumer may have
+received transactions that a failover discards. *haven health* then reports *data-slot-lost* until you create a slot of the same name, or
+delete the name from _haven.expected-slots_ on the primary.
 
 # FILES
 
@@ -265,6 +287,10 @@ _haven.unlogged_
 	preserved files of its UNLOGGED tables.
 
 ## Other files
+
+_DATA/haven.expected-slots_
+	Names of logical slots, one on each line. On a replica, these are the slots that the server should have after a promotion. On the
+	primary, they are the slots that were lost.
 
 _DATA/haven.moving.NAME_
 	A symbolic link that exists while haven moves the WAL or a tablespace to another directory. After a crash, haven completes the move
