@@ -152,17 +152,23 @@ static void ask_redis(void)
 
 /* --- PostgreSQL --- */
 
-/* The demotion has shut the server down, so its last WAL record is the shutdown checkpoint. */
-static void read_postgresql_control_file(char *data)
+static void find_pg_controldata(char program[static PATH_MAX])
 {
-        char program[PATH_MAX], pg_ctl[PATH_MAX], value[VALUE_SIZE];
+        char pg_ctl[PATH_MAX];
+
+        if (!realpath(get_parameter("pgctl", "/usr/bin/pg_ctl"), pg_ctl))
+                text_copy(pg_ctl, sizeof(pg_ctl), "/usr/bin/pg_ctl");
+        text_format(program, PATH_MAX, "%s/pg_controldata", get_parameter("bindir", dirname(pg_ctl)));
+        if (access(program, X_OK) == -1)
+                agent_fail(AGENT_FAILED, "cannot run %s, which a switchover needs: %m", program);
+}
+
+/* The demotion has shut the server down, so its last WAL record is the shutdown checkpoint. */
+static void read_postgresql_control_file(char *program, char *data)
+{
+        char value[VALUE_SIZE];
         unsigned high, low;
 
-        text_copy(pg_ctl, sizeof(pg_ctl), get_parameter("pgctl", "/usr/bin/pg_ctl"));
-        char *real = realpath(pg_ctl, NULL);
-        text_format(program, sizeof(program), "%s/pg_controldata",
-                    get_parameter("bindir", dirname(real ? real : pg_ctl)));
-        free(real);
         if (!run_client((char *[]){program, data, NULL}, 0) ||
             sscanf(get_field("Latest checkpoint location", value), "%X/%X", &high, &low) != 2)
                 fail_with_output();
@@ -193,7 +199,7 @@ static void ask_postgresql(bool final)
                 "UNION ALL SELECT 'receiver: ' || status FROM pg_stat_wal_receiver";
         char *user = get_parameter("pgdba", get_parameter("system_user", "postgres"));
         char *data = get_parameter("datadir", get_parameter("pgdata", "/var/lib/pgsql/data"));
-        char psql[PATH_MAX], value[VALUE_SIZE], why[ACCOUNT_ERROR_SIZE];
+        char psql[PATH_MAX], program[PATH_MAX], value[VALUE_SIZE], why[ACCOUNT_ERROR_SIZE];
         struct named_account account;
 
         if (!account_find(user, &account, why))
@@ -206,8 +212,9 @@ static void ask_postgresql(bool final)
                 setenv("LD_LIBRARY_PATH", get_parameter("pglibs", NULL), 1);
         if (get_parameter("monitor_password", NULL))
                 setenv("PGPASSWORD", get_parameter("monitor_password", NULL), 1);
+        find_pg_controldata(program); /* Its absence must be known before a demotion. */
         if (final) {
-                read_postgresql_control_file(data);
+                read_postgresql_control_file(program, data);
                 return;
         }
         find_postgresql_socket(data);

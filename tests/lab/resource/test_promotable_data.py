@@ -246,6 +246,27 @@ def test_redis_replica_that_misses_the_last_write_is_not_promoted(start):
     assert redis(c[first], "get last") == "1"
 
 
+@needs_redis
+@pytest.mark.skipif("HAVEN_EARLIER_BUILD" not in os.environ, reason="HAVEN_EARLIER_BUILD does not name the build of an earlier release")
+def test_redis_moves_to_and_from_a_node_of_an_earlier_release(start):
+    earlier = ("[ $(hostname) != beta ] || printf '[Service]\\nExecStart=\\nExecStart=%s/bin/havend -f -c /etc/haven/haven.conf\\n' "
+               ">/etc/systemd/system/havend.service.d/earlier.conf; systemctl daemon-reload")
+    c = start(GROUP % REDIS, REDIS_SETUP + earlier % os.path.abspath(os.environ["HAVEN_EARLIER_BUILD"]))
+
+    def wait_copied(name):
+        wait_for(lambda: "master_link_status:up" in redis(c[name], "info replication") and redis(c[name], "dbsize") == "100", 60, name)
+
+    fill(c[c.owner("db")], 1, 100)
+    for target in ("alpha", "beta", "alpha"):
+        if c.owner("db") != target:
+            wait_copied(target)
+            c.move_when_fit("db", target)
+    wait_copied("beta")
+    c["alpha"].sh("kill -KILL $(cat /run/redis/redis-server.pid)")
+    c.wait_group("db", "beta")
+    wait_copied("alpha")
+
+
 def move(c, source):
     c.haven("move", "db", other(source))
 

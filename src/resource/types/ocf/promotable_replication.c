@@ -129,6 +129,8 @@ static void on_query_done(void *user, const struct action_result *result)
                 action_succeeded(result) && sscanf(result->output, "%d %d %47s %llu %n", &replicating, &empty,
                                                    s->position.history, &s->position.offset, &at) == 4;
 
+        bool was_unknown = strcmp(s->position.history, UNKNOWN_HISTORY) == 0;
+
         s->query = NULL;
         s->query_ended = instant_now();
         s->answered = s->query_started;
@@ -146,7 +148,7 @@ static void on_query_done(void *user, const struct action_result *result)
                 publish_position(p, -1, promotable_node_name(p, p->r.context->setup.self));
                 s->handover = HANDOVER_WAITING;
         }
-        if (!ok && (s->requester >= 0 || s->handover == HANDOVER_WAITING))
+        if (!ok && ((s->requester >= 0 && !was_unknown) || s->handover == HANDOVER_WAITING))
                 promotable_notice(p, "the position of the primary is unknown: %s", s->error);
         if (s->requester >= 0)
                 publish_position(p, s->requester, s->request);
