@@ -199,7 +199,7 @@ In *haven.conf*, give each node the same name as its host name, because some age
 
 For heartbeat:redis, valkey, pgsql, pgsqlms, mysql and mariadb, haven asks each replica every 5s whether it replicates. haven uses the same
 client program, socket and account as the agent. PostgreSQL must be version 10 or later. If a replica has not replicated for 15s, or cannot
-be asked, *haven health* lists the problem *instance-not-promotable*.
+be asked, *haven health* lists the problem *instance-not-replicating*.
 
 For other agents, the status of the resource says "replication is not verified". A switchover can then lose the writes that the replica
 lacks.

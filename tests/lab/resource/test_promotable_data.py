@@ -225,11 +225,11 @@ def test_switchover_to_a_redis_replica_that_does_not_replicate_is_refused(start)
     redis(c[first], "client kill type replica")
     fill(c[first], 1, 100)
     assert c.haven("move", "db", second, check=False).returncode == 1, "the move begins before the problem is known"
-    assert "is down" in wait_problem(c, "instance-not-promotable", node=second)["cause"]
+    assert "is down" in wait_problem(c, "instance-not-replicating", node=second)["cause"]
     assert c.haven("move", "db", second, check=False).returncode == 1
     assert c.owner("db") == first and "cmdstat_slaveof:calls=2," in redis(c[first], "info commandstats"), "nothing was demoted"
     c[first].sh("nft flush set inet lab cut")
-    wait_cleared(c, "instance-not-promotable")
+    wait_cleared(c, "instance-not-replicating")
     c.move_when_fit("db", second)
     assert redis(c[second], "dbsize") == "100"
 
@@ -378,7 +378,7 @@ def test_switchover_of_the_mysql_agent_needs_a_replica_that_replicates(lab, star
     wait_replica(c, second, "my")
     c[second].sh(SQL + "'stop slave io_thread'")
     c[first].sh(SQL + "'create table test.t (n int); insert into test.t values (1)'")
-    assert "I/O thread" in wait_problem(c, "instance-not-promotable", node=second)["cause"]
+    assert "I/O thread" in wait_problem(c, "instance-not-replicating", node=second)["cause"]
     assert c.haven("move", "db", second, check=False).returncode == 1
     c[second].sh(SQL + "'start slave'")
     wait_replica(c, second, "my")

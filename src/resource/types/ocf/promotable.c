@@ -206,6 +206,13 @@ static void promotable_report_problems(struct resource *r, const struct problem_
                 .remedy = "repair the service on that node so that it can be promoted; 'haven events' there "
                           "shows what the OCF agent reports",
         };
+        static const struct problem_type instance_not_replicating = {
+                .code = "instance-not-replicating",
+                .severity = SEVERITY_REDUNDANCY_LOST,
+                .remedy =
+                        "repair the replication; see the server's log on that node. Until then, haven refuses "
+                        "a switchover to that node, and a failover loses the writes that the replica lacks",
+        };
         struct promotable_resource *p = as_promotable_resource(r);
         bool starting = p->change == CHANGE_START && p->start_failures == 0;
 
@@ -217,7 +224,7 @@ static void promotable_report_problems(struct resource *r, const struct problem_
                               p->failure_reason[0] ? ": " : "", p->failure_reason)
                         ->confirmed &= !starting;
         else if (p->replication.broken)
-                problem_raise(to, &instance_not_promotable, "the replica does not replicate: %s",
+                problem_raise(to, &instance_not_replicating, "the replica does not replicate: %s",
                               p->replication.error);
         else if (!promotion_has_candidate(p))
                 problem_raise(to, &instance_not_promotable, "%s", promotion_blocked_reason(p));
