@@ -7,11 +7,14 @@
 #include "resource/mirror/net/lag_server.h"
 #include "resource/mirror/problems.h"
 #include "resource/mirror/scan/skip.h"
+#include "resource/mirror/trash/trash.h"
 
 #include <string.h>
 #include <sys/socket.h>
 
-#define RECEIVER_STALLED_AFTER_MS 30000
+#define RECEIVER_STALLED_AFTER_MS    30000
+#define QUARANTINE_CHECK_INTERVAL_MS 2000
+#define QUARANTINE_COUNT_MAX         1000
 
 /* Reports a damaged manifest. The message replaces `text`, because the damage is the cause of any other
  * error. */
@@ -81,6 +84,35 @@ static void report_omitted_paths(void)
                 mirror_problem_clear("mirror-path-skipped");
 }
 
+static bool count_quarantined_file(void *user, const struct trash_entry *e)
+{
+        size_t *count = user;
+
+        *count += !S_ISDIR(e->st.st_mode);
+        return *count < QUARANTINE_COUNT_MAX;
+}
+
+/* The problem is derived from the disk, so it survives restarts and ends however the files are removed. */
+static void report_quarantined_files(void)
+{
+        static int64_t next_check_ms;
+        const struct mirror_tree *tree = &mirror_main.mirror.tree;
+        size_t count = 0;
+
+        if (tree->root == -1 || mirror_now_ms() < next_check_ms)
+                return;
+        next_check_ms = mirror_now_ms() + QUARANTINE_CHECK_INTERVAL_MS;
+        int error = trash_walk_quarantine(tree, "", count_quarantined_file, &count);
+        if (count > 0)
+                mirror_problem_set(
+                        "mirror-files-quarantined",
+                        "%s%zu quarantined file%s in %s/aside might have data that the primary lacks",
+                        count == QUARANTINE_COUNT_MAX ? "at least " : "", count, count > 1 ? "s" : "",
+                        tree->work_path);
+        else if (!error)
+                mirror_problem_clear("mirror-files-quarantined");
+}
+
 /* Appends the total number of paths that are not replicated to `notice`, which itself names only one such
  * path. */
 static void append_skipped_count(char *notice, size_t size)
@@ -145,6 +177,7 @@ void mirror_send_status(void)
         attributes_update_problem(mirror_main.running_role == MIRROR_GOAL_PRIMARY);
         report_stalled_receiver();
         report_omitted_paths();
+        report_quarantined_files();
         mirror_problems_report(&s);
         lag_server_update(&s, is.last_message_ms,
                           mirror_main.desired.owner[0] || mirror_main.mirror.node_count > 0);

@@ -54,6 +54,12 @@ static const struct problem_type receiver_disconnected = {
                   "configuration",
 };
 
+static const struct problem_type files_quarantined = {
+        .code = "mirror-files-quarantined",
+        .severity = SEVERITY_WARNING,
+        .remedy = "list the files with 'haven mirror quarantined', and restore or discard them",
+};
+
 /* The problems that haven-mirror detects itself (resource/mirror/problems.h). */
 static const struct problem_type helper_problem_types[] = {
         {.code = "mirror-files-damaged",
@@ -110,11 +116,17 @@ static const struct problem_type helper_problem_types[] = {
                  "correct the command of the mirror's on-change setting, or the cause of its failure; haven repeats the command until it succeeds"},
 };
 
-static void raise_helper_problems(const struct mirror_status *s, const struct problem_sink *to)
+static void raise_helper_problems(const struct mirror_resource *m, const struct problem_sink *to)
 {
+        const struct mirror_status *s = &m->status;
+        const char *path = m->r.config.name;
+
         for (size_t i = 0; i < s->problem_count; i++) {
-                if (strcmp(s->problem[i].code, diverged.code) == 0)
-                        problem_raise(to, &diverged, "%s", s->problem[i].cause);
+                if (strcmp(s->problem[i].code, files_quarantined.code) == 0)
+                        problem_set_remedy(
+                                problem_raise(to, &files_quarantined, "%s", s->problem[i].cause),
+                                "list them with 'haven mirror quarantined'; bring them back with 'haven mirror restore --quarantined %s', or delete them with 'haven mirror discard %s'",
+                                path, path);
                 for (size_t k = 0; k < ARRAY_SIZE(helper_problem_types); k++)
                         if (strcmp(s->problem[i].code, helper_problem_types[k].code) == 0)
                                 problem_raise(to, &helper_problem_types[k], "%s", s->problem[i].cause);
@@ -203,5 +215,5 @@ void mirror_resource_report_problems(struct resource *r, const struct problem_si
         else
                 raise_replica_problems(m, to);
         if (m->has_status)
-                raise_helper_problems(&m->status, to);
+                raise_helper_problems(m, to);
 }

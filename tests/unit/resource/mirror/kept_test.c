@@ -2,6 +2,7 @@
 #include "scene.h"
 
 #include "base/text.h"
+#include "resource/mirror/trash/dropped.h"
 #include "resource/mirror/trash/owners.h"
 #include "resource/mirror/trash/trash.h"
 
@@ -213,6 +214,40 @@ static void a_restore_refuses_an_owner_that_is_in_doubt(void **state)
         assert_non_null(strstr(why, "now belongs to daemon"));
 }
 
+static bool describe_dropped(void *user, const struct trash_entry *e)
+{
+        char *text = user;
+
+        text_format(text + strlen(text), 128 - strlen(text), "%s,%lld;", e->path, (long long)e->mtime);
+        return true;
+}
+
+static void records_of_dropped_files_keep_their_format_and_expire(void **state)
+{
+        int dir = trash_open(&p.node[0].m.tree, true);
+        char text[128] = "";
+
+        trash_dropped_add(dir, "a/b c", 1700000000000000000, 7);
+        trash_dropped_add(dir, "other", 1700000000000000001, 8);
+        sh(0,
+           "cd " KEPT "; touch dropped-2023-11-14_22.14.0.incomplete; "
+           "printf '1700000000000000000 7 a/b c\\000%s 8 other\\000' 1700000000000000001 | cmp - dropped-2023-11-14_22.13.0");
+        assert_int_equal(trash_dropped_walk(dir, "a", describe_dropped, text), 0);
+        assert_string_equal(text, "a/b c,7;,0;");
+        trash_dropped_expire(dir, 1700000050000000000);
+        sh(0, "test $(ls " KEPT ") = dropped-2023-11-14_22.14.0.incomplete");
+        close(dir);
+}
+
+static void an_exceeded_quota_costs_only_that_user_s_files(void **state)
+{
+        sh(0,
+           "mkdir a; head -c 400K /dev/urandom | split -d -b 100K - a/f; echo page >a/other; chown 1001 a/f*");
+        assert_true(keep("a/other") && keep("a/f00") && keep("a/f01") && keep("a/f02") && keep("a/f03"));
+        trash_shrink_share(trash, "a/new", 1001);
+        sh(0, "cd " KEPT "; test -e */a/other; test $(ls */a/f* | wc -l) = 2; grep -q a/f0 dropped-*");
+}
+
 #define KEEPING(f) cmocka_unit_test_setup_teardown(f, begin, end)
 
 int main(int argc, char **argv)
@@ -224,6 +259,8 @@ int main(int argc, char **argv)
                 KEEPING(a_deleted_directory_outlasts_the_files_of_its_share),
                 KEEPING(the_directories_of_a_kept_file_keep_their_attributes),
                 KEEPING(a_kept_file_has_the_names_that_the_primary_used),
+                KEEPING(records_of_dropped_files_keep_their_format_and_expire),
+                KEEPING(an_exceeded_quota_costs_only_that_user_s_files),
                 KEEPING(a_restore_refuses_an_owner_that_is_in_doubt),
         };
 

@@ -70,6 +70,23 @@
         "0000000000000001"                                                                                   \
         "17979cfe362a0001"
 
+/* Later releases append a text to each of these. */
+#define OLD_CHANGES_REQUEST                                                                                  \
+        "06"                                                                                                 \
+        "0000000000000005"                                                                                   \
+        "00"                                                                                                 \
+        "00000000"                                                                                           \
+        "0000000000000001"                                                                                   \
+        "0000000000000004"                                                                                   \
+        "00000000"
+#define OLD_CHANGES_END                                                                                      \
+        "09"                                                                                                 \
+        "0000000000000005"                                                                                   \
+        "0000000000000004"                                                                                   \
+        "00"                                                                                                 \
+        "00000000"                                                                                           \
+        "0000"
+
 static struct channel *sender, *receiver;
 static const struct channel_secret secret;
 static const char *intruder; /* takes the name of the next directory or link that is created */
@@ -234,6 +251,27 @@ static void entries_keep_their_format(void **state)
         check_entry(OLD_ENTRY "00", false);
         send_sample(OLD_ENTRY);
         check_entry(OLD_ENTRY, false);
+}
+
+static void texts_about_missing_files_are_optional(void **state)
+{
+        struct proto_changes_request ask = {.after_version = 5, .unfinished = 1, .position = 4, .error = "x"};
+        struct proto_changes_end end = {.version = 5, .resolved_version = 4, .skipped_mount = "x"};
+
+        proto_send_changes_request(sender, &ask);
+        proto_send_changes_end(sender, &end);
+        send_sample(OLD_CHANGES_REQUEST);
+        send_sample(OLD_CHANGES_END);
+        for (int old = 0; old < 2; old++) {
+                struct reader r = expect_sample(old ? OLD_CHANGES_REQUEST : OLD_CHANGES_REQUEST "000178");
+                proto_decode_changes_request(&r, &ask);
+                assert_false(r.failed);
+                assert_string_equal(ask.error, old ? "" : "x");
+                r = expect_sample(old ? OLD_CHANGES_END : OLD_CHANGES_END "000178");
+                proto_decode_changes_end(&r, &end);
+                assert_false(r.failed);
+                assert_string_equal(end.skipped_mount, old ? "" : "x");
+        }
 }
 
 static void set_owners_record(const char *record)
@@ -427,6 +465,7 @@ int main(int argc, char **argv)
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(greetings_keep_their_format),
                 cmocka_unit_test(entries_keep_their_format),
+                cmocka_unit_test(texts_about_missing_files_are_optional),
                 TEST(recorded_owners_precede_a_deleted_file),
                 TEST(deleted_files_keep_their_format),
                 TEST(a_restore_does_not_give_away_what_takes_its_place),
