@@ -201,7 +201,8 @@ share no cable and no switch are recommended. A node can have at most 8 links of
 
 	Every address in the list except the first can be a link-local address, such as fe80::5054:ff:fe12:3456. This is useful for a direct
 	cable whose interfaces have no other address. A link-local address must be configured on exactly one interface of the node. A link with
-	link-local addresses carries only heartbeats. File mirroring, database replication and *haven invite* use the first address in the list.
+	link-local addresses carries only heartbeats. Database replication and *haven invite* use the first address in the list. File mirroring
+	uses the first address at which the node answers.
 	At most 8 addresses. Default: none.
 
 	An address can be on an interface that belongs to a VRF (virtual routing and forwarding instance). haven finds the VRF and binds its

@@ -30,6 +30,7 @@ lab_files = [
   'quorum/etcd', 'tools/join', 'resource/ready_storage', 'resource/mirror/mirror', 'resource/mirror/mirror_busy',
   'resource/mirror/mirror_commands', 'resource/mirror/mirror_cost', 'resource/mirror/mirror_deep', 'resource/mirror/mirror_deleted',
   'resource/mirror/mirror_hosting', 'resource/mirror/mirror_large', 'resource/mirror/mirror_losses', 'resource/mirror/mirror_verify',
+  'resource/mirror/mirror_placement',
   'resource/mirror/mirror_settings', 'resource/mirror/mirror_skipped',
   'resource/mirror/mirror_storm', 'cluster/ready_cluster', 'resource/database/data_mariadb',
   'resource/database/data_mariadb_hand', 'resource/database/data_mariadb_loss', 'resource/database/mariadb_configurations',

@@ -54,7 +54,7 @@ static void fill_peer_list(const struct mirror_resource *m, struct mirror_desire
         }
 }
 
-/* Lists the addresses at which the node answers, or its first address if it answers at none. */
+/* Lists the addresses at which the node answers, or its first address if it answers at none. Links with link-local addresses carry only heartbeats. */
 static void fill_primary_addresses(const struct mirror_resource *m, int node, struct mirror_desired_state *w)
 {
         const struct engine_setup *setup = &m->r.context->setup;
@@ -64,7 +64,7 @@ static void fill_primary_addresses(const struct mirror_resource *m, int node, st
 
         for (int link = 0; setup->answers_on_link && link < (int)setup->config->link_count; link++) {
                 const struct ip *ip = config_link_ip(setup->config, link, node);
-                if (!ip || !setup->answers_on_link(setup->user, node, link))
+                if (!ip || ip_is_link_local(ip) || !setup->answers_on_link(setup->user, node, link))
                         continue;
                 ip_format(ip, address);
                 if (!w->owner[0])
@@ -295,7 +295,7 @@ static void list_more_addresses(const struct engine_setup *setup, struct mirror_
 
         for (int link = 0; link < (int)setup->config->link_count; link++) {
                 const struct ip *ip = config_link_local_ip(setup->config, link, setup->self);
-                if (!ip)
+                if (!ip || ip_is_link_local(ip))
                         continue;
                 ip_format(ip, address);
                 if (strcmp(address, s->address) != 0)

@@ -144,6 +144,23 @@ def test_writes_of_a_node_that_served_alone_are_not_given_up_silently(cluster):
     assert "order" in s.wait_alike("beta")
 
 
+@pytest.mark.parametrize("both_write", [False, True])
+def test_writes_during_a_split_brain_are_kept(lab, cluster, both_write):
+    s = Site(cluster)
+    settle(s)
+    lab.partition([s.c.machine("alpha")], [s.c.machine("beta")])
+    s.c.wait_group("site", "beta", names=["beta"], timeout=PATIENCE)
+    s.sh("beta", "echo paid >order")
+    if both_write:
+        s.sh("alpha", "echo draft >letter")
+    lab.heal()
+    if both_write:
+        wait_for(lambda: divergence(s, "alpha"), PATIENCE, s.texts, 0.3)
+        assert "letter" in s.files("alpha") and "order" in s.files("beta")
+    else:
+        wait_for(lambda: "order" in s.files("alpha"), PATIENCE, s.texts, 0.3)
+
+
 def test_two_of_three_nodes_wait_for_the_last_primary(cluster):
     s = Site(cluster, names=("alpha", "beta", "gamma"), settings="start-wait = 0s")
     settle(s)
@@ -186,17 +203,22 @@ def test_failure_timeout_is_not_replication_lag(cluster):
     wait_owner(s, "beta")
 
 
-@pytest.mark.parametrize("fault", ["cut", "silence"])
-def test_replication_continues_on_the_second_link(lab, cluster, fault):
+def site_with_writer(lab, cluster):
     script = os.path.join(lab.directory, "writer.py")
     with open(script, "w", encoding="utf-8") as f:
         f.write(WRITER)
     s = Site(cluster, resources='address 10.77.0.150/24 { device = front }\n'
                                 '    process app { command = "/usr/bin/python3 %s %s" }' % (script, WWW))
     s.wait_replicated("alpha", time.monotonic())
+    return s, script + ".log"
+
+
+@pytest.mark.parametrize("fault", ["cut", "silence"])
+def test_replication_continues_on_the_second_link(lab, cluster, fault):
+    s, uploads = site_with_writer(lab, cluster)
     getattr(lab, fault)(s.c.machine("alpha"), "front")
     wait_owner(s, "beta")
-    with open(script + ".log", encoding="utf-8") as log:
+    with open(uploads, encoding="utf-8") as log:
         assert set(log.read().split()) <= set(s.files("beta"))
     s.wait_replicated("beta", time.monotonic())
 
@@ -211,6 +233,15 @@ def test_group_leaves_a_failed_file_system(cluster, fault):
         s.sh("alpha", "mount -o remount,ro /mnt")
     wait_owner(s, "beta")
     s.wait_text("alpha", "Input/output error" if fault == "shutdown" else "Read-only file system")
+
+
+def test_busy_group_leaves_a_file_system_that_an_error_has_made_read_only(lab, cluster):
+    s, _ = site_with_writer(lab, cluster)
+    s.sh("alpha", "mount -o remount,errors=remount-ro /mnt")
+    device = os.path.basename(s.sh("alpha", "findmnt -n -o SOURCE /mnt").strip())
+    with open("/sys/fs/ext4/%s/trigger_fs_error" % device, "w", encoding="ascii") as f:
+        f.write("test")
+    wait_owner(s, "beta")
 
 
 def two_mirrors(cluster, settings=""):
