@@ -111,8 +111,10 @@ static bool receive_desired_state(void)
                 mirror_server_set_rate_limit(mirror_main.mirror.server, want.rate);
                 mirror_server_set_nodes(mirror_main.mirror.server, want.others);
                 mirror_server_set_successor(mirror_main.mirror.server, want.successor);
-                mirror_set_primary_links(&mirror_main.mirror, links,
-                                         parse_links(want.owner, want.more_owners, links));
+                /* A receiver does not know the primary, and tries all nodes in turn. */
+                if (mirror_main.mirror.node_count == 0)
+                        mirror_set_primary_links(&mirror_main.mirror, links,
+                                                 parse_links(want.owner, want.more_owners, links));
                 any = true;
         }
         return any;
