@@ -1,5 +1,5 @@
 /* Scenarios with asynchronous replicas, replicas that are never promoted, and strict mode, which blocks
- * writes while no replica is synchronous. They test replication rules K9 to K11 of
+ * writes while no replica is synchronous. They test replication rules K9 to K11 and K13 of
  * docs/internals/rules.md. */
 #include "scenarios/replication_helpers.h"
 
@@ -156,6 +156,123 @@ static void test_strict_mode_is_reloaded(struct scenario_context *s)
         scenario_expect_writes(s, span_s(10));
 }
 
+/* Gives the synchronous role to beta, whichever replica was the first to join. */
+static void make_beta_synchronous(struct scenario_context *s)
+{
+        world_cut_replication(s->w, ALPHA, GAMMA, true);
+        scenario_run_for(s, span_s(3));
+        world_cut_replication(s->w, ALPHA, GAMMA, false);
+        scenario_run_for(s, span_s(3));
+        scenario_run_for_fraction_of(s, span_ms(100));
+        scenario_expect_sync_set(s, 3);
+}
+
+static void test_role_leaves_standby_node(struct scenario_context *s)
+{
+        make_beta_synchronous(s);
+        scenario_issue_command(s, COMMAND_STANDBY, 0, BETA, SPAN_ZERO);
+        scenario_run_for(s, span_s(1));
+        scenario_expect_sync_set(s, 5);
+        world_power_off(s->w, ALPHA);
+        scenario_expect_writes(s, span_s(3));
+        scenario_run_for(s, span_s(3));
+        scenario_expect_holder(s, 0, GAMMA);
+}
+
+static void test_primary_in_standby_awaits_handover(struct scenario_context *s)
+{
+        make_beta_synchronous(s);
+        scenario_issue_command(s, COMMAND_STANDBY, 0, BETA, SPAN_ZERO);
+        scenario_issue_command(s, COMMAND_STANDBY, 0, ALPHA, SPAN_ZERO);
+        scenario_run_for(s, span_s(3));
+        scenario_expect_holder(s, 0, GAMMA);
+}
+
+static void test_move_to_third_node(struct scenario_context *s)
+{
+        static const uint8_t targets[] = {GAMMA, BETA, GAMMA, ALPHA, BETA};
+
+        make_beta_synchronous(s);
+        for (size_t i = 0; i < sizeof(targets); i++) {
+                uint32_t starts = world_start_count(s->w, 0);
+                scenario_move_group(s, 0, targets[i]);
+                scenario_run_for(s, span_s(4));
+                scenario_expect_holder(s, 0, targets[i]);
+                scenario_expect(s, world_start_count(s->w, 0) == starts + 1, "group0 took a detour");
+                scenario_expect_writes(s, span_ms(100));
+        }
+}
+
+static void test_failback_to_third_node(struct scenario_context *s)
+{
+        make_beta_synchronous(s);
+        world_power_off(s->w, ALPHA);
+        scenario_run_for(s, span_s(3));
+        scenario_expect_sync_set(s, 6);
+        world_power_on(s->w, ALPHA);
+        scenario_run_for(s, span_s(30));
+        scenario_expect_holder(s, 0, ALPHA);
+}
+
+static void test_role_returns_to_preferred_replica(struct scenario_context *s)
+{
+        world_power_off(s->w, BETA);
+        scenario_run_for(s, span_s(3));
+        scenario_expect_sync_set(s, 5);
+        world_power_on(s->w, BETA);
+        scenario_run_for(s, span_s(30));
+        scenario_expect_sync_set(s, 3);
+        scenario_expect_holder(s, 0, ALPHA);
+}
+
+static void test_handover_fails(struct scenario_context *s)
+{
+        make_beta_synchronous(s);
+        world_cut_replication(s->w, ALPHA, GAMMA, true);
+        scenario_run_for(s,
+                         span_ms(80)); /* gamma now lacks acknowledged writes, but still seems responsive */
+        scenario_move_group(s, 0, GAMMA);
+        scenario_run_for(s, span_s(5));
+        scenario_expect_sync_set(s, 3);
+        world_cut_replication(s->w, ALPHA, GAMMA, false);
+        scenario_run_for(s, span_s(10));
+        scenario_expect_sync_set(s, 3);
+        scenario_expect_holder(s, 0, ALPHA);
+}
+
+/* The simulator's invariants check that no acknowledged write is lost. */
+static void test_primary_fails_during_handover(struct scenario_context *s)
+{
+        make_beta_synchronous(s);
+        scenario_move_group(s, 0, GAMMA);
+        scenario_run_for_fraction_of(s, span_ms(150));
+        world_power_off(s->w, ALPHA);
+        scenario_run_for(s, span_s(3));
+        world_power_on(s->w, ALPHA);
+        scenario_run_for(s, span_s(5));
+        scenario_expect_writes(s, span_s(1));
+}
+
+static void test_role_follows_never_promote(struct scenario_context *s)
+{
+        make_beta_synchronous(s);
+        scenario_run_for(s, span_s(4));
+        scenario_expect_sync_set(s, 5);
+}
+
+static void test_no_handover_with_earlier_release(struct scenario_context *s)
+{
+        make_beta_synchronous(s);
+        world_restart_with_release(s->w, GAMMA, (uint32_t)(FEATURE_FREEZE - FEATURE_NEWEST));
+        scenario_run_for(s, span_s(2));
+        scenario_issue_command(s, COMMAND_STANDBY, 0, BETA, SPAN_ZERO);
+        scenario_run_for(s, span_s(10));
+        scenario_expect_sync_set(s, 3);
+        world_restart_with_release(s->w, GAMMA, 0);
+        scenario_run_for(s, span_s(3));
+        scenario_expect_sync_set(s, 5);
+}
+
 const struct scenario scenarios_replica_modes[] = {
         {"replicas-asynchronous-one-fails",
          "K9: writes do not wait for an asynchronous replica that is unreachable",
@@ -176,4 +293,25 @@ const struct scenario scenarios_replica_modes[] = {
          THREE_NODE_CONFIG(.asynchronous = 4, .strict = true), test_strict_mode_blocks_writes},
         {"replicas-strict-reload", "K11: a reload turns strict mode off and on while no replica is connected",
          THREE_NODE_CONFIG(.strict = true), test_strict_mode_is_reloaded},
+        {"handover-standby", "K13: the synchronous role leaves a node in standby",
+         THREE_NODE_CONFIG(.one_sync_replica = true), test_role_leaves_standby_node},
+        {"handover-standby-of-both", "K13: a primary in standby serves until the third node can take over",
+         THREE_NODE_CONFIG(.one_sync_replica = true), test_primary_in_standby_awaits_handover},
+        {"handover-move", "K13: a move to the third node hands the role over first",
+         THREE_NODE_CONFIG(.one_sync_replica = true), test_move_to_third_node},
+        {"handover-move-strict", "K13: a handover in strict mode acknowledges no write without a replica",
+         THREE_NODE_CONFIG(.one_sync_replica = true, .strict = true), test_move_to_third_node},
+        {"handover-failback", "K13: the group fails back to a former primary that returns as the third node",
+         THREE_NODE_CONFIG(.one_sync_replica = true), test_failback_to_third_node},
+        {"handover-preferred", "K13: the role goes to the replica to which the group would fail back",
+         THREE_NODE_CONFIG(.one_sync_replica = true), test_role_returns_to_preferred_replica},
+        {"handover-fails",
+         "K13: the role returns, and the move is canceled, if the successor does not replicate",
+         THREE_NODE_CONFIG(.one_sync_replica = true), test_handover_fails},
+        {"handover-primary-fails", "K13: no write is lost if the primary fails during a handover",
+         THREE_NODE_CONFIG(.one_sync_replica = true), test_primary_fails_during_handover},
+        {"handover-never-promote", "K13: the role leaves a replica that cannot take over, after a delay",
+         THREE_NODE_CONFIG(.one_sync_replica = true, .never_promoted = 2), test_role_follows_never_promote},
+        {"handover-earlier-release", "K13: the role stays where it is while a node runs an earlier release",
+         THREE_NODE_CONFIG(.one_sync_replica = true), test_no_handover_with_earlier_release},
         {0}};

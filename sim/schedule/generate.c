@@ -104,6 +104,9 @@ struct world_config schedule_generate_world_config(const struct schedule_options
         if (c.replicated && o->replicas && c.nodes > 2) {
                 *(kind / 47 % 2 ? &c.asynchronous : &c.never_promoted) = 1ULL << (c.nodes - 1);
                 c.strict = kind / 53 % 2;
+                c.one_sync_replica = kind / 79 % 2;
+                if (c.one_sync_replica && c.nodes == 3)
+                        c.asynchronous = c.never_promoted = 0; /* leave two replicas for the one role */
         }
         c.old_release = c.replicated && kind / 29 % 8 == 0 ? kind / 31 : 0;
         if (kind / 37 % 4 == 0 && c.arbiter != &arbiter_fence) {

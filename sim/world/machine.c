@@ -41,6 +41,7 @@ static void make_group_settings(const struct world_config *c, uint32_t file, uin
                                         .everywhere = variant_runs_everywhere(c, file, g)};
         group->exclusive_data = c->exclusive_data && !group->everywhere;
         group->replicated = g < c->replicated;
+        group->sync_replicas_max = group->replicated && c->one_sync_replica;
         group->freeze_timeout = group->exclusive_data || group->everywhere ? SPAN_ZERO : c->freeze_timeout;
         group->uses_epoch = c->uses_epoch;
         group->failover_delay = c->failover_delay;

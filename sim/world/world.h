@@ -75,7 +75,8 @@ struct world_config {
         /* Node masks of the asynchronous replicas, and of the replicas that are never promoted automatically.
          * Asynchronous replicas count as both. */
         uint64_t asynchronous, never_promoted;
-        bool strict; /* a primary acknowledges no write without a replica */
+        bool strict;           /* a primary acknowledges no write without a replica */
+        bool one_sync_replica; /* the engine can wait for only one replica, as MariaDB does */
         /* Mask of the nodes that start with an older haven release; see world_use_old_release(). */
         uint64_t old_release;
         bool slow_databases; /* messages between haven-core and the database take up to 120 ms */

@@ -254,8 +254,30 @@ void replication_update_as_leader(struct cluster *c);
 void replication_clear_sync_sets(struct cluster *c);
 /* Records that the primary has exited. Other nodes are then preferred, and repeated exits delay restarts. */
 void replication_record_primary_exit(struct cluster *c, uint8_t g, const struct assignment *a);
+bool replication_has_primary_just_exited(const struct cluster *c, uint8_t g, uint8_t node);
 bool replication_is_restart_delayed(const struct cluster *c, uint8_t g, const struct assignment *a);
 enum command_error replication_accept_data_loss(struct cluster *c, uint8_t g, uint8_t node);
+
+/* Returns whether every voter is known to support the feature level. */
+static inline bool cluster_voters_support(const struct cluster *c, uint8_t level)
+{
+        for (uint8_t i = 0; i < c->settings->node_count; i++)
+                if (is_voter(c, i) && (is_self(c, i) ? cluster_supported_feature_level(c)
+                                                     : c->peer[i].status.feature_level) < level)
+                        return false;
+        return true;
+}
+
+/* replication/handover.c */
+/* Makes each replica eligible in `q` that could be given the synchronous role. Returns whether `q` changed. */
+bool handover_assume_candidates_in_sync(const struct cluster *c, struct placement_query *q);
+/* Updates `handover` in struct group_replication for all groups. */
+void handover_update_as_owner(struct cluster *c);
+/* Returns the synchronous replica that must make room for the successor, as a node mask; 0 if none must. */
+uint64_t handover_choose_replica_to_remove(struct cluster *c, uint8_t g);
+/* Keeps each group on its owner whose move waits for a handover, and cancels a move whose handover failed. */
+void handover_adjust_placement(struct cluster *c, const struct placement_query *q,
+                               struct placement placement[static CLUSTER_GROUPS_MAX]);
 
 /* replication/status_text.c */
 /* Returns true, with the reason and the remedy, if a group without an owner cannot start because no node has

@@ -42,8 +42,8 @@ void cluster_enqueue_command(struct cluster *c, const struct cluster_command *or
 }
 
 /* Returns whether the group and all groups that are colocated with it can run on the node without displacing
- * another group. */
-static bool can_colocated_groups_run_on(const struct cluster *c, uint8_t g, uint8_t node)
+ * another group. With `after_handover`, the node may first have to be given the synchronous role. */
+static bool can_colocated_groups_run_on(const struct cluster *c, uint8_t g, uint8_t node, bool after_handover)
 {
         struct placement_query q;
         struct placement p[CLUSTER_GROUPS_MAX];
@@ -51,6 +51,8 @@ static bool can_colocated_groups_run_on(const struct cluster *c, uint8_t g, uint
 
         placement_build_query(c, &q);
         placement_compute(&q, p);
+        if (after_handover)
+                handover_assume_candidates_in_sync(c, &q);
         uint64_t unit = placement_colocated_groups(&q, g);
         for (uint8_t i = 0; i < c->settings->group_count; i++)
                 others |= p[i].to == node ? 1ULL << i : 0;
@@ -65,7 +67,7 @@ static uint8_t choose_move_target(const struct cluster *c, uint8_t g, uint8_t ow
         const struct cluster_group *group = &c->settings->group[g];
 
         for (uint8_t i = 0; i < group->node_count; i++)
-                if (group->node[i] != owner && can_colocated_groups_run_on(c, g, group->node[i]))
+                if (group->node[i] != owner && can_colocated_groups_run_on(c, g, group->node[i], false))
                         return group->node[i];
         return NODE_NONE;
 }
@@ -88,7 +90,7 @@ static enum command_error apply_move(struct cluster *c, uint8_t g, uint8_t node)
         uint8_t to = node != NODE_NONE ? node : choose_move_target(c, g, a ? a->owner : NODE_NONE);
 
         if (!a || to == NODE_NONE || c->settings->group[g].everywhere || maintenance_is_suspended(c, g) ||
-            !can_colocated_groups_run_on(c, g, to))
+            !can_colocated_groups_run_on(c, g, to, true))
                 return COMMAND_ERR_NOT_POSSIBLE;
         set_move_target(c, g, to);
         return COMMAND_OK;

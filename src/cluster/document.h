@@ -226,7 +226,10 @@ uint8_t release_max_feature_level(void);
 /* Feature level for freezing groups. Freezing requires that all voters support this level, but does not raise
  * the cluster's level. */
 #define FEATURE_FREEZE 7
-#define FEATURE_NEWEST FEATURE_FREEZE
+/* Feature level for the recovery rules that all nodes must apply alike, such as the handover of the
+ * synchronous role. Like freezing, they do not raise the cluster's level. */
+#define FEATURE_RECOVERY 8
+#define FEATURE_NEWEST   FEATURE_RECOVERY
 
 #define LOCK_NAME_PREFIX '@' /* first character of every lock name, and of no group name */
 

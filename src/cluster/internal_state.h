@@ -128,6 +128,15 @@ struct group_replication {
         instant marked_at[CLUSTER_NODES_MAX];
         /* the revision of `instructions` in which each replica began to join the synchronous set */
         uint32_t join_revision[CLUSTER_NODES_MAX];
+        /* The handover of the synchronous role (replication/handover.c). The first three fields are node
+         * masks. */
+        struct sync_handover {
+                uint64_t candidates; /* replicas that are able to be synchronous */
+                uint64_t successor;  /* the one candidate that placement needs, if any */
+                uint64_t failed;     /* former successors that are no candidates until `retry_at` */
+                instant needed_since, retry_at, next_removal;
+                bool due; /* a synchronous replica must now make room for the successor */
+        } handover;
 };
 
 /* Bookkeeping for one group that is kept only in this node's memory, outside the replicated state. It is

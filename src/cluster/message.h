@@ -105,6 +105,9 @@ struct replica_report {
         uint64_t requested; /* 0: no request */
         uint32_t serial;
         struct epoch epoch;
+        /* The replicas to which the owner can hand the synchronous role (replication rule K13); 0 unless
+         * `requested` is set. */
+        uint64_t candidates;
 };
 
 /* A node's progress in a live migration (groups/migration.c). */

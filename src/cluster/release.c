@@ -8,7 +8,8 @@
  *   4  FEATURE_MAINTENANCE: maintenance of one group, resource or node
  *   5  FEATURE_MIGRATION: live migration
  *   6  FEATURE_DETACH: detached nodes
- *   7  FEATURE_FREEZE: frozen groups */
+ *   7  FEATURE_FREEZE: frozen groups
+ *   8  FEATURE_RECOVERY: recovery without an operator */
 uint8_t release_max_feature_level(void)
 {
         return FEATURE_NEWEST;

@@ -36,7 +36,7 @@ lab_files = [
   'resource/database/data_mariadb_hand', 'resource/database/data_mariadb_loss', 'resource/database/mariadb_configurations',
   'resource/database/mariadb_settings', 'resource/database/mariadb_sessions', 'resource/database/postgresql_probe',
   'resource/database/mariadb_page', 'resource/database/database_roles', 'resource/database/database_retries',
-  'resource/database/data_mariadb_history',
+  'resource/database/data_mariadb_history', 'resource/database/mariadb_three_nodes',
   'resource/database/mariadb_storm', 'quorum/ready_arbiter', 'resource/ocf', 'cluster/orders', 'monitor/kinds', 'resource/promotable',
   'resource/promotable_data',
   'quorum/witness', 'monitor/watch', 'cluster/storm', 'cluster/changeover', 'resource/agents_examples', 'resource/database/replica_classes',

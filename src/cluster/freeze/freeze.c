@@ -15,11 +15,7 @@
 
 bool freeze_is_supported(const struct cluster *c)
 {
-        for (uint8_t i = 0; i < c->settings->node_count; i++)
-                if (is_voter(c, i) && (is_self(c, i) ? cluster_supported_feature_level(c)
-                                                     : c->peer[i].status.feature_level) < FEATURE_FREEZE)
-                        return false;
-        return true;
+        return cluster_voters_support(c, FEATURE_FREEZE);
 }
 
 /* Returns whether this node holds a group that `g` may depend on, and that cannot be frozen. Such a group is

@@ -272,6 +272,7 @@ static void update_assignments(struct cluster *c)
         }
         placement_build_query(c, &q);
         placement_compute(&q, placement);
+        handover_adjust_placement(c, &q, placement);
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
                 uint64_t unit = placement[g].unit;
                 if (__builtin_ctzll(unit) == g && !(unit & ~handled) && !maintenance_is_suspended(c, g))

@@ -162,7 +162,7 @@ static uint64_t find_lost_replicas(const struct cluster *c, uint8_t g)
 
 /* Returns the replicas outside the synchronous set that the primary may begin to wait for, so that they can
  * join the set. The total stays within `sync_replicas_max`. Replicas that have already begun to join take
- * precedence. */
+ * precedence, unless placement needs a particular replica (replication rule K13). */
 static uint64_t find_sync_replica_candidates(const struct cluster *c, uint8_t g)
 {
         const struct cluster_group *group = &c->settings->group[g];
@@ -176,6 +176,8 @@ static uint64_t find_sync_replica_candidates(const struct cluster *c, uint8_t g)
                                 without_self(c, k->request.requested | k->request.wait) | joining);
                         if (((k->joining & node_bit(node)) != 0) != (begun != 0) || is_self(c, node) ||
                             (k->request.requested | k->request.wait | joining) & node_bit(node))
+                                continue;
+                        if (k->handover.successor && k->handover.successor != node_bit(node))
                                 continue;
                         if (!(k->report.responsive & node_bit(node)) || !peer_is_online(c, node) ||
                             is_leaving(c, node) || is_asynchronous(c, g, node) ||
@@ -227,7 +229,7 @@ static void update_sync_set_request(struct cluster *c, uint8_t g)
                         k->responded_at[i] = k->marked_at[i] = c->now;
                 return;
         }
-        uint64_t gone = find_lost_replicas(c, g);
+        uint64_t gone = find_lost_replicas(c, g) | (settled ? handover_choose_replica_to_remove(c, g) : 0);
         if (gone)
                 request_sync_set(c, g, k->request.requested & ~gone);
         k->joining = find_sync_replica_candidates(c, g);
@@ -294,6 +296,7 @@ static bool peer_may_be_elected_alone(const struct cluster *c)
 void replication_update_groups(struct cluster *c)
 {
         c->has_newest_state &= !peer_may_be_elected_alone(c);
+        handover_update_as_owner(c);
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
                 if (!is_replicated(c, g))
                         continue;
@@ -464,6 +467,7 @@ struct replica_report replication_build_report(const struct cluster *c, uint8_t 
                 s.requested = k->request.requested;
                 s.serial = k->request.serial;
                 s.epoch = k->epoch;
+                s.candidates = k->handover.candidates;
         }
         return s;
 }

@@ -58,8 +58,6 @@ static bool is_promotion_forbidden(const struct cluster *c, uint8_t g, const str
 enum eligibility replication_eligibility(const struct cluster *c, uint8_t g, const struct assignment *a,
                                          uint8_t node)
 {
-        const struct group_bookkeeping *tracking = &c->tracking[g];
-
         if (!replication_is_supported(c))
                 return ELIGIBILITY_OLD_RELEASE;
         if (may_keep_group(c, g, a, node))
@@ -75,13 +73,18 @@ enum eligibility replication_eligibility(const struct cluster *c, uint8_t g, con
             (a->initial_data == INITIAL_DATA_MARKED ||
              (a->initial_data == INITIAL_DATA_EMPTY && state == REPLICA_DATA_STALE)))
                 return ELIGIBILITY_OUT_OF_SYNC;
-        if (tracking->exit_count && tracking->exit_node == node &&
-            !instant_reached(c->now, instant_add(tracking->exited_at, AVOID_NODE_AFTER_PRIMARY_EXIT)))
-                return ELIGIBILITY_PRIMARY_EXITED;
-        return ELIGIBILITY_OK;
+        return replication_has_primary_just_exited(c, g, node) ? ELIGIBILITY_PRIMARY_EXITED : ELIGIBILITY_OK;
 }
 
 /* --- A primary that exits --- */
+
+bool replication_has_primary_just_exited(const struct cluster *c, uint8_t g, uint8_t node)
+{
+        const struct group_bookkeeping *tracking = &c->tracking[g];
+
+        return tracking->exit_count && tracking->exit_node == node &&
+               !instant_reached(c->now, instant_add(tracking->exited_at, AVOID_NODE_AFTER_PRIMARY_EXIT));
+}
 
 void replication_record_primary_exit(struct cluster *c, uint8_t g, const struct assignment *a)
 {

@@ -244,6 +244,22 @@ static void encode_replica_reports(struct writer *w, const struct message *m)
         writer_end_part(w, content);
 }
 
+static void encode_sync_candidates(struct writer *w, const struct message *m)
+{
+        uint8_t *content = NULL;
+
+        for (size_t i = 0; i < m->replica_count; i++) {
+                if (m->replica[i].candidates == 0)
+                        continue;
+                if (content == NULL)
+                        content = writer_begin_field(w, SECTION_SYNC_CANDIDATES);
+                writer_put_u32(w, m->replica[i].group);
+                writer_put_u64(w, m->replica[i].candidates);
+        }
+        if (content != NULL)
+                writer_end_part(w, content);
+}
+
 static void encode_penalty(struct writer *w, uint16_t penalty)
 {
         if (penalty == 0)
@@ -320,6 +336,7 @@ int packet_encode(const struct message *m, uint8_t *body, size_t size)
         packet_encode_migrations(&w, m);
         packet_encode_frozen_groups(&w, m);
         encode_restart_report(&w, &m->restart);
+        encode_sync_candidates(&w, m);
         return w.failed ? -EMSGSIZE : (int)(w.at - body);
 }
 
@@ -464,6 +481,21 @@ static void decode_replica_reports(struct reader *r, struct message *m, bool *go
         }
 }
 
+static void decode_sync_candidates(struct reader *r, struct message *m, bool *good)
+{
+        while (*good && !r->failed && reader_remaining(r) > 0) {
+                uint32_t group = reader_get_u32(r);
+                uint64_t candidates = reader_get_u64(r);
+                size_t i = 0;
+
+                while (i < m->replica_count && m->replica[i].group != group)
+                        i++;
+                *good = i < m->replica_count;
+                if (*good)
+                        m->replica[i].candidates = candidates;
+        }
+}
+
 static void decode_delay_report(struct reader *r, struct delay_report *p, bool *good)
 {
         p->present = true;
@@ -523,6 +555,7 @@ static enum packet_result decode_section(uint8_t tag, struct reader *r, struct m
                 m->not_ready = reader_get_u64(r);
                 break;
         case SECTION_REPLICA_REPORTS: decode_replica_reports(r, m, &good); break;
+        case SECTION_SYNC_CANDIDATES: decode_sync_candidates(r, m, &good); break;
         case SECTION_PENALTY: m->penalty = reader_get_u16(r); break;
         case SECTION_DELAY_REPORT: decode_delay_report(r, &m->delays, &good); break;
         case SECTION_RESTART_REPORT: decode_restart_report(r, &m->restart); break;

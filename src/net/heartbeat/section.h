@@ -60,6 +60,9 @@ enum packet_section_tag {
         /* struct restart_report: unfreezable u64, group u32; then `cost` and `gap`, each u32 in
          * milliseconds */
         SECTION_RESTART_REPORT,
+        /* For each group with replica_report.candidates: group u32, node set u64. Must come after
+         * SECTION_REPLICA_REPORTS. */
+        SECTION_SYNC_CANDIDATES,
         SECTION_TAG_COUNT,
 };
 

@@ -330,7 +330,10 @@ static void report_replica_state(struct data_context *d, uint8_t node)
         /* A synchronous replica that may lack an acknowledged transaction is reported as unresponsive. The
          * cluster then removes it from the synchronous set, unless it catches up in time. */
         bool synchronous = (d->desired.wait & ~d->desired.may_join & bit) != 0;
-        if (heard && p->is_receiving && !stuck && !declines &&
+        /* A replica that lags must not replace the synchronous replica (replication rule K13). */
+        bool lags = (d->desired.wait & bit) == 0 && (d->desired.wait & ~d->desired.may_join) != 0 &&
+                    !maria_peer_is_near(p);
+        if (heard && p->is_receiving && !stuck && !declines && !lags &&
             (!synchronous || (d->observed.complete & bit) != 0))
                 d->observed.answers |= bit;
 }

@@ -132,6 +132,12 @@ struct maria_peer {
         uint64_t events_next, settings_next;
 };
 
+/* Returns true if a replica had received nearly all transactions when it last responded. */
+static inline bool maria_peer_is_near(const struct maria_peer *p)
+{
+        return p->last_response != 0 && gtid_set_sequence_sum(&p->received) + 100 >= p->local_position;
+}
+
 /* Describes why another node's server refuses connections from this node. */
 struct maria_connection_refusal {
         unsigned code; /* Error code; 0 if connections are not refused. */

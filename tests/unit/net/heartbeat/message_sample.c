@@ -202,7 +202,7 @@ static bool copies_equal(const struct replica_report *a, const struct replica_re
 {
         return a->group == b->group && a->state == b->state && a->position == b->position &&
                a->primary_exited == b->primary_exited && a->requested == b->requested &&
-               a->serial == b->serial && epoch_equal(a->epoch, b->epoch);
+               a->serial == b->serial && epoch_equal(a->epoch, b->epoch) && a->candidates == b->candidates;
 }
 
 static bool fixed_equal(const struct message *a, const struct message *b)

@@ -143,6 +143,22 @@ static void copies_are_passed_over_by_who_does_not_know_them(void **state)
         assert_refused(packet_decode(body, (size_t)n, &back), PACKET_BAD_VALUE);
 }
 
+static void sync_candidates_are_sent_as_recorded(void **state)
+{
+        uint8_t golden[PACKET_BODY_MAX];
+        size_t n = sample_golden(GOLDEN "/body-1-copies.hex", golden, sizeof(golden));
+
+        assert_refused(packet_decode(golden, n, &message), PACKET_ACCEPTED);
+        message.replica[0].candidates = 6;
+        n = sample_golden(GOLDEN "/body-1-candidates.hex", golden, sizeof(golden));
+        assert_int_equal(packet_encode(&message, body, sizeof(body)), n);
+        assert_memory_equal(body, golden, n);
+        assert_refused(packet_decode(golden, n, &back), PACKET_ACCEPTED);
+        assert_true(sample_messages_equal(&message, &back));
+        golden[n - 9] ^= 1; /* a group without a report */
+        assert_refused(packet_decode(golden, n, &back), PACKET_BAD_VALUE);
+}
+
 static void maintenance_commands_are_sent_as_recorded(void **state)
 {
         static const enum cluster_command_type kinds[] = {
@@ -563,6 +579,7 @@ int main(void)
                 cmocka_unit_test(the_largest_message_fits_a_packet),
                 cmocka_unit_test(the_bytes_are_those_of_the_golden_files),
                 cmocka_unit_test(what_a_node_lacks_is_passed_over_by_who_does_not_know_it),
+                cmocka_unit_test(sync_candidates_are_sent_as_recorded),
                 cmocka_unit_test(maintenance_commands_are_sent_as_recorded),
                 cmocka_unit_test(a_restarting_group_is_sent_as_recorded),
                 cmocka_unit_test(a_migration_is_sent_as_recorded),

@@ -128,9 +128,7 @@ static enum data_step_result update_sync_replica(struct data_context *d)
         } else {
                 uint64_t bit = node_mask(node);
                 bool joins = (d->desired.may_join & bit) != 0;
-                bool near =
-                        (m->state.semisync_nodes & bit) != 0 && m->peer[node].last_response != 0 &&
-                        gtid_set_sequence_sum(&m->peer[node].received) + 100 >= m->peer[node].local_position;
+                bool near = (m->state.semisync_nodes & bit) != 0 && maria_peer_is_near(&m->peer[node]);
 
                 /* The previous synchronous replica has been removed, and its successor is not ready yet. Turn
                  * semi-synchronous replication off, so that writes continue in the meantime. */
