@@ -18,7 +18,7 @@
 #define PACKET_HEADER_SIZE (4 + 1 + 4 + 4 + 24)
 #define PACKET_TAG_SIZE    16
 
-#define PACKET_BODY_MAX (2048 + DOCUMENT_BYTES_MAX)
+#define PACKET_BODY_MAX (4096 + DOCUMENT_BYTES_MAX)
 #define PACKET_MAX      (PACKET_HEADER_SIZE + PACKET_BODY_MAX + PACKET_TAG_SIZE)
 
 /* The reasons for rejecting a packet, roughly in the order in which they are checked. */

@@ -184,7 +184,7 @@ void sample_largest_message(struct message *ret_message)
         for (uint32_t i = 0; i < DOCUMENT_GROUPS_MAX; i++) {
                 m->group[i] =
                         (struct group_report){.group = i, .sealed = {1, 1}, .migration = MIGRATION_SENT};
-                m->replica[i] = (struct replica_report){.group = i, .requested = 1};
+                m->replica[i] = (struct replica_report){.group = i, .requested = 1, .candidates = 6};
         }
         memcpy(m->lock, "@a-lock.with_the-longest.name-x", sizeof(m->lock));
         sample_largest_document(&m->document);
