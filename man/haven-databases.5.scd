@@ -96,8 +96,8 @@ parameters that haven overrides, and how haven treats the server's data.
 	With *yes*, no commit completes while there is no synchronous replica. See *Strict mode*. Default: no.
 
 *hang-timeout* = _TIME_
-	A primary that does not respond for this long is killed, and a synchronous replica takes over. A server that is only busy is not
-	killed (see *Hung primary*). 0s disables this failover. Range: 0s to 1h. Default: 20s.
+	A primary that does not respond, or refuses clients, for this long is killed, and a synchronous replica takes over. A server that is
+	only busy is not killed (see *Hung primary*). 0s disables this failover. Range: 0s to 1h. Default: 20s.
 
 *start-timeout* = _TIME_
 	Time allowed for the server to become the primary. If the server does not accept writes within this time, its start has failed. This
@@ -164,8 +164,8 @@ anything. Run these servers with the OCF agent *heartbeat:mysql* instead (see *h
 	With *yes*, no commit completes while there is no synchronous replica. See *Strict mode*. Default: no.
 
 *hang-timeout* = _TIME_
-	A primary that does not respond for this long is killed, and a synchronous replica takes over. A server that is only busy is not
-	killed (see *Hung primary*). 0s disables this failover. Range: 0s to 1h. Default: 20s.
+	A primary that does not respond, or refuses clients, for this long is killed, and a synchronous replica takes over. A server that is
+	only busy is not killed (see *Hung primary*). 0s disables this failover. Range: 0s to 1h. Default: 20s.
 
 *start-timeout* = _TIME_
 	Time allowed for the server to become the primary. If the server does not accept writes within this time, its start has failed. This
@@ -324,14 +324,19 @@ transaction. In both cases, haven ends the wait by disconnecting the clients of 
 
 Every 5 seconds, haven probes each PostgreSQL and MariaDB server. The probe opens a new connection and runs a query. It then reads one block
 from the data directory, and writes one block to an unnamed temporary file there. For PostgreSQL, the probe also reads and writes one block
-in _pg_wal_. Any answer counts as a response, including a slow answer and an error such as "too many connections" or a full disk. If a probe
-gets no response, *haven health* reports the problem *data-server-hung*. The report appears after 10 seconds or half of *hang-timeout*,
-whichever is shorter.
+in _pg_wal_ and in each tablespace. A slow answer counts as a response, and so does an error that means "busy": too many connections, a
+lock or a timeout. If a probe gets no response, *haven health* reports the problem *data-server-hung*. If the probes keep failing with any
+other error of the server, or find a read-only or failed file system, the problem is *data-server-refusing*. The report appears after 10
+seconds or half of *hang-timeout*, whichever is shorter.
 
 When a probe of the primary has had no response for *hang-timeout*, haven kills the server, and a synchronous replica takes over. If server
 processes are stuck in disk I/O and cannot exit, the failover proceeds anyway. This is safe, because the former primary cannot acknowledge a
 write without the replica's confirmation. haven does not kill the primary in maintenance mode, or if no replica can take over. A replica
 keeps its synchronous status while the primary hangs.
+
+A primary whose probes fail is treated in the same way, but only if the replica's probes have succeeded for a further 8 seconds after the
+report. If all servers have the error, the primary keeps serving its existing sessions. If the group returns to a node and the same error
+appears there at once, the next failover waits for 10 minutes.
 
 A primary can also hang while haven is stopping it, for example in a switchover. In that case, haven does not wait for the whole
 *hang-timeout*. haven kills the server as soon as the problem *data-server-hung* is reported, provided that a replica can take over. haven
@@ -339,7 +344,7 @@ does not fail over from a hung primary to a node that has a known problem with r
 
 A frozen file system (*fsfreeze*(8)) counts as a hang. If a snapshot or a backup freezes the file system or suspends the server's
 processes, set *hang-timeout* higher than the longest suspension. The probe does not write to any database, so commits that wait for a
-replica or for a lock do not count as a hang. The probe does not cover tablespaces, or MariaDB logs outside the data directory.
+replica or for a lock do not count as a hang. The probe does not cover MariaDB's tables and logs outside the data directory.
 
 ## Full disk
 

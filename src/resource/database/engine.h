@@ -84,11 +84,11 @@ struct data_engine {
          * output for each setting that haven would override and for each incompatibility. Runs as the
          * server's user, without a state file or secret, and must change nothing. May be NULL. */
         void (*check_config)(struct data_context *d);
-        /* Connects to the server, runs a query, and waits for the response without a time limit. An error
-         * counts as a response. Returns false if the server's listen queue is full, in which case the probe
-         * must be repeated. Runs in a child process that has none of the engine's descriptors. May be
-         * NULL. */
-        bool (*probe)(struct data_context *d);
+        /* Connects to the server, runs a query, and waits for the response without a time limit. Copies an
+         * error to `error`, unless it only means that the server is busy, or is being started or stopped by
+         * haven. Returns false if the server's listen queue is full, in which case the probe must be repeated.
+         * Runs in a child process that has none of the engine's descriptors. May be NULL. */
+        bool (*probe)(struct data_context *d, char error[static DATA_WARNING_SIZE]);
         /* Ends the client sessions that keep this replica from applying changes or from being promoted, and
          * returns their number. Must be cheap if there are none. May be NULL. */
         unsigned (*kill_blocking_sessions)(struct data_context *d);

@@ -221,6 +221,7 @@ size_t data_observed_state_encode(const struct data_settings *s, const struct da
 
         json_object_set_new(json, "answers_unknown", json_boolean(is->answers_unknown));
         json_object_set_new(json, "stalled", json_boolean(is->stalled));
+        json_object_set_new(json, "probe_error", json_string(is->probe_error));
         json_object_set_new(json, "behind", json_boolean(is->behind));
         json_object_set_new(json, "awaits_slots", json_boolean(is->awaits_slots));
         json_object_set_new(json, "caught_up", epoch_to_json(is->caught_up));
@@ -529,6 +530,9 @@ static void read_observed_state(struct decoder *r, struct data_observed_state *i
         is->answers_unknown = json_is_true(get_field(r, "answers_unknown"));
         is->stalled = json_is_true(get_field(r, "stalled"));
         is->behind = json_is_true(get_field(r, "behind"));
+        const char *probe_error = json_string_value(get_field(r, "probe_error"));
+        text_copy(is->probe_error, sizeof(is->probe_error), probe_error == NULL ? "" : probe_error);
+        text_sanitize(is->probe_error);
         is->awaits_slots = json_is_true(get_field(r, "awaits_slots"));
         is->caught_up = read_epoch(r, "caught_up");
         read_replica_progress(r, is);

@@ -26,7 +26,7 @@
  *                "lag": 15, "position": 50331976, "text": "...", "order": 31, "waits": ["beta"],
  *                "complete": ["beta"], "answers": ["beta"], "warnings": {"archive": "..."},
  *                "answers_unknown": false, "stalled": false, "behind": false, "caught_up": "7.130"|null,
- *                "awaits_slots": false,
+ *                "awaits_slots": false, "probe_error": "",
  *                "copies": [{"name": "beta", "state": "streaming", "behind_bytes": 0,
  *                            "behind_seconds": 0}]}
  *   haven-data  {"event": "..."}
@@ -260,6 +260,7 @@ struct data_observed_state {
         /* A probe of the server and its disks has been running for at least a second, so the server may be
          * hung (hang_detection.h). */
         bool stalled;
+        char probe_error[DATA_WARNING_SIZE]; /* Why the last probe failed; "" if it did not. */
         bool behind; /* The replica needs a significant time to apply what it has received (catch_up.h). */
         /* The replica's copies of the primary's failover slots are not ready for a switchover. */
         bool awaits_slots;

@@ -1,4 +1,4 @@
-/* Probes the MariaDB server for hangs, and disconnects clients that keep a replica from applying changes or
+/* Probes the MariaDB server for hangs and errors, and disconnects clients that keep a replica from applying changes or
  * from being promoted. */
 #include "resource/database/mariadb/sessions.h"
 
@@ -9,14 +9,43 @@
 #include <errno.h>
 #include <string.h>
 
-#define ERROR_LOCK_WAIT_TIMEOUT 1205
+#define ERROR_TOO_MANY_CONNECTIONS      1040
+#define ERROR_TOO_MANY_USER_CONNECTIONS 1203
+#define ERROR_LOCK_WAIT_TIMEOUT         1205
+#define ERROR_DEADLOCK                  1213
+#define ERROR_USER_LIMIT_REACHED        1226
 
-bool maria_probe_server(struct data_context *d)
+/* Returns true if the connection to the Unix socket has failed with the errno `number`. */
+static bool is_socket_error(MYSQL *sql, int number)
+{
+        char text[16];
+
+        text_format(text, sizeof(text), "(%d)", number);
+        return mysql_errno(sql) == CR_CONNECTION_ERROR && strstr(mysql_error(sql), text) != NULL;
+}
+
+/* Returns true if the last error of `sql` shows that the server cannot serve clients. */
+static bool is_server_failure(struct data_context *d, MYSQL *sql)
+{
+        unsigned code = mysql_errno(sql);
+
+        if (code == 0 || code == ERROR_TOO_MANY_CONNECTIONS || code == ERROR_TOO_MANY_USER_CONNECTIONS ||
+            code == ERROR_USER_LIMIT_REACHED || code == ERROR_LOCK_WAIT_TIMEOUT || code == ERROR_DEADLOCK)
+                return false;
+        /* Clients of the virtual IP do not need the Unix socket. */
+        if (is_socket_error(sql, ENOENT) || is_socket_error(sql, EACCES))
+                return false;
+        bool in_transition =
+                d->observed.role == DATA_ROLE_STARTING || maria_get_engine(d)->transition_start != 0;
+        return !in_transition || code < CR_MIN_ERROR || code > CR_MAX_ERROR;
+}
+
+bool maria_probe_server(struct data_context *d, char error[static DATA_WARNING_SIZE])
 {
         static const char question[] =
-                "set statement lock_wait_timeout = 1 for select 1 from mysql.gtid_slave_pos limit 1";
+                "set statement lock_wait_timeout = 1, max_statement_time = 0, sql_big_selects = 1 "
+                "for select 1 from mysql.gtid_slave_pos limit 1";
         MYSQL *sql = mysql_init(NULL);
-        char queue_is_full[16];
 
         if (sql == NULL)
                 return true;
@@ -24,9 +53,9 @@ bool maria_probe_server(struct data_context *d)
                                0) != NULL &&
             mysql_query(sql, question) == 0)
                 mysql_free_result(mysql_store_result(sql));
-        text_format(queue_is_full, sizeof(queue_is_full), "(%d)", EAGAIN);
-        bool again =
-                mysql_errno(sql) == CR_CONNECTION_ERROR && strstr(mysql_error(sql), queue_is_full) != NULL;
+        bool again = is_socket_error(sql, EAGAIN);
+        if (!again && is_server_failure(d, sql))
+                text_copy(error, DATA_WARNING_SIZE, mysql_error(sql));
         mysql_close(sql);
         return !again;
 }

@@ -4,7 +4,7 @@
 #include "resource/database/engine.h"
 
 /* Implement probe() and kill_blocking_sessions() of struct data_engine. */
-bool maria_probe_server(struct data_context *d);
+bool maria_probe_server(struct data_context *d, char error[static DATA_WARNING_SIZE]);
 unsigned maria_kill_blocking_sessions(struct data_context *d);
 /* Copies the process ID, responsiveness and replication progress that maria_inspect() has just found to
  * d->inspection. */

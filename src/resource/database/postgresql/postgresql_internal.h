@@ -298,6 +298,9 @@ struct pg_connect_option {
 void pg_set_interrupt_fd(int fd);
 /* Connects to a server. `options` ends with a NULL name. Returns NULL with a message in `why` on failure. */
 PGconn *pg_connect(const struct pg_connect_option *options, uint32_t ms, char *why, size_t why_size);
+/* Like pg_connect(), and copies the SQLSTATE of an error to `state`; "" if the error has none. */
+PGconn *pg_connect_with_state(const struct pg_connect_option *options, uint32_t ms, char *why,
+                              size_t why_size, char state[static 6]);
 /* Pass as `n` to use the simple query protocol, which replication connections require. */
 #define PG_SIMPLE_QUERY (-1)
 /* Runs a statement with `n` parameters and returns its last result, which the caller frees with PQclear().

@@ -1,10 +1,12 @@
-/* Probes the PostgreSQL server for hangs, and terminates the sessions that block replay or a shutdown. */
+/* Probes the PostgreSQL server for hangs and errors, and terminates the sessions that block replay or a shutdown. */
 #include "resource/database/postgresql/sessions.h"
 
 #include "base/file.h"
 #include "base/text.h"
+#include "resource/database/hang_detection.h"
 #include "resource/database/postgresql/postgresql_internal.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
@@ -14,7 +16,12 @@
 
 #define INFINITE_TIMEOUT_MS      INT32_MAX
 #define FIRST_CONNECT_TIMEOUT_MS 2000 /* Timeout of the probe's first connection attempt. */
+#define TABLESPACE_DEPTH         2    /* Directory levels between a tablespace and its files. */
 #define PROCESS_TITLE_MAX        512
+
+#define SQLSTATE_NO_SUCH_DATABASE   "3D000"
+#define SQLSTATE_DATABASE_CLOSED    "55000"
+#define SQLSTATE_CANNOT_CONNECT_NOW "57P03"
 
 static bool read_process_title(pid_t pid, char title[static PROCESS_TITLE_MAX])
 {
@@ -69,39 +76,96 @@ static bool are_new_sessions_locked_out(struct data_context *d)
         return false;
 }
 
-/* A probe that waits for a lock of another session must not count as a hang. The statement timeout turns such
- * a wait into an error, which counts as a response. The search path is set explicitly because the probe runs
- * as a superuser, and the owner of the database could otherwise choose which functions it calls. */
-bool pg_probe_server(struct data_context *d)
+/* Connects to `database` as a new client would. Returns NULL with an empty `why` if a lock keeps new sessions
+ * out; each further attempt would occupy a connection slot until the lock is released.
+ *
+ * The statement timeout turns a wait for another session's lock into an error. The search path is set
+ * because the probe runs as a superuser, and the owner of the database could otherwise choose which functions
+ * it calls. A standby rejects serializable transactions. */
+static PGconn *connect_probe(struct data_context *d, const char *database, char why[static DATA_TEXT_SIZE],
+                             char state[static 6])
 {
         const struct pg_engine *pg = pg_get_engine(d);
-        char port[16], why[DATA_TEXT_SIZE];
+        char port[16];
         const struct pg_connect_option options[] = {
                 {"host", pg->postmaster.socket_dir},
                 {"port", port},
                 {"user", d->settings.user},
-                {"dbname", pg->conn != NULL ? PQdb(pg->conn) : "postgres"},
+                {"dbname", database},
                 {"application_name", "haven"},
-                {"options", "-c search_path=pg_catalog -c statement_timeout=1s"},
+                {"options",
+                 "-c search_path=pg_catalog -c statement_timeout=1s -c default_transaction_isolation=read\\ committed"},
                 {NULL, NULL}};
         uint64_t began = data_now_ms();
 
-        pg_set_interrupt_fd(-1);
         text_format(port, sizeof(port), "%u", pg->postmaster.port);
-        /* Do not connect, because each attempt would occupy a connection slot until the catalog lock is
-         * released. A locked server does not count as hung. */
+        why[0] = state[0] = '\0';
         if (are_new_sessions_locked_out(d))
+                return NULL;
+        PGconn *conn = pg_connect_with_state(options, FIRST_CONNECT_TIMEOUT_MS, why, DATA_TEXT_SIZE, state);
+        if (conn != NULL || data_now_ms() < began + FIRST_CONNECT_TIMEOUT_MS)
+                return conn;
+        why[0] = '\0';
+        return are_new_sessions_locked_out(d)
+                       ? NULL
+                       : pg_connect_with_state(options, INFINITE_TIMEOUT_MS, why, DATA_TEXT_SIZE, state);
+}
+
+/* Returns true if an error shows that the server cannot serve clients. */
+static bool is_server_failure(const struct data_context *d, const char *why, const char *state)
+{
+        /* Too many connections, a lock, a deadlock, a conflict with replay, and the timeouts. */
+        static const char busy[] = "53300,55P03,40P01,40001,57014,57P05,25P04";
+        const struct pg_engine *pg = pg_get_engine(d);
+
+        if (why[0] == '\0' || pg->stopping_pid == pg->postmaster.pid ||
+            (state[0] != '\0' && text_list_contains(busy, state)))
+                return false;
+        /* Clients of the virtual IP do not need the Unix socket. */
+        if (strcmp(why, strerror(ENOENT)) == 0 || strcmp(why, strerror(EACCES)) == 0)
+                return false;
+        return d->observed.role != DATA_ROLE_STARTING ||
+               (state[0] != '\0' && strcmp(state, SQLSTATE_CANNOT_CONNECT_NOW) != 0);
+}
+
+static void probe_tablespaces(const struct data_context *d)
+{
+        char path[PG_PATH_SIZE];
+        size_t n = strlen(pg_data_path(d, "pg_tblspc/", path));
+        DIR *links = opendir(path);
+
+        if (links == NULL)
+                return;
+        for (const struct dirent *e; (e = readdir(links)) != NULL;)
+                if (e->d_name[0] != '.') {
+                        text_copy(path + n, sizeof(path) - n, e->d_name);
+                        data_hang_probe_disk(path, TABLESPACE_DEPTH);
+                }
+        closedir(links);
+}
+
+bool pg_probe_server(struct data_context *d, char error[static DATA_WARNING_SIZE])
+{
+        static const char sql[] = "select count(*) from pg_catalog.pg_stat_activity";
+        char why[DATA_TEXT_SIZE], state[6];
+
+        if (pg_get_engine(d)->postmaster.socket_dir[0] == '\0')
                 return true;
-        PGconn *conn = pg_connect(options, FIRST_CONNECT_TIMEOUT_MS, why, sizeof(why));
-        if (conn == NULL && data_now_ms() >= began + FIRST_CONNECT_TIMEOUT_MS) {
-                if (are_new_sessions_locked_out(d))
-                        return true;
-                conn = pg_connect(options, INFINITE_TIMEOUT_MS, why, sizeof(why));
-        }
-        if (conn == NULL)
-                return strcmp(why, strerror(EAGAIN)) != 0;
-        (void)pg_execute(conn, INFINITE_TIMEOUT_MS, "select count(*) from pg_catalog.pg_stat_activity");
+        pg_set_interrupt_fd(-1);
+        PGconn *conn = connect_probe(d, "postgres", why, state);
+        /* An administrator may drop or close one database. */
+        if (strcmp(state, SQLSTATE_NO_SUCH_DATABASE) == 0 || strcmp(state, SQLSTATE_DATABASE_CLOSED) == 0)
+                conn = connect_probe(d, "template1", why, state);
+        if (strcmp(why, strerror(EAGAIN)) == 0)
+                return false;
+        PGresult *result = conn == NULL ? NULL : pg_query(conn, INFINITE_TIMEOUT_MS, sql, 0, NULL, state);
+        if (conn != NULL && result == NULL)
+                pg_copy_error_message(conn, why, sizeof(why));
+        if (is_server_failure(d, why, state))
+                text_copy(error, DATA_WARNING_SIZE, why);
+        PQclear(result);
         PQfinish(conn);
+        probe_tablespaces(d);
         return true;
 }
 

@@ -5,7 +5,7 @@
 #include "resource/database/engine.h"
 
 /* Implement probe() and kill_blocking_sessions() of struct data_engine. */
-bool pg_probe_server(struct data_context *d);
+bool pg_probe_server(struct data_context *d, char error[static DATA_WARNING_SIZE]);
 unsigned pg_kill_blocking_sessions(struct data_context *d);
 /* Terminates the WAL senders of clients outside the cluster, which a shutdown would wait for. Called during a
  * shutdown. */

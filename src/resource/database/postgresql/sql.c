@@ -49,7 +49,8 @@ static void ignore_notice(void *user, const PGresult *result)
 {
 }
 
-PGconn *pg_connect(const struct pg_connect_option *options, uint32_t ms, char *why, size_t why_size)
+static PGconn *connect_to_server(const struct pg_connect_option *options, PGVerbosity verbosity, uint32_t ms,
+                                 char *why, size_t why_size)
 {
         const char *names[OPTIONS_MAX + 1] = {0}, *values[OPTIONS_MAX + 1] = {0};
         PostgresPollingStatusType next = PGRES_POLLING_WRITING;
@@ -60,6 +61,7 @@ PGconn *pg_connect(const struct pg_connect_option *options, uint32_t ms, char *w
                 values[i] = options[i].value;
         }
         PGconn *conn = PQconnectStartParams(names, values, 0);
+        PQsetErrorVerbosity(conn, verbosity);
         while (conn != NULL && PQstatus(conn) != CONNECTION_BAD && next != PGRES_POLLING_OK) {
                 if (next == PGRES_POLLING_FAILED)
                         break;
@@ -75,7 +77,28 @@ PGconn *pg_connect(const struct pg_connect_option *options, uint32_t ms, char *w
                 PQfinish(conn);
                 return NULL;
         }
+        PQsetErrorVerbosity(conn, PQERRORS_DEFAULT);
         PQsetNoticeReceiver(conn, ignore_notice, NULL);
+        return conn;
+}
+
+PGconn *pg_connect(const struct pg_connect_option *options, uint32_t ms, char *why, size_t why_size)
+{
+        return connect_to_server(options, PQERRORS_DEFAULT, ms, why, why_size);
+}
+
+/* libpq shows the SQLSTATE of a connection error only in the verbose message: "53300: sorry, ...". */
+PGconn *pg_connect_with_state(const struct pg_connect_option *options, uint32_t ms, char *why,
+                              size_t why_size, char state[static 6])
+{
+        PGconn *conn = connect_to_server(options, PQERRORS_VERBOSE, ms, why, why_size);
+
+        state[0] = '\0';
+        if (conn == NULL && strspn(why, "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ") == 5 &&
+            strncmp(why + 5, ": ", 2) == 0) {
+                text_format(state, 6, "%.5s", why);
+                memmove(why, why + 7, strlen(why + 7) + 1);
+        }
         return conn;
 }
 

@@ -362,6 +362,7 @@ static void on_helper_failure(void *user, const char *text)
         /* Clear `stalled`, which means that haven-data's health query is waiting for the server's reply. That
          * query ended when haven-data exited. */
         c->view.status.stalled = false;
+        c->view.status.probe_error[0] = '\0';
         c->hang.report_age = SPAN_ZERO;
         /* If haven-data has exited without ever reporting, it could not start, and has already logged the
          * reason itself. */
@@ -385,16 +386,22 @@ static bool is_declared_hung(const struct database_resource *c)
 static void check_for_hang(struct database_resource *c)
 {
         struct resource *r = &c->r;
+        const char *error = hang_detector_probe_error(r);
 
-        hang_detector_tick(&c->hang, r, c->helper);
+        hang_detector_tick(&c->hang, r, c->helper, c->placement.has_alternative);
         c->view.unresponsive = hang_detector_suspects_hang(&c->hang, r);
         if (!c->view.unresponsive || !c->placement.has_alternative || r->maintenance || is_declared_hung(c))
                 return;
-        if (r->state == RESOURCE_STARTED && hang_detector_has_timed_out(&c->hang, r)) {
+        if (r->state == RESOURCE_STARTED && hang_detector_decide_failover(&c->hang, r)) {
                 c->hung_epoch = resource_epoch(r);
-                resource_report(r, RESOURCE_EV_PRIMARY_LOST,
+                if (error != NULL)
+                        resource_report(r, RESOURCE_EV_PRIMARY_LOST,
+                                        "cannot serve clients, so haven kills it: %s", error);
+                else
+                        resource_report(
+                                r, RESOURCE_EV_PRIMARY_LOST,
                                 "did not respond within the time set by 'hang-timeout', so haven kills it");
-        } else if (r->state == RESOURCE_STOPPING && r->config.status_timeout.us > 0 &&
+        } else if (r->state == RESOURCE_STOPPING && error == NULL && r->config.status_timeout.us > 0 &&
                    !epoch_is_none(c->view.status.epoch) &&
                    epoch_equal(c->view.status.epoch, resource_epoch(r))) {
                 c->hung_epoch = resource_epoch(r);

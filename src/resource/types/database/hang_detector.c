@@ -1,20 +1,34 @@
-/* Detects a hung database server from the reports of haven-data, or from their absence. */
+/* Detects a hung or failing database server from the reports of haven-data, or from their absence. */
 #include "resource/types/database/hang_detector.h"
 
 #include "base/log.h"
 #include "base/problem/problem.h"
+#include "base/text.h"
+
+#include <string.h>
 
 #define TIME_PER_TICK_MAX       span_s(1)
 #define HANG_SUSPICION_TIME_MAX span_s(10)
 /* The shortest time without a report after which haven-data counts as unresponsive. A working haven-data can
  * pause for up to 10 s between its attempts to start the server. */
 #define REPORT_TIMEOUT_MIN span_s(15)
+/* The time in which a node is certain to have probed its server and reported the result. */
+#define PROBE_ROUND span_s(8)
+/* The delay of a failover for an error from which an earlier failover has not led away. */
+#define REPEATED_ERROR_DELAY span_s(600)
 
 static const struct problem_type server_hung = {
         .code = "data-server-hung",
         .severity = SEVERITY_REDUNDANCY_LOST,
         .remedy =
                 "check the disks and the load of that node; if the server does not recover, kill its processes, and haven starts it again",
+};
+
+static const struct problem_type server_refusing = {
+        .code = "data-server-refusing",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .remedy =
+                "fix the reported error on that node; if the server needs a restart, kill its processes, and haven starts it again",
 };
 
 static span hang_timeout(const struct resource *r)
@@ -27,15 +41,28 @@ static span helper_report_timeout(const struct resource *r)
         return span_max(hang_timeout(r), REPORT_TIMEOUT_MIN);
 }
 
+static bool is_probe_unsuccessful(const struct data_observed_state *is)
+{
+        return is->stalled || is->probe_error[0] != '\0';
+}
+
+const char *hang_detector_probe_error(const struct resource *r)
+{
+        const struct data_observed_state *is = &resource_get_replica_view(r)->status;
+
+        return is->probe_error[0] == '\0' ? NULL : is->probe_error;
+}
+
 void hang_detector_on_status(struct hang_detector *h, const struct data_observed_state *is)
 {
         h->report_age = SPAN_ZERO;
         h->restarted = false;
-        if (!is->stalled)
+        if (!is_probe_unsuccessful(is))
                 h->stall_time = SPAN_ZERO;
 }
 
-void hang_detector_tick(struct hang_detector *h, const struct resource *r, struct data_helper *process)
+void hang_detector_tick(struct hang_detector *h, const struct resource *r, struct data_helper *process,
+                        bool has_alternative)
 {
         instant now = instant_now();
         span step = span_min(span_between(h->last_tick, now), TIME_PER_TICK_MAX);
@@ -46,8 +73,14 @@ void hang_detector_tick(struct hang_detector *h, const struct resource *r, struc
                 h->stall_time = h->report_age = SPAN_ZERO;
                 return;
         }
-        h->stall_time =
-                resource_get_replica_view(r)->status.stalled ? span_add(h->stall_time, step) : SPAN_ZERO;
+        bool unsuccessful = is_probe_unsuccessful(&resource_get_replica_view(r)->status);
+        h->stall_time = unsuccessful ? span_add(h->stall_time, step) : SPAN_ZERO;
+        h->alternative_time =
+                unsuccessful && has_alternative ? span_add(h->alternative_time, step) : SPAN_ZERO;
+        h->serving_time =
+                r->state == RESOURCE_STARTED && !unsuccessful ? span_add(h->serving_time, step) : SPAN_ZERO;
+        if (h->serving_time.us >= PROBE_ROUND.us)
+                h->fatal_error[0] = '\0';
         h->report_age = supervised ? span_add(h->report_age, step) : SPAN_ZERO;
         if (h->restarted || h->report_age.us < helper_report_timeout(r).us || h->stall_time.us > 0)
                 return;
@@ -72,22 +105,51 @@ bool hang_detector_has_timed_out(const struct hang_detector *h, const struct res
                                           (h->restarted && h->report_age.us >= helper_report_timeout(r).us));
 }
 
+/* Returns true if this node's primary was killed for the present error, and has not worked since. */
+static bool is_error_repeated(const struct hang_detector *h, const struct resource *r)
+{
+        const char *error = hang_detector_probe_error(r);
+
+        return error != NULL && strcmp(error, h->fatal_error) == 0 &&
+               h->stall_time.us < REPEATED_ERROR_DELAY.us;
+}
+
+bool hang_detector_decide_failover(struct hang_detector *h, const struct resource *r)
+{
+        const char *error = hang_detector_probe_error(r);
+
+        if (!hang_detector_has_timed_out(h, r))
+                return false;
+        if (error == NULL)
+                return true;
+        if (h->alternative_time.us < PROBE_ROUND.us || is_error_repeated(h, r))
+                return false;
+        text_copy(h->fatal_error, sizeof(h->fatal_error), error);
+        return true;
+}
+
 void hang_detector_report_problems(const struct hang_detector *h, const struct resource *r,
                                    const struct problem_sink *to)
 {
+        const char *error = hang_detector_probe_error(r);
+        char symptom[DATA_TEXT_SIZE] = "or its disk does not respond";
+        const struct problem_type *type = error == NULL ? &server_hung : &server_refusing;
+
         if (!hang_detector_suspects_hang(h, r))
                 return;
+        if (error != NULL)
+                text_format(symptom, sizeof(symptom), "cannot serve clients: %s", error);
         if (!resource_should_be_primary(r)) {
-                problem_raise(to, &server_hung, "the replica or its disk does not respond")->disqualifies =
-                        true;
+                problem_raise(to, type, "the replica %s", symptom)->disqualifies = true;
                 return;
         }
         const char *consequence =
                 hang_timeout(r).us == 0 ? "haven does not fail over, because the setting 'hang-timeout' is 0"
                 : r->maintenance        ? "haven does not fail over in maintenance mode"
-                : hang_detector_has_timed_out(h, r)
+                : is_error_repeated(h, r)
+                        ? "haven delays the next failover, because the last one has not helped"
+                : hang_detector_has_timed_out(h, r) && h->alternative_time.us == 0
                         ? "haven does not kill the server, because no replica can take over"
                         : "a synchronous replica takes over after the time set by 'hang-timeout'";
-        problem_raise(to, &server_hung, "the primary or its disk does not respond; %s", consequence)
-                ->severity = SEVERITY_SERVICE_DOWN;
+        problem_raise(to, type, "the primary %s; %s", symptom, consequence)->severity = SEVERITY_SERVICE_DOWN;
 }

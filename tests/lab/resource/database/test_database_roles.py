@@ -12,6 +12,7 @@ from databases_haven import ENGINES, GROUP
 from lab import now, wait_for
 from lab.hang import Hang
 from lab.health import problems, wait_cleared, wait_problem
+from lab.tools import run
 
 pytestmark = pytest.mark.memory
 
@@ -27,6 +28,15 @@ for statement in sys.argv[1:]:
     connection.cursor().execute(statement)
 print('ready', flush=True)
 time.sleep(3600)
+"""
+COMMITS = """
+import time
+connection = %s
+for _ in range(1000):
+    connection.cursor().execute("insert into customers values ('more')")
+    connection.commit()
+    print('committed', flush=True)
+    time.sleep(0.5)
 """
 POOL = """
 import time
@@ -149,6 +159,80 @@ def test_a_primary_whose_disk_hangs_fails_over(request, lab):
         db.c.wait_group(GROUP, "beta", timeout=90)
     hang.mend()
     db.wait_primary("beta")
+
+
+def refuse_clients(db, name, refuse=True):
+    """New sessions fail, and existing ones keep working."""
+    config = db.c.machine(name).run("sh", "-c", "ls /etc/postgresql/*/main/postgresql.conf || ls /var/lib/postgresql/main/postgresql.conf")
+    db.c.machine(name).run("sh", "-c", "cat >>" + config.stdout.strip(),
+                           input="session_preload_libraries = '%s'\n" % ("missing" if refuse else ""))
+    db.c.machine(name).kill(db.server(name), signal.SIGHUP)
+
+
+def test_a_primary_that_refuses_clients_fails_over_only_to_a_replica_that_accepts_them(request, lab):
+    db = Database(request, lab, "postgresql", "hang-timeout = 2s")
+    server, epoch = db.server("alpha"), db.group()["epoch"]
+    with db.written():
+        session = db.c.machine("alpha").start("session", sys.executable, "-c", COMMITS % ADMINISTRATOR["postgresql"])
+        wait_for(lambda: "committed" in session.output(), 30, session.output)
+        refuse_clients(db, "alpha")
+        refuse_clients(db, "beta")
+        wait_problem(db.c, "data-server-refusing", node="beta")
+        cause = wait_problem(db.c, "data-server-refusing", node="alpha", severity="service-down")["cause"]
+        assert 'file "missing"' in cause
+        enough = session.output().count("committed") + 24  # Outlasts every delay of a failover.
+        wait_for(lambda: session.output().count("committed") >= enough, 60, session.output, 0.2)
+        assert (db.server("alpha"), db.group()["epoch"]) == (server, epoch)
+
+        refuse_clients(db, "beta", False)
+        db.c.wait_group(GROUP, "beta", timeout=90)
+        wait_for(lambda: db.server("alpha") not in ([], server), 60, "the former primary is restarted", 0.1)
+        refuse_clients(db, "alpha", False)
+        db.wait_primary("beta")
+    wait_cleared(db.c, "data-server-refusing")
+
+
+def test_a_mariadb_primary_that_cannot_start_sessions_fails_over(request, lab):
+    db = Database(request, lab, "mariadb", "hang-timeout = %ds" % HANG_TIMEOUT)
+    with db.written():
+        db.sql("alpha", "set global thread_cache_size = 0; flush threads")
+        run("setpriv", "--reuid=mysql", "--regid=mysql", "--clear-groups", "prlimit", "--pid=%d" % db.server("alpha")[0], "--nproc=1:")
+        assert "create a new thread" in wait_problem(db.c, "data-server-refusing", node="alpha")["cause"]
+        db.wait_primary("beta")
+
+
+def test_a_primary_without_its_shared_memory_fails_over(request, lab):
+    db = Database(request, lab, "postgresql", "hang-timeout = %ds" % HANG_TIMEOUT)
+    with db.written():
+        db.c.machine("alpha").run("sh", "-c", "rm /dev/shm/PostgreSQL.*")
+        db.wait_primary("beta")
+
+
+def test_a_primary_whose_tablespace_hangs_fails_over(request, lab):
+    db = Database(request, lab, "postgresql", "hang-timeout = %ds" % HANG_TIMEOUT)
+    location = ENGINES["postgresql"].places["lib"] + "/fast"
+    for machine in db.c.machines():
+        machine.run("install", "-d", "-o", "postgres", "-m", "700", location)
+    db.sql("alpha", "create tablespace fast location '%s'" % location)
+    with db.written():
+        hang = Hang(db.c.machine("alpha"), location)
+        db.c.wait_group(GROUP, "beta", timeout=90)
+    hang.mend()
+    db.wait_primary("beta")
+
+
+def test_an_error_that_follows_the_primary_does_not_move_it_back_and_forth(request, lab):
+    db = Database(request, lab, "postgresql", "hang-timeout = 2s")
+    if int(db.sql("alpha", "show server_version_num")) < 170000:
+        pytest.skip("login triggers need PostgreSQL 17 or later")
+    # Only the probe is refused, so that a former primary can rejoin.
+    db.sql("alpha", "create function refuse() returns event_trigger language plpgsql as $$begin if not pg_is_in_recovery() and "
+                    "current_setting('synchronous_commit') = 'on' and current_setting('statement_timeout') = '1s' "
+                    "then raise 'closed'; end if; end$$; "
+                    "create event trigger refuse on login execute function refuse()")
+    db.c.wait_group(GROUP, "beta", timeout=90)
+    db.c.wait_status(lambda s: any("has not helped" in p["cause"] for p in problems(s, "data-server-refusing", node="alpha")),
+                     "the group stays on alpha", timeout=120)
 
 
 @BOTH

@@ -51,6 +51,22 @@ def test_a_locked_catalog_is_not_a_hang(group, catalog):
     session.close()
 
 
+def test_a_closed_database_and_a_removed_socket_are_no_failure(group):
+    g = group("alpha", "beta")
+    alpha, beta = g.first("alpha")
+
+    def assert_next_probes_pass():
+        after_next_probe = time.monotonic() + 7
+        wait_for(lambda: min(alpha.seen["at"], beta.seen["at"]) > after_next_probe, WAIT, alpha.story, 0.1)
+        assert alpha.seen["probe_error"] == beta.seen["probe_error"] == ""
+
+    alpha.ask("alter role postgres set default_transaction_isolation = serializable")
+    alpha.ask("update pg_database set datallowconn = false where datname = 'postgres'")
+    assert_next_probes_pass()
+    os.remove("%s/sockets/.s.PGSQL.%d" % (g.place, alpha.port))
+    assert_next_probes_pass()
+
+
 def has_checkpointed_since_promotion(node):
     with open(node.log(), errors="replace", encoding="utf-8") as f:
         log = f.read().rpartition("ready to accept connections")[2]

@@ -75,6 +75,10 @@ class Publisher:
                  "publication shop with (failover = true)" % self.c.address)
         self.wait_result("reports", "select srsubstate from pg_subscription_rel", "r")
 
+    def wait_copy(self):
+        """Until beta has a copy of the slot, which does not depend on haven's help here."""
+        wait_for(lambda: self.sql("alpha", "select pg_log_standby_snapshot()") and self.sql("beta", COPY) == "1", WAIT, self.c.story, 0.2)
+
     def assert_subscriber_equals(self, primary):
         self.sql(primary, "insert into haven_rows values (-1)")
         self.wait_result("reports", CONTENTS, self.sql(primary, CONTENTS))
@@ -95,7 +99,7 @@ class Publisher:
 def test_subscriber_never_receives_a_discarded_transaction(request, lab):
     db = Publisher(request, lab)
     db.subscribe()
-    db.wait_result("beta", COPY, "1")
+    db.wait_copy()
     db.isolate("alpha")
     db.sql("alpha", "set synchronous_commit = local", "insert into haven_rows select generate_series(1, 2000)")
     db.wait_failover("alpha")
@@ -198,7 +202,7 @@ def test_subscriber_equals_the_database_after_random_role_changes(request, lab):
     choose = random.Random(choose_seed()).choice
     db = Publisher(request, lab)
     db.subscribe()
-    db.wait_result("beta", COPY, "1")
+    db.wait_copy()
     writer = databases.Writer(lab.add_client(), "postgresql", db.c.address, clients=2, interval=0.02)
     primary = "alpha"
     for number in range(20):
