@@ -26,15 +26,22 @@ process for all addresses that use the same URLs and credentials.
 
 ## Start and stop
 
-The node adds the address to its interface, and reads the assignment from the provider. If the provider routes the address elsewhere, the
-node assigns it, and reads again until the provider confirms the change. Only then is the address started, and only then do the resources
-that are listed after it start. The node sends no ARP probes or announcements for the address.
+The node adds the address to its interface, assigns it, and reads the assignment until the provider confirms the change. The address is then
+started, and the resources that are listed after it start. If the provider has accepted the assignment but the reads fail, the address
+starts without the confirmation. Consecutive addresses of a group are assigned at the same time. The node sends no ARP probes or
+announcements for the address.
 
 A failover does not involve the previous node. A stop removes the address from the interface but does not unassign it at the provider,
 because the next active node might already have it.
 
 Before a switchover, the target node checks the API. If the check fails twice, the switchover is canceled and the group keeps running,
 unless no other node can run the group. A failback waits until a start that is in progress has finished.
+
+## The last known holder
+
+The cluster remembers the node for which the provider last accepted or confirmed an assignment. That node presumably still gets the traffic,
+so it can start the address while the API is down, and verifies the assignment later. If another node tries in vain to assign the address
+for 10 s while the last known holder is online, the group returns to the holder. *haven move* to the holder needs no check of the API.
 
 ## Verification
 
@@ -59,11 +66,17 @@ An error of the API does not affect a running group whose address is in place. O
 
 - If the API does not answer or reports a temporary error, the node retries with pauses of up to 8 s. This does not count against the
   group's *restart* setting. After *provider-timeout*, the group moves to another node if one is healthy, and otherwise the node keeps
-  trying. A node that has timed out is avoided for five times *provider-timeout*, or until you run *haven clear* there.
-- If the API reports that its rate limit is exceeded, all requests of the node pause. The pause follows the header Retry-After, up to 5
-  minutes, and is longer if the error persists.
-- If the provider refuses four requests in a row, for example because of a missing permission, the address fails with the provider's
-  error message. The group then fails over as after any other failure.
+  trying. A node that has given way is avoided for five times *provider-timeout*, until its readiness check recovers from a failure, or
+  until you run *haven clear* there.
+- If the API reports that its rate limit is exceeded, the node pauses its reads or its assignments, whichever was throttled. The pause
+  follows the header Retry-After, up to 5 minutes, and is longer if the error persists.
+- If the provider refuses four assignments in a row, for example because of a missing permission, the node does not wait for
+  *provider-timeout*. The group moves to another node if one is healthy, and otherwise the node keeps trying.
+
+If a start has waited for the provider for 15 s, *haven health* lists the problem *provider-unassigned*.
+
+A node keeps the provider's identifiers, the contents of the credentials file, and its temporary key or token until it has obtained new
+ones, or until havend restarts. A failover therefore works while the metadata service or the identity service is down.
 
 ## Readiness check
 
@@ -90,6 +103,8 @@ account share the provider's limit, and haven does not know about them.
 :  not limited
 :  *provider-interval*
 
+For a script, the pauses between retries grow to an eighth of *provider-interval* if that exceeds 8 s, and to 2 minutes after throttling.
+
 # PROVIDERS
 
 *hetzner-floating*
@@ -110,7 +125,8 @@ account share the provider's limit, and haven does not know about them.
 
 *aws-route*
 	An address outside the VPC's range, IPv4 or IPv6, for which each table in *provider-route-tables* has a host route. haven points these
-	routes to the node's interface. The check makes a dry run, and verifies that the interface's source/destination check is disabled.
+	routes to the node's interface. If a table cannot be changed, haven changes the others and lists a problem.
+	The check makes a dry run, and verifies that the interface's source/destination check is disabled.
 
 *openstack-floating*
 	A floating IP of OpenStack, which haven associates with the first fixed IPv4 address of the node's port. OpenStack translates the
@@ -154,7 +170,8 @@ consists of *PATH*, *LC_ALL*, *HAVEN_NODE* (the name of this node) and *HAVEN_DE
 
 *assign*
 	Asks the provider to route the address to this node, and need not wait for the result. haven may repeat this action, and kills the
-	program when the group stops or the lease expires. The action must therefore work from any state, and without the previous node.
+	program when the group stops or the lease expires. The action must therefore work from any state, and without the previous node. In a
+	failover, *assign* runs before *status*, and can run although the address is already here.
 
 *check*
 	Runs after *status* in the readiness check. Tests that *assign* would work, without changing anything.

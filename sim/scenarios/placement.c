@@ -306,7 +306,58 @@ static void test_failback_awaits_cloud_start(struct scenario_context *s)
         scenario_expect_holder(s, 0, 0);
 }
 
+/* The provider's API is down, and group0 is stuck in its start on node 1 while node 0, which still gets the
+ * traffic, has returned. All nodes but node 1 are degraded. */
+static void strand_group_away_from_holder(struct scenario_context *s)
+{
+        for (uint8_t node = 1; node < 3; node++)
+                world_set_service_faults(s->w, node, (struct service_faults){.start_delay = span_s(60)});
+        world_set_degraded(s->w, 2, 0, true);
+        world_power_off(s->w, 0);
+        world_set_degraded(s->w, 0, 0, true);
+        scenario_run_for(s, span_s(3));
+        world_power_on(s->w, 0);
+        scenario_run_for(s, span_s(3));
+        world_report_provider_holder(s->w, 0, 0);
+        scenario_run_for(s, span_s(5));
+}
+
+static void test_returns_to_provider_holder(struct scenario_context *s)
+{
+        strand_group_away_from_holder(s);
+        world_set_service_faults(s->w, 1, (struct service_faults){0});
+        world_set_degraded(s->w, 1, 0, true);
+        scenario_run_for(s, span_s(5));
+        scenario_expect_holder(s, 0, 0);
+
+        /* An outdated report does not move a group that has started. */
+        world_report_provider_holder(s->w, 0, 1);
+        scenario_run_for(s, span_s(10));
+        scenario_expect_holder(s, 0, 0);
+}
+
+static void test_move_to_provider_holder(struct scenario_context *s)
+{
+        strand_group_away_from_holder(s);
+        struct epoch before = world_group_epoch(s->w, 0, 0);
+        scenario_move_group(s, 0, 2);
+        scenario_run_for(s, span_s(1));
+        scenario_expect(s, epoch_equal(world_group_epoch(s->w, 0, 0), before),
+                        "group0 moved to a degraded node");
+        scenario_move_group(s, 0, 0);
+        scenario_run_for(s, span_s(1));
+        scenario_expect(s, !epoch_equal(world_group_epoch(s->w, 0, 0), before), "the move was refused");
+}
+
 const struct scenario scenarios_placement[] = {
+        {"move-to-provider-holder",
+         "a group can be moved to a degraded node only if a cloud provider routes its addresses there",
+         {.nodes = 3, .remote_start = true},
+         test_move_to_provider_holder},
+        {"returns-to-provider-holder",
+         "among degraded nodes, a group prefers the one to which a cloud provider still routes its addresses",
+         {.nodes = 3, .remote_start = true},
+         test_returns_to_provider_holder},
         {"failback-waits-for-a-remote-start",
          "a failback does not interrupt a start that has sent requests to a cloud provider",
          {.nodes = 3, .remote_start = true},

@@ -197,6 +197,18 @@ void world_set_degraded(struct world *w, uint8_t node, uint8_t group, bool degra
         machine_report_eligibility(w, &w->machine[node], group);
 }
 
+void world_report_provider_holder(struct world *w, uint8_t group, uint8_t holder)
+{
+        for (struct machine *m = w->machine; m < w->machine + w->config.nodes; m++) {
+                int index = m->core_up && !m->paused ? machine_group_index(w, m, group) : -1;
+                if (index >= 0)
+                        machine_process_event(w, m,
+                                              &(struct cluster_event){.type = CLUSTER_EV_PROVIDER_HOLDER,
+                                                                      .group = (uint8_t)index,
+                                                                      .node = holder});
+        }
+}
+
 void world_set_prerequisite_missing(struct world *w, uint8_t node, uint8_t group, bool unable)
 {
         world_update_time_stats(w, w->now);

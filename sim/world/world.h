@@ -211,6 +211,8 @@ void world_fail_group(struct world *w, uint8_t node, uint8_t group);
 void world_restart_in_place(struct world *w, uint8_t node, uint8_t group, span length);
 /* Sets whether a health check for the group fails on the node, so that other nodes are preferred. */
 void world_set_degraded(struct world *w, uint8_t node, uint8_t group, bool degraded);
+/* Tells the running nodes that a cloud provider routes the group's addresses to `holder`. */
+void world_report_provider_holder(struct world *w, uint8_t group, uint8_t holder);
 /* Sets whether the node lacks a prerequisite of the group: a carrier, an interface or its own address. A
  * start on the node waits for the prerequisite. */
 void world_set_prerequisite_missing(struct world *w, uint8_t node, uint8_t group, bool unable);

@@ -426,6 +426,7 @@ void cluster_step(struct cluster *c, const struct cluster_event *event, struct c
         case CLUSTER_EV_DETACH: detach_request(c); break;
         case CLUSTER_EV_FENCED: fencing_on_result(c, event); break;
         case CLUSTER_EV_LOCK_REQUEST: lock_set_requested(c, event->text, event->yes); break;
+        case CLUSTER_EV_PROVIDER_HOLDER: eligibility_set_provider_holder(c, event->group, event->node); break;
         case CLUSTER_EV_PENALTY:
                 if (event->penalty < c->penalty)
                         c->penalty_lowered_at = c->now;

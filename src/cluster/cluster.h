@@ -158,6 +158,9 @@ enum cluster_event_type {
         /* `penalty` is the new amount by which failing health checks lower this node's preference score for
          * all groups. */
         CLUSTER_EV_PENALTY,
+        /* `node` is the node to which a cloud provider was last known to route all addresses of `group`, or
+         * NODE_NONE. The event may be repeated. */
+        CLUSTER_EV_PROVIDER_HOLDER,
         /* `wait` is the time after the end of a lease within which the watchdog resets this node; 0: the
          * watchdog is not armed. */
         CLUSTER_EV_WATCHDOG,

@@ -312,6 +312,8 @@ enum command_error lock_revoke(struct cluster *c, uint8_t g);
 /* placement/eligibility.c */
 /* Returns whether the node may be granted a lock. */
 bool eligibility_allows_locks(const struct cluster *c, uint8_t node);
+/* Handles CLUSTER_EV_PROVIDER_HOLDER. */
+void eligibility_set_provider_holder(struct cluster *c, uint8_t g, uint8_t node);
 enum eligibility eligibility_of_node(const struct cluster *c, uint8_t g, uint8_t node);
 /* Returns whether any of the groups in the mask `colocated` has failed on the node. */
 bool eligibility_any_group_failed(const struct cluster *c, uint64_t colocated, uint8_t node);

@@ -56,7 +56,7 @@ static bool can_colocated_groups_run_on(const struct cluster *c, uint8_t g, uint
         uint64_t unit = placement_colocated_groups(&q, g);
         for (uint8_t i = 0; i < c->settings->group_count; i++)
                 others |= p[i].to == node ? 1ULL << i : 0;
-        return placement_eligibility_for_groups(&q, unit, node) == ELIGIBILITY_OK &&
+        return placement_is_move_target(&q, unit, node) &&
                placement_groups_fit_on_node(&q, unit, others & ~unit, node, NULL);
 }
 

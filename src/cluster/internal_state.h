@@ -82,6 +82,9 @@ struct group_ownership {
         /* `degraded`: other nodes are preferred for the group. `not_ready`: this node cannot run the group at
          * all. */
         bool degraded, not_ready;
+        /* The bit of the node that CLUSTER_EV_PROVIDER_HOLDER has named, or 0, and when that last changed. */
+        uint64_t provider_holder;
+        instant provider_holder_since;
         bool adopted; /* in OWNERSHIP_STARTING: an earlier haven-core began the start */
         /* If `adopted` is set: the group had finished starting before haven-core restarted. */
         bool was_started;

@@ -122,6 +122,33 @@ static bool is_flapping(const struct cluster *c, uint8_t g, uint8_t node)
         return false;
 }
 
+/* A new holder counts only after this time. The report can be about a node that has just lost the group, and
+ * following it at once could move the group back and forth. */
+#define PROVIDER_HOLDER_SETTLE_TIME span_s(3)
+
+void eligibility_set_provider_holder(struct cluster *c, uint8_t g, uint8_t node)
+{
+        uint64_t holder = node == NODE_NONE ? 0 : 1ULL << node;
+
+        if (c->ownership[g].provider_holder != holder)
+                c->ownership[g].provider_holder_since = c->now;
+        c->ownership[g].provider_holder = holder;
+}
+
+/* Returns the group's entry of placement_query.provider_holder. A group that has started stays where it is,
+ * because its node has more recent knowledge than this one. */
+static uint64_t settled_provider_holder(const struct cluster *c, uint8_t g, const struct assignment *a)
+{
+        const struct group_ownership *t = &c->ownership[g];
+
+        if (!t->provider_holder ||
+            instant_before(c->now, instant_add(t->provider_holder_since, PROVIDER_HOLDER_SETTLE_TIME)))
+                return 0;
+        bool started = a && a->owner != NODE_NONE && peer_is_online(c, a->owner) &&
+                       cluster_group_report(c, a->owner, g).state == OWNERSHIP_STARTED;
+        return started ? t->provider_holder & 1ULL << a->owner : t->provider_holder;
+}
+
 void placement_build_query(const struct cluster *c, struct placement_query *ret_query)
 {
         struct placement_query *q = ret_query;
@@ -137,6 +164,7 @@ void placement_build_query(const struct cluster *c, struct placement_query *ret_
                 const struct cluster_group *group = &c->settings->group[g];
                 const struct assignment *a = document_find_group_hinted(q->document, group->id, g);
                 q->stable[g] = 0;
+                q->provider_holder[g] = settled_provider_holder(c, g, a);
                 for (uint8_t i = 0; i < c->settings->node_count; i++) {
                         q->eligibility[g][i] =
                                 (uint8_t)(node[i] == ELIGIBILITY_OK ? eligibility_for_group(c, g, a, i)

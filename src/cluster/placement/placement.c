@@ -212,6 +212,28 @@ enum eligibility placement_eligibility_for_groups(const struct placement_query *
         return worst;
 }
 
+/* Returns the node to which a cloud provider still routes the addresses of all groups in the mask `unit`, if
+ * that node is degraded, and otherwise NODE_NONE. While the provider's API is down, all nodes are degraded,
+ * and only this one can serve. */
+static uint8_t degraded_provider_holder(const struct placement_query *q, uint64_t unit)
+{
+        uint64_t nodes = UINT64_MAX;
+
+        for (uint64_t left = unit; left; left &= left - 1)
+                if (q->settings->group[__builtin_ctzll(left)].remote_start)
+                        nodes &= q->provider_holder[__builtin_ctzll(left)];
+        if (nodes == 0 || nodes == UINT64_MAX)
+                return NODE_NONE;
+        uint8_t node = (uint8_t)__builtin_ctzll(nodes);
+        return placement_eligibility_for_groups(q, unit, node) == ELIGIBILITY_DEGRADED ? node : NODE_NONE;
+}
+
+bool placement_is_move_target(const struct placement_query *q, uint64_t unit, uint8_t node)
+{
+        return placement_eligibility_for_groups(q, unit, node) == ELIGIBILITY_OK ||
+               degraded_provider_holder(q, unit) == node;
+}
+
 /* Returns the one among the colocated `groups` whose node list, failback setting and name apply to all of
  * them. */
 static uint8_t find_main_group(const struct cluster_settings *s, uint64_t groups)
@@ -365,7 +387,7 @@ static struct placement choose_node(const struct placement_context *s, const str
         uint8_t node;
 
         if (u->move_target != NODE_NONE && u->move_target != u->owner &&
-            placement_eligibility_for_groups(s->q, u->groups, u->move_target) == ELIGIBILITY_OK &&
+            placement_is_move_target(s->q, u->groups, u->move_target) &&
             fits_without_displacing(s, u, u->move_target))
                 return make_placement(u->move_target, PLACEMENT_MANUAL_MOVE);
         if (u->rank == RANK_ELIGIBLE && fits_by_displacing(s, u, u->owner))
@@ -376,6 +398,9 @@ static struct placement choose_node(const struct placement_context *s, const str
         node = find_best_node(s, u, ELIGIBILITY_OK, fits_by_displacing);
         if (node != NODE_NONE)
                 return make_placement(node, PLACEMENT_DISPLACES_OTHERS);
+        node = degraded_provider_holder(s->q, u->groups);
+        if (node != NODE_NONE && fits_without_displacing(s, u, node))
+                return make_placement(node, PLACEMENT_DEGRADED_NODE);
         if (u->rank == RANK_DEGRADED && fits_without_displacing(s, u, u->owner))
                 return make_placement(u->owner, PLACEMENT_DEGRADED_NODE);
         node = find_best_node(s, u, ELIGIBILITY_DEGRADED, fits_without_displacing);

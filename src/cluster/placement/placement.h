@@ -62,6 +62,8 @@ struct placement_query {
         uint16_t penalty[CLUSTER_NODES_MAX]; /* how much each node's preference score is lowered */
         /* per group; bit i: node i has been stable long enough for failback */
         uint64_t stable[CLUSTER_GROUPS_MAX];
+        /* per group; bit i: a cloud provider still routes the group's addresses to node i */
+        uint64_t provider_holder[CLUSTER_GROUPS_MAX];
 };
 
 enum placement_reason {
@@ -103,6 +105,9 @@ uint64_t placement_colocated_groups(const struct placement_query *q, uint8_t g);
 /* Returns the node's worst eligibility for any of the colocated groups in the bit mask `unit`. */
 enum eligibility placement_eligibility_for_groups(const struct placement_query *q, uint64_t unit,
                                                   uint8_t node);
+/* Returns whether `haven move` may move the colocated groups in the bit mask `unit` to the node, capacity
+ * aside. */
+bool placement_is_move_target(const struct placement_query *q, uint64_t unit, uint8_t node);
 /* Returns whether the node's capacity and the setting `apart` allow the groups in the mask `unit` to run on
  * `node` next to the groups in `others`. If not, *ret_stranger is the group that conflicts by `apart`, or
  * CLUSTER_GROUPS_MAX if capacity is lacking. `ret_conflict` may be NULL. */

@@ -45,6 +45,7 @@ static void build_placement_query(const struct cluster_model *p, struct placemen
         memset(q->penalty, 0, sizeof(q->penalty));
         for (uint8_t g = 0; g < p->settings->group_count; g++) {
                 q->stable[g] = UINT64_MAX;
+                q->provider_holder[g] = 0;
                 for (uint8_t i = 0; i < p->settings->node_count; i++)
                         q->eligibility[g][i] = (uint8_t)get_node_eligibility(p, g, i);
         }

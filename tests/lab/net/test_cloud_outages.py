@@ -110,3 +110,31 @@ def test_group_starts_when_the_refusals_end(lab, cluster):
     s.cloud.failing = None
     s.wait_served("beta")
     assert not problems(s.c["beta"].status(), "failure-recorded")
+
+
+@pytest.mark.parametrize("absence", ["partition", "power cut"])
+def test_group_returns_to_the_last_holder_without_the_api(lab, cluster, absence):
+    s = Site(lab, cluster, "aws-route", OFTEN, body=process_text().replace("warm = yes", ""), service=None).start()
+    wait_healthy(s.c)
+    s.cloud.failing = 503
+    wait_problem(s.c, "provider-unreachable", node="beta")
+    began = now()
+    lab.silence(s.c.machine("alpha")) if absence == "partition" else s.c.power_cut("alpha")
+    wait_for(lambda: s.cloud.writes(began), 60, "beta tries to assign the address")
+    lab.heal() if absence == "partition" else s.c.power_on("alpha")
+    s.wait_served("alpha")
+
+
+def test_move_to_the_last_holder_needs_no_api(lab, cluster):
+    s = Site(lab, cluster, "hetzner-floating", OFTEN).start()
+    wait_healthy(s.c)
+    s.cloud.failing = 503
+    wait_problem(s.c, "provider-unreachable", node="beta")
+    s.c.haven("stop", "web")
+    wait_problem(s.c, "provider-unreachable", node="alpha")
+    s.c.haven("standby", "alpha")
+    s.c.haven("start", "web", check=False)
+    s.c.wait_group("web", "beta", state="starting")
+    s.c.haven("online", "alpha")
+    s.c.haven("move", "web", "alpha")
+    s.wait_served("alpha")

@@ -12,6 +12,7 @@
 #include "base/text.h"
 #include "config/node_overrides.h"
 #include "net/address/reachability.h"
+#include "resource/types/address/address_provider.h"
 
 #include <string.h>
 
@@ -226,6 +227,28 @@ static void update_expected_vip_holders(struct core *core, int group, instant no
         }
 }
 
+/* Tells the state machine to which node the cloud providers still route all addresses of the group. */
+static void report_provider_holder(struct core *core, int group)
+{
+        const struct config_group *g = &core->config->group[group];
+        bool first = true;
+        int holder = -1;
+
+        for (const struct config_resource *r = g->resource; r < g->resource + g->resource_count; r++) {
+                if (config_as_address(r)->provider.type == PROVIDER_NONE)
+                        continue;
+                int node =
+                        address_provider_find_holder(&core_attribute_ops, core, core->config, &r->address.ip);
+                holder = first || node == holder ? node : -1;
+                first = false;
+        }
+        if (!first)
+                core_dispatch_event(
+                        core, &(struct cluster_event){.type = CLUSTER_EV_PROVIDER_HOLDER,
+                                                      .group = (uint8_t)group,
+                                                      .node = holder < 0 ? NODE_NONE : (uint8_t)holder});
+}
+
 /* --- Gateways --- */
 
 /* Returns whether `node` reports any problem about `object`, which names a gateway or another neighbor on the
@@ -393,6 +416,7 @@ void core_raise_address_problems(struct core *core, const struct problem_sink *t
         faults.count = 0;
         for (int g = 0; g < (int)core->config->group_count; g++) {
                 update_expected_vip_holders(core, g, to->now, &faults);
+                report_provider_holder(core, g);
                 groups |= (uint64_t)(engine_get_address(core->engine, g, 0) != NULL) << g;
         }
         for (size_t i = 0; i < faults.count; i++)
