@@ -200,11 +200,26 @@ def test_ten_crashes_of_a_redis_primary_never_empty_the_replica(start):
     for count in range(100, 1100, 100):
         fill(c[primary], 1, count)
         wait_for(lambda: redis(c[replica], "dbsize") == str(count), 60, "the replica has the keys")
-        c[primary].sh("kill -KILL $(cat /run/redis/redis-server.pid)")
+        c[primary].sh("kill -KILL $(cat /var/run/redis/redis-server.pid)")
         c.wait_group("db", replica)
         primary, replica = replica, primary
-        wait_for(lambda: "master_link_status:up" in redis(c[replica], "info replication"), 60, "the restarted server replicates")
+        wait_replica(c, replica)
         assert [redis(c[name], "dbsize") for name in PAIR] == [str(count)] * 2
+
+
+@needs_redis
+def test_crash_of_a_redis_primary_does_not_empty_a_replica_that_is_still_starting(start):
+    """The agent's start action continues for two seconds after the replica has copied the data."""
+    c, first, second = start_redis(start)
+    fill(c[first], 1, 100)
+    before = redis(c[first], "info stats | grep sync_full")
+    c[second].sh("kill -KILL $(cat /var/run/redis/redis-server.pid)")
+    wait_for(lambda: redis(c[first], "info stats | grep sync_full") != before and "state=online" in redis(c[first], "info replication"),
+             60, "the restarted replica has copied the data", 0.05)
+    c[first].sh("kill -KILL $(cat /var/run/redis/redis-server.pid)")
+    c.wait_group("db", second, timeout=120)
+    wait_replica(c, first)
+    assert [redis(c[name], "dbsize") for name in PAIR] == ["100"] * 2
 
 
 @needs_redis
@@ -212,7 +227,8 @@ def test_restart_of_havend_after_a_crash_does_not_empty_the_redis_replica(start)
     c, first, second = start_redis(start)
     fill(c[first], 1, 100)
     wait_for(lambda: redis(c[second], "dbsize") == "100", 60, "the replica has the keys")
-    c[first].sh("systemctl kill -s KILL havend; kill -KILL $(cat /run/redis/redis-server.pid) || true; systemctl restart havend")
+    c[first].sh("pid=$(cat /var/run/redis/redis-server.pid); systemctl kill -s KILL havend; kill -KILL $pid || test ! -e /proc/$pid\n"
+                "systemctl restart havend")
     c.wait_group("db", second)
     wait_replica(c, first)
     assert [redis(c[name], "dbsize") for name in PAIR] == ["100"] * 2
@@ -262,7 +278,7 @@ def test_redis_moves_to_and_from_a_node_of_an_earlier_release(start):
             wait_copied(target)
             c.move_when_fit("db", target)
     wait_copied("beta")
-    c["alpha"].sh("kill -KILL $(cat /run/redis/redis-server.pid)")
+    c["alpha"].sh("kill -KILL $(cat /var/run/redis/redis-server.pid)")
     c.wait_group("db", "beta")
     wait_copied("alpha")
 

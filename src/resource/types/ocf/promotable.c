@@ -28,7 +28,7 @@ static int manage_instance(struct promotable_resource *p)
         if (!p->managed) {
                 /* The instance can have outlived the previous haven-core. */
                 int standing = promotion_get_standing(p, p->r.context->setup.self);
-                p->standing = standing < 0 ? STANDING_NONE : (enum standing)standing;
+                p->standing = standing <= STANDING_EMPTY ? STANDING_NONE : (enum standing)standing;
         }
         p->managed = true;
         promotable_schedule_step(p);

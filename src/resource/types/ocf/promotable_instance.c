@@ -459,6 +459,10 @@ void promotable_step(void *user)
                 return; /* A reload has replaced this resource, and the old instance is still stopping. */
         track_role(p);
         promotion_update_standing(p);
+        /* A Redis replica whose primary has gone would wait for it until the start timeout. */
+        if (p->standing == STANDING_STALE && p->instance->state == RESOURCE_STARTING &&
+            promotion_find_primary(p) < 0)
+                promotable_abort_change(p);
         ocf_replication_step(p);
         update_status_detail(p);
         /* Agents disconnect the replicas when they hear of a demotion, so that waits for the handover. */

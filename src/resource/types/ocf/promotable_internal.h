@@ -20,8 +20,9 @@ enum role_change { CHANGE_NONE, CHANGE_START, CHANGE_PROMOTE, CHANGE_DEMOTE, CHA
  * standing takes precedence over the agent's promotion score. Other nodes receive these values, so they must
  * not change. */
 enum standing {
+        STANDING_EMPTY,    /* The instance has lost its data, or is not going to run. */
         STANDING_NONE,     /* The instance has not run as a replica of the last primary. */
-        STANDING_STALE,    /* Its replication was broken, and a restarted primary would have more. */
+        STANDING_STALE,    /* Its replication was broken, or its start as a replica has not finished. */
         STANDING_FORMER,   /* It was the last primary, but has stopped since. */
         STANDING_SURVIVOR, /* It has kept running since the last primary was lost or demoted. */
         STANDING_PRIMARY,

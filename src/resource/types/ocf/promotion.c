@@ -100,14 +100,21 @@ static enum standing compute_standing(const struct promotable_resource *p, bool 
         if (p->role != ROLE_UNPROMOTED) {
                 bool was_last = p->standing == STANDING_PRIMARY || p->standing == STANDING_FORMER ||
                                 ocf_replication_find_demoted_node(p) == p->r.context->setup.self;
+                /* The Redis agent copies the primary's data during its start action. */
+                if (p->server == AGENT_SERVER_REDIS && p->instance->state != RESOURCE_STOPPED &&
+                    (has_primary || p->standing == STANDING_STALE))
+                        return STANDING_STALE;
                 return was_last && !has_primary && p->start_failures == 0 ? STANDING_FORMER : STANDING_NONE;
         }
         /* A replica counts from the start, because its primary can fail before the first query. */
         if (has_primary)
                 return p->replication.broken && is_durable(p) ? STANDING_STALE : STANDING_SURVIVOR;
-        if (p->standing == STANDING_PRIMARY)
+        if (p->standing == STANDING_PRIMARY || (p->standing == STANDING_STALE && !is_durable(p)))
                 return STANDING_SURVIVOR;
-        return p->replication.empty && ocf_replication_is_current(p) ? STANDING_NONE : p->standing;
+        /* In a new cluster, all instances are empty and have no standing to lose. */
+        return p->replication.empty && ocf_replication_is_current(p) && p->standing != STANDING_NONE
+                       ? STANDING_EMPTY
+                       : p->standing;
 }
 
 void promotion_update_standing(struct promotable_resource *p)
@@ -120,9 +127,10 @@ void promotion_update_standing(struct promotable_resource *p)
                 p->deferring_since = INSTANT_LONG_AGO;
         p->standing = compute_standing(p, has_primary);
         /* No node may wait for an instance that is not going to start. */
-        bool absent = p->standing == STANDING_FORMER && (!p->should_run || p->r.maintenance);
+        bool absent = p->standing < STANDING_SURVIVOR &&
+                      (!p->should_run || p->r.maintenance || p->start_failures > 1);
         promotion_set_attribute(p, "haven-standing-",
-                                (char[]){(char)('0' + (absent ? STANDING_NONE : p->standing)), '\0'});
+                                (char[]){(char)('0' + (absent ? STANDING_EMPTY : p->standing)), '\0'});
 }
 
 static bool has_deferred_too_long(struct promotable_resource *p)
@@ -160,6 +168,9 @@ const char *promotion_start_blocked_reason(struct promotable_resource *p)
         if (promotion_find_primary(p) >= 0 ||
             ocf_replication_find_demoted_node(p) == p->r.context->setup.self)
                 return NULL;
+        for (int n = -1; !is_durable(p) && (n = promotion_next_peer(p, n)) >= 0;)
+                if (promotion_get_standing(p, n) == STANDING_STALE && !has_deferred_too_long(p))
+                        return "a starting replica is still connected to this node";
         return defer_to_survivor(p);
 }
 
@@ -169,7 +180,7 @@ static const char *compare_with_peers(struct promotable_resource *p, long own_sc
                 int standing = promotion_get_standing(p, n);
                 if (standing > (int)p->standing && standing < STANDING_SURVIVOR &&
                     (get_role(p, n) == '-' || is_candidate(p, n)) && !has_deferred_too_long(p)) {
-                        text_format(p->text, sizeof(p->text), "the instance on %s has newer data",
+                        text_format(p->text, sizeof(p->text), "the instance on %s might have newer data",
                                     promotable_node_name(p, n));
                         return p->text;
                 }
