@@ -58,7 +58,7 @@ and stopped in reverse order. There can be at most 64 groups, each with up to 32
 *failback* = *auto*|*manual*|*"after* _TIME_*"*
 	Whether the group returns to a preferred node that has recovered: immediately (*auto*), never automatically (*manual*), or after the node
 	has been healthy for _TIME_. The failback to a node that fails repeatedly is delayed further. If that node has kept the group frozen (see
-	*freeze-timeout*), the failback resumes the services instead of starting them. A *process* is resumed only if it has *resumable = yes*.
+	*freeze-timeout*), and all of its services and processes have *resumable = yes*, the failback resumes them instead of starting them.
 	Default: auto.
 
 *failover-delay* = _TIME_

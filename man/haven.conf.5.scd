@@ -461,6 +461,11 @@ If someone starts the unit on a node that is not running its group, *haven event
 haven also stops the unit on that node, except in maintenance mode. While the manually started unit is running, no other node starts that
 unit. Because resources start in order, the other nodes do not start the resources that are listed after the unit either.
 
+*resumable* = *yes*|*no*
+	With *yes*, a failback after a pause or a network outage resumes the frozen unit instead of restarting it, so clients see no second
+	outage. The server's memory then lacks the changes that another node has made in the meantime. Do not set this for a server that
+	caches shared data, such as Redis or a DHCP server. Default: no.
+
 *warm* = *yes*|*no*
 	With *yes*, a switchover can start the service on the new node before the service has stopped on the old node. This shortens the
 	switchover. Default: no.

@@ -43,7 +43,7 @@ static void make_group_settings(const struct world_config *c, uint32_t file, uin
         group->replicated = g < c->replicated;
         group->sync_replicas_max = group->replicated && c->one_sync_replica;
         group->freeze_timeout = group->exclusive_data || group->everywhere ? SPAN_ZERO : c->freeze_timeout;
-        group->uses_epoch = c->uses_epoch;
+        group->unresumable = c->uses_epoch;
         group->failover_delay = c->failover_delay;
         group->remote_start = c->remote_start;
         if (group->replicated && !(file & VARIANT_DEFAULT_REPLICA_MODES)) {

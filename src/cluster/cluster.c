@@ -446,6 +446,7 @@ void cluster_step(struct cluster *c, const struct cluster_event *event, struct c
                 c->has_storage = event->yes;
                 break;
         case CLUSTER_EV_WARMED:
+        case CLUSTER_EV_SERVING:
         case CLUSTER_EV_STARTED:
         case CLUSTER_EV_START_FAILED:
         case CLUSTER_EV_ADDRESS_CONFLICT:

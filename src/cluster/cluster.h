@@ -125,6 +125,7 @@ enum cluster_event_type {
         /* This event and the following ones report results for a group, with the epoch to which they
          * belong. */
         CLUSTER_EV_WARMED,
+        CLUSTER_EV_SERVING, /* the group is still starting, but may already serve clients (rule 42) */
         CLUSTER_EV_STARTED,
         /* The start has failed, and all resources of the group have been stopped again. */
         CLUSTER_EV_START_FAILED,

@@ -50,9 +50,9 @@ struct cluster_group {
         span freeze_timeout;
         span failover_delay; /* how long after the owner's last heartbeat a failover may begin */
         bool mirrors;        /* the group replicates directories */
-        /* A process of the group receives the epoch in HAVEN_EPOCH as a fencing token. If frozen, the group
-         * therefore cannot resume under another epoch. */
-        bool uses_epoch;
+        /* The group has a program without `resumable = yes`. If frozen, the group cannot resume under another
+         * epoch, because the program's memory and its HAVEN_EPOCH would be outdated. */
+        bool unresumable;
         /* Starting the group sends requests that cannot be canceled, such as those to a cloud provider. A
          * failback therefore waits until the start has finished. */
         bool remote_start;

@@ -59,7 +59,7 @@ static void fill_group_settings(const struct config *c, const struct config_grou
         to->failback_after = from->failback_after;
         to->forgive_after = from->forgive_after;
         to->freeze_timeout = config_group_can_freeze(from) ? from->freeze_timeout : SPAN_ZERO;
-        to->uses_epoch = config_group_uses_epoch_variable(from);
+        to->unresumable = config_group_is_unresumable(from);
         to->failover_delay = from->failover_delay;
         to->mirrors = config_has_mirror(from, NULL);
         for (size_t i = 0; i < from->resource_count; i++) {

@@ -75,6 +75,7 @@ struct config_realserver_resource {
 /* A systemd unit. */
 struct config_service_resource {
         char unit[128]; /* With ".service" appended if necessary. */
+        bool resumable; /* The frozen unit may be resumed although another node has served the group. */
 };
 
 /* A program that haven supervises. */
@@ -85,8 +86,8 @@ struct config_process_resource {
         char **environment;   /* NAME=VALUE strings. */
         span ready_after;     /* How long the process must have run before it counts as started. */
         char stop_signal[12]; /* A name such as "TERM". */
-        /* The process gets no HAVEN_EPOCH, and so may be resumed after a freeze even if the group has a new
-         * epoch. */
+        /* The frozen process may be resumed although another node has served the group. It gets no
+         * HAVEN_EPOCH, because the value would then be outdated. */
         bool resumable;
 };
 

@@ -526,7 +526,7 @@ REMOVALS = [
     ("freeze: a primary without a successor is restarted", 42, "src/cluster/freeze/freeze.c",
      "(freeze_allows_handback(c, g) || a->owner == NODE_NONE)", "freeze_allows_handback(c, g)", "freeze-only-primary"),
     ("park: a failback restarts the group", 43, P, "if (!park_is_possible(c, g) || ", "if (true || ", "freeze-failback"),
-    ("park: a process with a fencing token is parked", 43, P, " || group->uses_epoch", "", "freeze-failback-token"),
+    ("park: a process with a fencing token is parked", 43, P, " || group->unresumable", "", "freeze-failback-token"),
     ("park: a database is parked", 43, P, " || group->replicated", "", None),
     ("park: the epoch is not sealed", 43, P, "        ownership_seal_epoch(t, t->epoch);\n", "", None),
     ("park: a group stays parked without a failback", 43, P, "if (!why && !park_should_keep_frozen(c, g))", "if (false)", "freeze-no-failback"),

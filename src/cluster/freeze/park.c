@@ -11,7 +11,7 @@ bool park_is_possible(const struct cluster *c, uint8_t g)
 {
         for (uint64_t unit = freeze_colocation_mask(c, g); unit; unit &= unit - 1) {
                 const struct cluster_group *group = &c->settings->group[__builtin_ctzll(unit)];
-                if (!group->freeze_timeout.us || group->uses_epoch || group->replicated || group->mirrors)
+                if (!group->freeze_timeout.us || group->unresumable || group->replicated || group->mirrors)
                         return false;
         }
         return true;

@@ -111,6 +111,8 @@ static bool is_event_expected(const struct group_ownership *t, const struct clus
 {
         switch (event->type) {
         case CLUSTER_EV_WARMED: return t->state == OWNERSHIP_WARM && epoch_equal(t->epoch, event->epoch);
+        /* The report counts even if a stop was requested meanwhile, because the group has served. */
+        case CLUSTER_EV_SERVING: return epoch_equal(t->freezing.unserved, event->epoch);
         case CLUSTER_EV_STARTED:
                 return t->state == OWNERSHIP_STARTING && t->freezing.phase == FREEZE_NONE &&
                        epoch_equal(t->epoch, event->epoch);
@@ -150,6 +152,7 @@ void ownership_handle_event(struct cluster *c, const struct cluster_event *event
                 t->warm_ready = true;
                 ownership_set_state(c, g, OWNERSHIP_WARM);
                 break;
+        case CLUSTER_EV_SERVING: t->freezing.unserved = (struct epoch){0}; break;
         case CLUSTER_EV_STARTED:
                 /* An adopted group was never stopped, so do not report a start. */
                 if (t->adopted)

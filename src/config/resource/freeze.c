@@ -57,10 +57,16 @@ bool config_relies_on_freezing(const struct config_group *g)
                (g->freeze_timeout.us != 0 && g->failover_delay.us != 0);
 }
 
-bool config_group_uses_epoch_variable(const struct config_group *g)
+bool config_resource_is_unresumable(const struct config_resource *r)
+{
+        return (r->kind == RESOURCE_PROCESS && !r->process.resumable) ||
+               (r->kind == RESOURCE_SERVICE && !r->service.resumable);
+}
+
+bool config_group_is_unresumable(const struct config_group *g)
 {
         for (size_t i = 0; i < g->resource_count; i++)
-                if (g->resource[i].kind == RESOURCE_PROCESS && !g->resource[i].process.resumable)
+                if (config_resource_is_unresumable(&g->resource[i]))
                         return true;
         return false;
 }

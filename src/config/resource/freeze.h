@@ -19,5 +19,7 @@ bool config_find_freeze_blocker(const struct config_group *g, char *text, size_t
 bool config_has_custom_freeze_timeout(const struct config_group *g);
 /* Returns whether the group's settings show that the user expects the group to be frozen. */
 bool config_relies_on_freezing(const struct config_group *g);
-/* Returns whether a process of the group gets HAVEN_EPOCH, which it may use as a fencing token. */
-bool config_group_uses_epoch_variable(const struct config_group *g);
+/* Returns whether the resource is a program that must be restarted after another node has served its group,
+ * because its memory lacks that node's changes. */
+bool config_resource_is_unresumable(const struct config_resource *r);
+bool config_group_is_unresumable(const struct config_group *g);

@@ -30,6 +30,8 @@ struct engine_epoch {
 
 enum engine_report_type {
         ENGINE_WARM_STARTED, /* The resources with `warm = yes` are running. */
+        /* The group is still starting, but clients may already reach a program without `resumable = yes`. */
+        ENGINE_SERVING,
         ENGINE_STARTED,      /* All resources are running. */
         ENGINE_START_FAILED, /* A resource did not start, even after retries; the group was stopped again. */
         ENGINE_ADDRESS_CONFLICT, /* Another host answers for a virtual IP; the group was stopped again. */

@@ -54,7 +54,8 @@ class Site:
         command = "/usr/bin/python3 " + program(lab, "server.py", SERVER)
         if unit:
             more["units"] = {"app": "[Service]\nExecStartPre=/usr/bin/sleep %d\nExecStart=%s\n" % (startup, command)}
-        first += "\nservice app { }" if unit else '\nprocess app { command = "%s"  ready-after = %ds  %s }' % (command, startup, process)
+        section = "service app {" if unit else 'process app { command = "%s"  ready-after = %ds' % (command, startup)
+        first += "\n%s  %s }" % (section, process)
         names = ["alpha", "beta", "gamma"][:nodes]
         self.lab = lab
         self.c = make(nodes=nodes, service=None, arbiter="ping" if nodes == 2 else "none", **{"timing": CALM, **more},
@@ -205,6 +206,44 @@ def test_a_failback_restarts_a_process_that_has_a_fencing_token(lab, cluster):
     s.c.wait_group("web", "alpha")
     wait_for(lambda: server_pids(s.machine), 30, "a new server runs")
     assert "HAVEN_EPOCH" in before and environment(*server_pids(s.machine)) != before
+
+
+def redis_site(lab, servers, units, *resources):
+    """Redis as a unit, in a directory that both nodes share. Returns the cluster, and a function that sends a command."""
+    shared = os.path.join(lab.directory, "shared")
+    os.mkdir(shared)
+    unit = ("[Service]\nType=notify\nExecStart=/usr/bin/redis-server --supervised systemd --protected-mode no --dir %s "
+            "--appendonly yes --appendfsync always\n" % shared)
+    c = servers(arbiter="ping", service=None, units={"store": unit, **units},
+                groups=["group web {\nnodes = {alpha, beta}\n%s\n}\n" % "\n".join(resources)])
+    client = lab.add_client()
+
+    def redis(*words):
+        return client.run("timeout", "2", "redis-cli", "-h", "10.77.0.111", *words, check=False).stdout.strip()
+
+    return c, redis
+
+
+@pytest.mark.parametrize("partly", [False, True], ids=["started", "partly-started"])
+def test_a_unit_is_restarted_after_another_node_has_acknowledged_a_write(lab, servers, partly):
+    block = os.path.join(lab.directory, "block")
+    late = program(lab, "late", "#!/bin/sh\nwhile [ -e %s ]; do sleep 0.1; done\n" % block)
+    c, redis = redis_site(lab, servers, {"late": "[Service]\nExecStartPre=%s\nExecStart=/bin/sleep 1000\n" % late},
+                          "service store { }", "address 10.77.0.111/24 { }", "service late { }")
+    c.start()
+    c.wait_group("web", "alpha")
+    if partly:
+        program(lab, "block", "")
+    lab.cut(c.machine("alpha"), "front")
+    c.wait_group("web", "beta", "starting" if partly else "started", names=["beta"])
+    wait_for(lambda: redis("set", "order", "paid") == "OK", 30, "beta acknowledges a write")
+    lab.heal()
+    wait_for(lambda: {"group-resumed", "group-stopped"} & set(codes(c["alpha"])), 30, "alpha resumes or stops the frozen group")
+    if partly:
+        os.unlink(block)
+    c.wait_group("web", "alpha")
+    wait_for(lambda: redis("ping") == "PONG", 30, "alpha answers again")
+    assert redis("get", "order") == "paid"
 
 
 @pytest.mark.parametrize("event", ["standby", "core killed", "server killed"])

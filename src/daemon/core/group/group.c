@@ -518,6 +518,7 @@ void core_on_engine_report(void *user, const struct engine_report *r)
         core_restart_resource_on_report(core, r);
         switch (r->type) {
         case ENGINE_WARM_STARTED: post_group_event(core, r, CLUSTER_EV_WARMED, false); break;
+        case ENGINE_SERVING: post_group_event(core, r, CLUSTER_EV_SERVING, false); break;
         case ENGINE_STARTED:
                 if (!core->started[r->group].adopted)
                         core_record_group_start(core, r->group);

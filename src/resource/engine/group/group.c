@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "base/text.h"
+#include "config/resource/freeze.h"
 #include "resource/engine/nonlocal_bind.h"
 
 #define RESTART_BACKOFF     span_s(1) /* The delay before each restart in place except the first. */
@@ -32,6 +33,7 @@ void group_set_state(struct resource_group *g, enum group_state state)
         if (state != GROUP_UP)
                 resource_group_clear_ran_here_flags(g);
         g->start_abandoned = g->routine_probe = g->reload_postponed = g->recovering = false;
+        g->reported_serving = false;
         g->waiting_since = INSTANT_LONG_AGO;
         group_end_reloading(g);
 }
@@ -249,6 +251,26 @@ static bool abandon_recovery_if_in_maintenance(struct resource_group *g, size_t 
         return true;
 }
 
+/* Reports ENGINE_SERVING once in each start, and returns whether it has done so now. */
+static bool report_if_serving(struct resource_group *g)
+{
+        bool has_address = false, has_program = false;
+
+        if (g->reported_serving || g->was_fully_started || g->start_scope != ENGINE_START_ALL)
+                return false;
+        for (size_t i = 0; i < g->count; i++) {
+                const struct resource *r = g->resource[i];
+                has_address |= r->ops == &resource_ops_address &&
+                               (r->state == RESOURCE_STARTING || r->state == RESOURCE_STARTED);
+                has_program |= r->state == RESOURCE_STARTED && config_resource_is_unresumable(&r->config);
+        }
+        if (!has_address || !has_program)
+                return false;
+        g->reported_serving = true;
+        group_send_report(g, ENGINE_SERVING, "");
+        return true;
+}
+
 static bool step_starting(struct resource_group *g)
 {
         bool more, awaits_provider = false;
@@ -260,6 +282,8 @@ static bool step_starting(struct resource_group *g)
                 group_abandon_start_or_recovery(g);
                 return true;
         }
+        if (report_if_serving(g))
+                return true;
         for (size_t i = 0; i < g->count; i++) {
                 struct resource *r = g->resource[i];
                 if (!is_in_start_scope(g, r) ||

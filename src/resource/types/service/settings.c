@@ -1,11 +1,15 @@
 /* The settings and the descriptor of the resource type `service`. See config/resource_type.h. */
 #include "base/text.h"
+#include "config/resource/replicas.h"
 #include "config/resource_section.h"
 #include "config/strict.h"
 
 #include <string.h>
 
 static const struct config_setting settings_table[] = {
+        {"service", "resumable", &value_type_optional_bool, .offset = RESOURCE_FIELD(service.resumable),
+         .default_value = "no", .original_default = "",
+         .help = "whether a failback may resume the frozen unit instead of restarting it"},
         PROGRAM_SETTINGS("service"),
 };
 
@@ -39,6 +43,11 @@ static bool same_instance(const struct config_resource *a, const struct config_r
         return strcmp(a->service.unit, b->service.unit) == 0;
 }
 
+static void update(struct config_resource *to, const struct config_resource *from)
+{
+        to->service.resumable = from->service.resumable;
+}
+
 static const char *conflict(const struct config_resource *a, const struct config_resource *b, bool share_node)
 {
         if (share_node && same_instance(a, b))
@@ -53,6 +62,7 @@ const struct resource_type resource_type_service = {
         .setting_count = ARRAY_SIZE(settings_table),
         .parse_title = parse_title,
         .same_instance = same_instance,
+        .update = update,
         .conflict = conflict,
         .freeze = FREEZE_BY_CGROUP,
         .runs_user_program = true,
